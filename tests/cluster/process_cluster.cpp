@@ -190,6 +190,10 @@ std::string process_cluster::wait_for_leader(std::chrono::milliseconds limit) co
   return leader;
 }
 
+std::string process_cluster::wait_for_first_owner() const {
+  return eventually([this] { return wait_for_leader() == nodes_.front(); }) ? nodes_.front() : "";
+}
+
 std::string process_cluster::http_get(const std::string& node, const std::string& path) const {
   return http(node, "GET " + path + " HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
 }

@@ -54,6 +54,9 @@ class process_cluster {
   /// The node that says of itself that it leads and that a majority agrees with; empty when there
   /// is none within the limit.
   std::string wait_for_leader(std::chrono::milliseconds limit = std::chrono::seconds{30}) const;
+  /// Leaderless: waits until the first node executes the requests, and returns it; empty: it does
+  /// not. Right after a start wait_for_leader() may name an owner that executes only for a moment.
+  std::string wait_for_first_owner() const;
   struct ended {
     int code;
     std::string output;

@@ -136,6 +136,8 @@ class load {
     const auto port = static_cast<std::size_t>(&c - connections_.data()) % how_.ports.size();
     const auto key =
         "key:" + std::to_string(number % how_.keys + (how_.apart ? port * how_.keys : 0));
+    // Values differ: logs that tell an entry by its difference would get equal ones for nothing.
+    if (!how_.read) value_.assign(how_.value_bytes, static_cast<char>('a' + number % 26));
     c.out += how_.read ? encode({"GET", key}) : encode({"SET", key, value_});
     if (how_.wait) c.out += wait_;
     c.sent.push_back(since);
@@ -204,7 +206,7 @@ class load {
   load_options how_;
   std::vector<connection> connections_;
   int epoll_ = -1;
-  std::string value_ = std::string(how_.value_bytes, 'v');
+  std::string value_;
   std::string wait_ = encode({"WAIT", "1", "1000"});
   std::minstd_rand chance_{7};
   double cpu_before_ = cpu_seconds();

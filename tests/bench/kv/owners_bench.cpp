@@ -9,7 +9,7 @@
 //          owners; beside leader-follower and etcd.
 //   rates  SETs and GETs, each answered by a majority and its synced disks. Beside leader-follower,
 //          and for SETs three independent Redis servers whose client writes to all and goes on
-//          after two. Medians of rounds in turns.
+//          after two. Medians of rounds, each with new processes.
 //
 // Without words both, about a minute a round.
 #include "tests/bench/kv/copies_load.hpp"
@@ -44,7 +44,7 @@ std::string profile = "local";
 
 double median(std::vector<double> all) {
   std::ranges::sort(all);
-  return all.empty() ? 0 : all[all.size() / 2];
+  return all.empty() ? 0 : (all[(all.size() - 1) / 2] + all[all.size() / 2]) / 2;
 }
 
 /// "clients": leaderless, and clients send to all owners.
@@ -121,7 +121,8 @@ std::vector<seen> kv_gaps(const std::string& replication, int signal) {
   const auto cluster = start_kv(replication);
   std::vector<seen> all;
   for (int i = 0; i < rounds; ++i) {
-    const auto victim = cluster->wait_for_leader();
+    const auto victim = replication == "leader-follower" ? cluster->wait_for_leader()
+                                                         : cluster->wait_for_first_owner();
     if (victim.empty()) return {};
     std::this_thread::sleep_for(500ms);
     std::vector<writer> clients;
@@ -183,53 +184,72 @@ const std::vector<load> loads{{"1", false},     {"16", false}, {"64", false},  {
 
 using rates = std::map<std::string, std::vector<double>>;
 
-void run_loads(us::bench::load_options how, const us::bench::load_runner& run, bool reads,
-               rates& into) {
-  how.seconds = 1.5;
+struct contender {
+  std::vector<std::uint16_t> ports;  ///< none: it is not installed
+  us::bench::load_runner run;
+  rates& into;
+  bool reads = true;
+};
+
+/// The machine's speed changes within seconds. So each load runs on all contenders in short turns.
+void run_loads(std::vector<const contender*> all) {
+  constexpr int turns = 4;
   for (const auto& each : loads) {
-    if (each.read && !reads) continue;
-    how.read = each.read;
+    us::bench::load_options how{.ports = {}, .seconds = 0.4, .read = each.read};
     const auto name = us::bench::take_shape(each.shape, how);
-    into[name].push_back(run(how).per_second);
+    std::map<const contender*, double> sums;
+    for (int turn = 0; turn < turns; ++turn) {
+      for (const auto* one : all) {
+        how.ports = one->ports;
+        if (!how.ports.empty() && (one->reads || !each.read)) sums[one] += one->run(how).per_second;
+      }
+      std::swap(all[0], all[1]);
+    }
+    for (const auto& [one, sum] : sums) one->into[name].push_back(sum / turns);
   }
 }
 
-void kv_rates(const std::string& replication, rates& into) {
-  const auto cluster = start_kv(replication);
-  run_loads({.ports = {cluster->redis_port(cluster->wait_for_leader())}}, us::bench::run_load, true,
-            into);
-}
-
-void redis_rates(rates& into) {
+void run_round(rates& leaderless, rates& follower, rates& redis) {
+  const auto owners = start_kv("leaderless");
+  const contender first{
+      {owners->redis_port(owners->wait_for_first_owner())}, us::bench::run_load, leaderless};
+  const auto led = start_kv("leader-follower");
+  const contender second{{led->redis_port(led->wait_for_leader())}, us::bench::run_load, follower};
   const us::test::temporary_directory files;
   std::vector<std::unique_ptr<kv::test::redis_process>> servers;
-  us::bench::load_options how;
+  contender third{{}, us::bench::run_copies_load, redis, false};
   for (const auto* name : {"/1", "/2", "/3"}) {
     std::filesystem::create_directory(files.path() + name);
-    servers.push_back(kv::test::redis_process::start(
-        {"--dir", files.path() + name, "--appendonly", "yes", "--appendfsync", "always"}));
-    if (!servers.back()) return;
-    how.ports.push_back(servers.back()->port());
+    // No rewrite of its file: that would go on in the turns of the others.
+    servers.push_back(kv::test::redis_process::start({"--dir", files.path() + name, "--appendonly",
+                                                      "yes", "--appendfsync", "always",
+                                                      "--auto-aof-rewrite-percentage", "0"}));
+    if (servers.back()) third.ports.push_back(servers.back()->port());
   }
-  run_loads(how, us::bench::run_copies_load, false, into);
+  if (third.ports.size() < servers.size()) third.ports.clear();
+  run_loads({&first, &second, &third});
+}
+
+/// The median of the rounds' ratios, with the lowest and the highest.
+void print_ratio(const std::vector<double>& own, const std::vector<double>& other, const char* of) {
+  if (other.size() != own.size()) return;
+  std::vector<double> all;
+  for (std::size_t i = 0; i < own.size(); ++i) all.push_back(own[i] / other[i]);
+  std::printf("   %.2f (%.2f to %.2f) of %s", median(all), std::ranges::min(all),
+              std::ranges::max(all), of);
 }
 
 void measure_rates() {
   rates leaderless;
   rates follower;
   rates redis;
-  for (int i = 0; i < rounds; ++i) {
-    kv_rates("leaderless", leaderless);
-    kv_rates("leader-follower", follower);
-    redis_rates(redis);
-  }
+  for (int i = 0; i < rounds; ++i) run_round(leaderless, follower, redis);
   std::printf("%-34s %10s %15s %10s\n", "", "leaderless", "leader-follower", "3 x Redis");
   for (const auto& [name, measured] : leaderless) {
-    const auto own = median(measured);
-    std::printf("%-34s %8.0f/s %13.0f/s %8.0f/s", name.c_str(), own, median(follower[name]),
-                median(redis[name]));
-    std::printf("   %.2f of leader-follower", own / median(follower[name]));
-    if (!redis[name].empty()) std::printf(", %.2f of Redis", own / median(redis[name]));
+    std::printf("%-34s %8.0f/s %13.0f/s %8.0f/s", name.c_str(), median(measured),
+                median(follower[name]), median(redis[name]));
+    print_ratio(measured, follower[name], "leader-follower");
+    print_ratio(measured, redis[name], "Redis");
     std::printf("\n");
   }
 }

@@ -72,7 +72,9 @@ std::unique_ptr<us::test::process_cluster> start_cluster(what_to_run& what) {
                                 : "");
 
   cluster->start_all();
-  const auto first = what.leaders ? cluster->nodes().front() : cluster->wait_for_leader();
+  const auto first = what.leaders      ? cluster->nodes().front()
+                     : what.leaderless ? cluster->wait_for_first_owner()
+                                       : cluster->wait_for_leader();
   for (const auto& node : cluster->nodes()) {
     if (what.leaders)  // each takes requests by itself
       us::test::eventually([&] {

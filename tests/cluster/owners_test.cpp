@@ -2,6 +2,7 @@
 // requests go to it while it lives.
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
+#include "tests/cluster/small_disk.hpp"
 
 #include <gtest/gtest.h>
 
@@ -113,6 +114,43 @@ TEST_F(LeaderlessProcesses, RequestsGoOnWhileTheExecutingOwnerHangs) {
   clients.end();
   EXPECT_EQ(clients.failed(), 0);
   EXPECT_GE(std::stoi(run("a", {"GET", "n"})), clients.done());
+}
+
+// b runs for a moment every 200 ms. Clients go on without it, and afterwards it catches up.
+TEST_F(LeaderlessProcesses, AnOwnerThatHardlyRunsFailsNoRequest) {
+  const auto keep_fault_for = [](auto length) { (void)eventually([] { return false; }, length); };
+  start_all();
+  counting_clients clients{cluster_, {"a", "c"}};
+  for (int round = 0; round < 10; ++round) {
+    cluster_.signal("b", SIGSTOP);
+    keep_fault_for(198ms);
+    progress(clients, 10);
+    cluster_.signal("b", SIGCONT);
+    keep_fault_for(2ms);
+  }
+  clients.end();
+  EXPECT_EQ(clients.failed(), 0);
+  cluster_.kill_hard("a");
+  wait_for("b");
+  EXPECT_GE(std::stoi(run("b", {"GET", "n"})), clients.done());
+}
+
+// a executes until its disk is full. Then b does, and nothing that was acknowledged is lost.
+TEST_F(LeaderlessProcesses, AFullDiskOfTheExecutingOwnerStopsNobody) {
+  const small_disk disk{cluster_.directory() + "/a", "40m"};
+  if (!disk.mounted()) GTEST_SKIP() << "mounting a tmpfs needs root";
+  start_all();
+  const std::string value(256 << 10, 'v');
+  constexpr int keys = 240;  // 60 MiB
+  for (int i = 0; i < keys; ++i)
+    ASSERT_TRUE(eventually([&] {
+      return run("c", {"SET", std::to_string(i), value}) == "OK";
+    })) << i
+        << "\n"
+        << cluster_.output("a");
+  EXPECT_NE(cluster_.output("a").find("the disk of a is full"), std::string::npos);
+  for (int i = 0; i < keys; ++i)
+    ASSERT_EQ(run("a", {"STRLEN", std::to_string(i)}), std::to_string(value.size())) << i;
 }
 
 TEST_F(LeaderlessProcesses, AllMayBeKilledAtOnce) {

@@ -12,13 +12,14 @@
 
 namespace us::test {
 
-kv_hosts::kv_hosts(const std::string& interface) : probed_hosts({"a", "b", "c"}) {
+kv_hosts::kv_hosts(const std::string& interface, const std::string& replication)
+    : probed_hosts({"a", "b", "c"}) {
   std::array<char, 32> name{"/tmp/kv-hosts-XXXXXX"};
   directory_ = ::mkdtemp(name.data());
   config_ = directory_ + "/kv.toml";
   std::ofstream file{config_};
   file << "[cluster]\nname = \"test\"\ninsecure = true\n\n[service.kv]\n"
-       << "failover = \"active-passive\"\nreplication = \"leader-follower\"\n"
+       << "failover = \"active-passive\"\nreplication = \"" << replication << "\"\n"
        << "addresses = [\"" << address << "/24\"]\ninterface = \"" << interface << "\"\n\n";
   int number = 0;
   for (const auto& host : hosts()) {

@@ -14,7 +14,8 @@ class kv_hosts : public probed_hosts {
   static constexpr int redis_port = 6379;
 
   /// `interface`: of every host, that is to hold the address.
-  explicit kv_hosts(const std::string& interface = "e0");
+  explicit kv_hosts(const std::string& interface = "e0",
+                    const std::string& replication = "leader-follower");
   ~kv_hosts();
 
   const std::string& config() const { return config_; }

@@ -98,6 +98,22 @@ TEST_F(LeaderAddressHosts, WritesGoOnAtTheAddressAndNoneIsLost) {
   EXPECT_NE(hosts.holder(), former) << "it does not take it back";
 }
 
+// {a} | {b, c}, leaderless: the cable of the owner that holds the address is cut, and mended.
+TEST_F(LeaderAddressHosts, OwnersGoOnWhileACableIsCutAndLoseNothing) {
+  kv_hosts hosts{"e0", "leaderless"};
+  hosts.start_all();
+  const inside there{hosts.net(), "client"};
+  writer client;
+  ASSERT_TRUE(client.write(50)) << "nobody answers at the address";
+  ASSERT_TRUE(hosts.eventually([&] { return hosts.holder() == "a"; }));
+  hosts.net().link("a", false);
+  ASSERT_TRUE(client.write(50)) << "nobody took over";
+  hosts.net().link("a", true);
+  hosts.kill("b");  // now a is needed for a majority
+  ASSERT_TRUE(client.write(50)) << "a did not come back";
+  EXPECT_EQ(client.lost(), std::set<int>{});
+}
+
 TEST_F(LeaderAddressHosts, ANodeThatCannotHoldTheAddressDoesNotStart) {
   kv_hosts hosts{"nope0"};
   const inside there{hosts.net(), "a"};

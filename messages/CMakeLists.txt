@@ -3,4 +3,4 @@ understudy_schemas(TARGET us_schemas FILES frame.capnp link.capnp request.capnp 
                    members.capnp leader_leader.capnp leaderless.capnp)
 find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
 find_library(XXHASH_LIBRARY xxhash REQUIRED)
-understudy_library(messages SOURCES frame.cpp memory.cpp wire.cpp LINK us_schemas LINK_PRIVATE ${XXHASH_LIBRARY})
+understudy_library(messages SOURCES flat_copy.cpp frame.cpp memory.cpp wire.cpp LINK us_schemas LINK_PRIVATE ${XXHASH_LIBRARY})

@@ -34,6 +34,7 @@ struct ReplicaHas {          # at every beat while something is new, and at once
   leaseMicros @24 :UInt32;   # granted to the receiver with `answers`, from its question on
   uncounted @25 :Bool;       # another owner holds a lease and lacks some of that: what is new in `vector` counts for no
                              # majority yet
+  readsDifferences @26 :Bool;  # the sender reads bundles whose notes are differences (versions::notes_form)
 }
 
 struct EntryBundles {        # what the receiver lacks

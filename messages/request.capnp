@@ -56,6 +56,8 @@ struct Request {
   body @2 :AnyPointer;
   once @3 :UInt64;           # the client's own name for it, whatever its session: executed once; 0: none
   recordsWere @4 :UInt64;    # leader-follower: refused (changed) unless the records that it changes have this digest; 0: any
+  keyHash @5 :UInt64;        # a hint: us::key_hash() of the record that it probably touches, which is fetched from memory
+                             # ahead. A wrong one costs time only. 0: the service is asked what it touches
 }
 
 enum Outcome {

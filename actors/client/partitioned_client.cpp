@@ -47,6 +47,7 @@ std::string seen_by_both(std::string_view first, std::string_view second) {
   if (first.substr(0, mark) != second.substr(0, mark)) return std::string{second};
   auto rest = first.substr(mark);
   auto more = second.substr(mark);
+  if (versions::vector::continues(rest, more)) return std::string{second};
   auto all = versions::vector::decode(rest);
   const auto other = versions::vector::decode(more);
   if (!all || !other) return std::string{second};

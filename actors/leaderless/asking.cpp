@@ -43,12 +43,26 @@ void asking::go_on() {
   if (next_.empty() || gathers()) return;
   asked_at_ = self_.now();
   if (asked_.empty()) awake_ = asked_at_;
-  asked_.push_back({0, std::exchange(next_, {})});
+  asked_.push_back({0, take_next()});
   execute_answered();
   if (asked_.empty() && !others_.leases_due()) return;
   const auto number = others_.ask(every_);
   if (!asked_.empty() && asked_.back().number == 0) asked_.back().number = number;
   execute_answered();  // a single owner needs no answer
+}
+
+/// A question serves all requests that wait. Under leases they go in portions: the loop sends the
+/// entries of one before it executes the next, so the other owners work at the same time.
+asking::row asking::take_next() {
+  if (!asked_.empty() || !leased()) return std::exchange(next_, {});
+  row portion;
+  for (std::size_t bytes = 0; !next_.empty() && bytes < portion_bytes; next_.pop_front()) {
+    bytes += next_.front().request.size();
+    portion.push_back(std::move(next_.front()));
+  }
+  // Not at the end of the turn: that comes before the links have had theirs.
+  if (!next_.empty()) self_.after(duration{1}, [this] { go_on(); });
+  return portion;
 }
 
 /// Nobody else executes requests, as far as a majority knows.
@@ -57,9 +71,17 @@ bool asking::leased() const {
 }
 
 bool asking::gathers() {
-  if (asked_.empty() && !others_.writing()) return false;
-  const auto left = gathered_at_most - (self_.now() - asked_at_);
-  if (left <= duration{0}) return false;
+  const auto waited = self_.now() - asked_at_;
+  if (asked_.empty() && !others_.writing()) {
+    if (waited < gathered_far) gathered_at_most_ = gathered_near;
+    return false;
+  }
+  if (asked_.empty() && bytes_ >= portion_bytes / 2) return false;
+  const auto left = gathered_at_most_ - waited;
+  if (left <= duration{0}) {
+    gathered_at_most_ = gathered_far;
+    return false;
+  }
   if (!std::exchange(timer_, true))
     self_.after(left, [this] {
       timer_ = false;

@@ -10,12 +10,12 @@
 /// answered is here before the request is executed. Answers are cumulative: who answers a question
 /// has answered all before it.
 ///
-/// With its answer an owner grants a lease (multi_writer/leases.hpp). While those of a majority run,
-/// requests are executed at once, as if the question had been answered again.
+/// With its answer an owner grants a lease (multi_writer/leases.hpp). While those of a majority
+/// run, requests are executed at once, as if the question had been answered again.
 ///
 /// Part of a seat's actor. One question serves all requests that came before it. It costs every
 /// owner the same, however many requests wait for it, so those that come while others are on their
-/// way gather for the next one; on distant links for gathered_at_most, and then several
+/// way gather for the next one; on distant links for gathered_far, and then several
 /// questions are under way. When too few owners are heard, the requests are refused before
 /// anything is executed. Source: research on quorum reads (ABD 1995), with one vector for the whole
 /// partition instead of one version for each record.
@@ -36,7 +36,13 @@ std::string too_few_text(std::size_t needed, const multi_writer::group& of, std:
 
 class asking {
  public:
-  static constexpr duration gathered_at_most = std::chrono::milliseconds{2};
+  /// How long requests gather at most. The other owners count as near once they have answered
+  /// within gathered_far. When they are late then, processors are busy, and more frames would add
+  /// to that.
+  static constexpr duration gathered_far = std::chrono::milliseconds{2};
+  static constexpr duration gathered_near = std::chrono::milliseconds{8};
+  /// Of requests that are executed together. Half as much is worth a frame and a sync.
+  static constexpr std::size_t portion_bytes = 40u << 10;
 
   /// Executes the request, or refuses it for the given reason.
   using run = std::function<void(const frame&, const sender&, const std::optional<refusal>&)>;
@@ -70,6 +76,7 @@ class asking {
     row requests;
   };
   void go_on();
+  row take_next();
   bool gathers();
   void execute_answered();
   void ask_anew_after_sleep();
@@ -91,6 +98,7 @@ class asking {
   time_point asked_at_{};         ///< the newest
   std::uint64_t all_answer_ = 0;  ///< this one, before anything is executed; 0: none
   std::size_t bytes_ = 0;         ///< of all that wait
+  duration gathered_at_most_ = gathered_far;
   bool turn_ends_ = false;
   bool timer_ = false;
 };

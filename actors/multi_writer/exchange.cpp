@@ -96,6 +96,9 @@ bool exchange::rests() const {
 
 void exchange::beat() {
   say();
+  store_.write_notes_as(std::ranges::all_of(peers_, &peer::reads_differences)
+                            ? versions::notes_form::difference
+                            : versions::notes_form::whole);
   if (const bool now = calm(); std::exchange(resting_, now) != now) {
     changed_ = beat_;
     woke_ = self_.now();
@@ -144,6 +147,7 @@ void exchange::hear(message::ReplicaHas::Reader has, const sender& from) {
   peer->begun = has.getBegun();
   peer->full = has.getFull();
   peer->no_reserve = has.getNoReserve();
+  peer->reads_differences = has.getReadsDifferences();
   peer->rests = has.getRests();
   const bool waits_for_less = resting_ && !peer->rests;
   peer->asks = peer->asks || has.getAsks() || waits_for_less;
@@ -350,6 +354,7 @@ bool exchange::send(peer& to, flow& f, const std::vector<log_entry>& some, bool 
       16 + 2 * chosen.size() + bytes / 8);
   if (sent != errc::none) return false;
   f.next = next;
+  f.sent_at = self_.now();
   if (f.sent.empty()) f.moved = self_.now();
   for (const auto* each : chosen) f.sent.push_back({each->index, each->bytes->size(), beat_});
   f.bytes += bytes;
@@ -361,7 +366,8 @@ void exchange::send_new(acknowledgement wanted) {
   others_wanted_ = wanted != acknowledgement::async;
   count_frame();
   const auto newest = store_.log().cached(newest_own_, 1);
-  const bool large = !newest.empty() && newest.front().bytes->size() >= large_bytes;
+  const bool large =
+      !group_.strict && !newest.empty() && newest.front().bytes->size() >= large_bytes;
   for (auto& each : peers_)
     if (wanted == acknowledgement::all || large)
       pump(each, each.own, true);

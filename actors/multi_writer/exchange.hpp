@@ -15,8 +15,8 @@
 ///
 /// Leaderless: each frame and each sync costs a replica the same, however little is in it. So only
 /// as many peers as make a majority with this replica get questions and entries at once. The others
-/// get the entries of a few milliseconds together, and the question if it is still open. A peer
-/// that gets them later and yet is ahead takes the place of a slower one.
+/// get them 4 ms later; while writes go on and are acknowledged, the entries of 20 ms together. A
+/// peer that gets them later and yet is ahead takes the place of a slower one.
 
 #include "actors/multi_writer/leases.hpp"
 #include "actors/multi_writer/store.hpp"
@@ -168,6 +168,7 @@ class exchange {
     std::deque<bundle> sent;  ///< not confirmed
     std::size_t bytes = 0;
     time_point moved{};  ///< something was confirmed, or the first may still be on its way
+    time_point sent_at{};  ///< the newest frame
     unsigned tries = 0;  ///< since something was confirmed
     bool reading = false;
     void again(log_index from);
@@ -188,6 +189,7 @@ class exchange {
     bool may_have_cut = false;  ///< the end of its log, when it was opened anew
     bool full = false;
     bool no_reserve = false;  ///< not even for what frees some
+    bool reads_differences = false;  ///< its program does: see versions::notes_form
     bool rests = false;
     bool asks = false;           ///< to be told that its newest has come
     bool doubted = false;        ///< it may be dead
@@ -233,6 +235,12 @@ class exchange {
     std::uint64_t question = 0;  ///< the newest that it has heard
     std::uint64_t entry = 0;     ///< the newest of this replica's own that is on its disk
   };
+  /// How far this replica's own work had got at some moment.
+  struct under_way {
+    std::uint64_t question = 0;
+    log_index newest;
+    log_index on_majority;
+  };
   enum class wish : unsigned char { skip, send, wait };
 
   bool calm() const;
@@ -269,6 +277,7 @@ class exchange {
   void give_own(peer& to, bool waits = false);
   void count_frame();
   void serve_others_later();
+  void serve_others(const under_way& before);
   progress progress_of(const peer& of) const;
   void compare_speed(peer& later, const progress& before);
   bool has_room_for(message::EntryBundles::Reader entries) const;

@@ -268,6 +268,7 @@ void exchange::tell(peer& to) {
         has.setNoReserve(!store_.has_room(reserve_bytes));
         has.setRests(resting_);
         has.setNumber(++number_);
+        has.setReadsDifferences(true);
         has.setHeedsLeases(true);
         has.setWantsLease(leases_.wanted(question_));
         has.setLeaseMicros(static_cast<std::uint32_t>(lease / 1us));

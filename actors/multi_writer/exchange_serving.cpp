@@ -10,6 +10,8 @@ namespace {
 
 /// After that, who is not among the first gets what the first have got at once.
 constexpr duration others_later_by = std::chrono::milliseconds{4};
+/// Leaderless: they wait so long while writes go on and the first ones acknowledge them.
+constexpr duration others_later_by_max = std::chrono::milliseconds{20};
 /// Where all lead, so many frames go at once in that time. What comes then, and no client waits
 /// for, goes together: each frame costs as much, however little is in it. Fewer would make more
 /// writes collide.
@@ -31,7 +33,9 @@ bool exchange::served_later(const peer& to) const {
 void exchange::give_own(peer& to, bool waits) {
   const bool gathers = !group_.strict && !waits && gave_ > at_once_max;
   if (!gathers && !served_later(to)) return pump(to, to.own, waits);
-  if (to.own.next <= newest_own_) serve_others_later();
+  const auto origin = store_.origin();
+  const bool lacks = to.has[origin] < store_.records().applied()[origin];
+  if (lacks && to.own.next <= newest_own_) serve_others_later();
 }
 
 void exchange::count_frame() {
@@ -45,14 +49,28 @@ void exchange::count_frame() {
 
 void exchange::serve_others_later() {
   if (std::exchange(others_wait_, true)) return;
-  self_.after(others_later_by, [this] {
+  self_.after(others_later_by, [this, before = under_way{question_, newest_own_, on_majority_}] {
     others_wait_ = false;
-    const bool open = group_.strict && answered(question_) + 1 < group_.majority();
-    for (auto& each : peers_) {
-      pump(each, each.own, group_.strict);
-      if (open && !each.first) tell(each);
-    }
+    serve_others(before);
   });
+}
+
+/// `before`: others_later_by ago.
+void exchange::serve_others(const under_way& before) {
+  const auto open = [this](std::uint64_t question) {
+    return group_.strict && answered(question) + 1 < group_.majority();
+  };
+  const bool unanswered = open(before.question);
+  const bool steady = group_.strict && !unanswered && newest_own_ > before.newest &&
+                      on_majority() > before.on_majority;
+  for (auto& each : peers_) {
+    if (steady && self_.now() - each.own.sent_at < others_later_by_max)
+      give_own(each);
+    else
+      pump(each, each.own, group_.strict);
+    if (unanswered && !each.first) tell(each);
+  }
+  if (!unanswered && open(question_)) serve_others_later();
 }
 
 exchange::progress exchange::progress_of(const peer& of) const {

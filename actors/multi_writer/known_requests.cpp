@@ -12,11 +12,11 @@ bool known_requests::note(const versions::entry& applied, const request_notes& o
   if (last_ == nullptr || last_->reply != answered.reply)
     last_ = std::make_shared<const answer>(
         answer{message::Outcome::DONE, message::Reason::NONE, {}, std::string{answered.reply}});
-  const outcome made{last_, applied.id, answered.mark};
+  outcome made{last_, applied.id, answered.mark};
   if (answered.name != 0) put_named(answered.name, made);
   auto& in = touch(of.session, applied.stamp);
   advance(in, answered.first_open);
-  put(in, of.sequence, made);
+  put(in, of.sequence, std::move(made));
   shrink();
   return true;
 }
@@ -70,7 +70,7 @@ known_requests::session& known_requests::touch(session_id which, versions::stamp
   auto& found = at->second;
   if (added)
     found.used = by_use_.insert(by_use_.end(), which);
-  else
+  else if (by_use_.back() != which)
     by_use_.splice(by_use_.end(), by_use_, found.used);
   found.latest = std::max(found.latest, now);
   return found;

@@ -3,7 +3,6 @@
 #include "runtime/versions/numbers.hpp"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 // session (8 bytes), sequence, type (8 bytes), body; then, where the answer is noted: how many
@@ -25,34 +24,30 @@ struct shortened_request {
   std::size_t left_out = 0;
 };
 
-/// How many bytes. By words: each SET compares its value.
+/// How many bytes, in whole words: each SET compares its value.
 std::size_t same_at_end(std::string_view x, std::string_view y) {
-  constexpr std::size_t word = sizeof(std::uint64_t);
   const auto most = std::min(x.size(), y.size());
-  const auto* x_end = x.data() + x.size();
-  const auto* y_end = y.data() + y.size();
   std::size_t same = 0;
-  while (same + word <= most && std::memcmp(x_end - same - word, y_end - same - word, word) == 0)
-    same += word;
-  while (same < most && x_end[-1 - static_cast<std::ptrdiff_t>(same)] ==
-                            y_end[-1 - static_cast<std::ptrdiff_t>(same)])
-    ++same;
+  for (const std::size_t step : {64u, 8u})
+    while (same + step <= most &&
+           x.substr(x.size() - same - step, step) == y.substr(y.size() - same - step, step))
+      same += step;
   return same;
 }
 
 /// `named`: name and mark are written even if there is no name.
-void encode(const request_notes& what, bool named, std::string& notes) {
-  versions::put_fixed(what.session.value, notes);
-  versions::put_number(what.sequence.value, notes);
-  versions::put_fixed(what.type, notes);
-  versions::put_text(what.body, notes);
+void encode(const request_notes& what, bool named, versions::number_writer& out) {
+  out.fixed(what.session.value);
+  out.number(what.sequence.value);
+  out.fixed(what.type);
+  out.text(what.body);
   if (!what.answered) return;
   const auto open = what.sequence.value - what.answered->first_open.value;
-  versions::put_number(2 * open + (what.answered->alone ? 1 : 0), notes);
-  versions::put_text(what.answered->reply, notes);
+  out.number(2 * open + (what.answered->alone ? 1 : 0));
+  out.text(what.answered->reply);
   if (what.answered->name == 0 && !named) return;
-  versions::put_fixed(what.answered->name, notes);
-  versions::put_fixed(what.answered->mark, notes);
+  out.fixed(what.answered->name);
+  out.fixed(what.answered->mark);
 }
 
 std::optional<request_notes> read(std::string_view notes, shortened_request& request) {
@@ -77,8 +72,7 @@ std::optional<request_notes> read(std::string_view notes, shortened_request& req
 
 std::string encode(const request_notes& what) {
   std::string notes;
-  notes.reserve(64 + what.body.size() + (what.answered ? what.answered->reply.size() : 0));
-  encode(what, false, notes);
+  encode(what, {}, notes);
   return notes;
 }
 
@@ -91,22 +85,23 @@ void encode(const request_notes& what, const std::vector<versions::change>& made
             std::string& into) {
   into.clear();
   const auto same = what.answered && !made.empty() ? same_at_end(what.body, made.front().value) : 0;
-  if (same < left_out_min) return encode(what, false, into);
-  auto rest = what;
-  rest.type = 0;
-  rest.body = {};
-  encode(rest, true, into);
-  versions::put_fixed(what.type, into);
-  versions::put_text(what.body.substr(0, what.body.size() - same), into);
-  versions::put_number(same, into);
+  versions::number_writer out{into};
+  if (same < left_out_min) {
+    encode(what, false, out);
+  } else {
+    encode({what.session, what.sequence, 0, {}, what.answered}, true, out);
+    out.fixed(what.type);
+    out.text(what.body.substr(0, what.body.size() - same));
+    out.number(same);
+  }
+  out.flush();
 }
 
 std::string whole_notes(const versions::entry& of) {
   shortened_request request;
   auto what = read(of.notes, request);
   const auto value = of.changes.empty() ? std::string_view{} : of.changes.front().value;
-  if (!what || request.left_out == 0 || request.left_out > value.size())
-    return std::string{of.notes};
+  if (!what || request.left_out == 0 || request.left_out > value.size()) return of.notes;
   const auto body =
       std::string{request.begin} + std::string{value.substr(value.size() - request.left_out)};
   what->type = request.type;

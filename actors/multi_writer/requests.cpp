@@ -4,6 +4,7 @@
 #include "actors/replica/answers.hpp"
 #include "actors/replica/client_messages.hpp"
 #include "actors/replica/time_to_carry.hpp"
+#include "messages/flat_copy.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/execute.hpp"
@@ -12,7 +13,6 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 namespace us::multi_writer {
@@ -49,7 +49,7 @@ std::uint64_t number_of(const versions::dot& entry) {
   return entry.none() ? 0 : entry.origin.value ^ (entry.number * spread);
 }
 
-/// Tells requests apart that come under one name.
+/// Tells requests apart that come under one name, however their bytes lie.
 std::uint64_t mark_of(message::Request::Reader request) {
   std::string bytes;
   copy_body(request, bytes);
@@ -112,17 +112,22 @@ void expect_records(const group& of, const store& own, request_list requests, un
   constexpr unsigned many = 8;
   const auto last = std::min(first + expected_at_once, requests.size());
   if (last - first < many) return;
-  std::vector<std::string> all;
+  std::vector<std::uint64_t> all;
+  all.reserve(last - first);
   for (auto i = first; i < last; ++i) {
     const auto request = requests[i];
+    if (request.getKeyHash() != 0) {
+      all.push_back(request.getKeyHash());
+      continue;
+    }
     const auto* type = of.service.find(request.getType());
     if (type == nullptr || !type->touches) continue;
     try {
-      std::ranges::move(type->touches(request.getBody()).keys, std::back_inserter(all));
+      for (const auto& key : type->touches(request.getBody()).keys) all.push_back(key_hash(key));
     } catch (...) {  // malformed: its handler will say so
     }
   }
-  own.records().expect(std::vector<std::string_view>{all.begin(), all.end()});
+  own.records().expect(all);
 }
 
 }  // namespace
@@ -191,7 +196,7 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
                 : instead ? outcome{refused(instead->reason, instead->text)}
                           : read_one(batch, request, how.up_to_date);
     answer.needs = std::max(answer.needs, made.needs);
-    saw.merge(made.saw);
+    if (!made.saw.empty()) saw.merge(made.saw);
     saw.cover(made.wrote);  // whoever has it has all that its handler had seen
     const bool newer =
         made.wrote.origin != answer.wrote.origin || made.wrote.number > answer.wrote.number;
@@ -199,12 +204,13 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
     // Not those that were known by their name: other owners look for an entry of this request.
     const bool logged = counts && store_.requests().executed_from(session, sequence) == sequence;
     all_logged = all_logged && logged;
-    replies.push_back({.sequence = sequence,
-                       .outcome = made.what.outcome,
-                       .reason = made.what.reason,
-                       .text = std::move(made.what.text),
-                       .body = std::move(made.what.reply),
-                       .entry = logged ? number_of(made.wrote) : 0});
+    auto& reply = replies.emplace_back();
+    reply.sequence = sequence;
+    reply.outcome = made.what.outcome;
+    reply.reason = made.what.reason;
+    if (!made.what.text.empty()) reply.text = std::move(made.what.text);
+    reply.body = std::move(made.what.reply);
+    reply.entry = logged ? number_of(made.wrote) : 0;
   }
   if (replies.empty()) return;
   std::string told;
@@ -334,7 +340,7 @@ bool requests::notes_answer_of(message::Request::Reader request) const {
 request_notes requests::notes_of(message::SubmitBatch::Reader batch,
                                  message::Request::Reader request, const std::string& reply,
                                  std::uint64_t mark, std::size_t bytes_max) {
-  copy_body(request, body_);
+  if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);
   const bool fits = body_.size() <= bytes_max;
   request_notes what{{batch.getSession()},
                      {request.getSequence()},

@@ -112,7 +112,7 @@ void seat::opened(result<std::unique_ptr<multi_writer::store>> store) {
       exchange::callbacks{[this](const versions::conflict& met) { conflict(met); },
                           [this] {
                             heard();
-                            requests_->answer();
+                            answer();
                             begin_if_possible();
                             may_end();
                           }});
@@ -305,7 +305,6 @@ void seat::execute(const frame& f, const us::sender& from, const requests::terms
   if (f.head().type == capnp::typeId<message::OpenSession>())
     return requests_->open_session(opened.body<message::OpenSession>(), from);
   requests_->execute(opened.body<message::SubmitBatch>(), f.size(), from, how);
-  requests_->answer();
   end_turn_soon();
 }
 
@@ -314,14 +313,21 @@ void seat::end_turn_soon() {
   at_end_of_turn([this] {
     turn_ends_ = false;
     requests_->end_turn();
+    requests_->answer();
     wake();
   });
 }
 
+/// An open turn answers at its end, after its entries have left. So the disks work while the
+/// answers are written to the clients' sockets. A seat that ends may not see the end of its turn.
+void seat::answer() {
+  if (!turn_ends_ || phase_ == phase::ending) requests_->answer();
+}
+
 void seat::disks_have_more() {
   exchange_->durable();
-  requests_->answer();
   disk_has_more();
+  answer();
   may_end();
 }
 

@@ -124,6 +124,7 @@ class seat : public node_actor, private inspected {
   void copy_records();
   void take_records(message::RecordsPart::Reader part, const us::sender& from);
   void end_turn_soon();
+  void answer();
   void disks_have_more();
   void conflict(const versions::conflict& met);
   void report(const us::sender& to);

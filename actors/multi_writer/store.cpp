@@ -19,6 +19,10 @@ constexpr epoch only_epoch{1};
 /// Each entry tells of that many at most what its writer had seen of them.
 constexpr std::size_t loose_origins_max = 64;
 
+constexpr std::size_t read_ahead = 160;  ///< entries of a bundle
+/// The memory of longer notes is given back: each entry that was read could keep megabytes.
+constexpr std::size_t notes_kept_bytes = 1024;
+
 /// Those entries of a bundle alone: the others were applied before, or cannot be yet.
 entry_bytes only(std::string_view bundle, const bundle_range& range,
                  const versions::landmarks& known) {
@@ -119,11 +123,8 @@ versions::dot store::write(const versions::request_view& what,
     write_entry({});
   }
   begin_entry(what.now_ms());
-  entry_.changes = what.changes(entry_.id);
-  if (notes) {
-    encode(*notes, entry_.changes, notes_);
-    entry_.notes = notes_;
-  }
+  entry_.changes = what.changes(entry_.id, std::move(entry_.changes));
+  if (notes) encode(*notes, entry_.changes, entry_.notes);
   write_entry(notes);
   const auto id = entry_.id;
   if (turn_->size() >= limits_.bundle_bytes) (void)end_turn();
@@ -138,7 +139,7 @@ void store::begin_entry(std::int64_t now_ms) {
   entry_.stamp = clock_.next(now_ms);
   entry_.node = node_;
   entry_.seen = records_.applied();
-  entry_.notes = {};
+  entry_.notes.clear();
 }
 
 void store::write_entry(const std::optional<request_notes>& notes) {
@@ -147,12 +148,12 @@ void store::write_entry(const std::optional<request_notes>& notes) {
   if (!turn_) {
     turn_ = std::make_shared<std::string>();
     turn_->reserve(turn_bytes_);
-    writer_.emplace(*turn_);
+    writer_.emplace(*turn_, notes_form_);
     turn_range_ = {origin_, entry_.id.number, 0};
   }
   writer_->add(entry_);
   turn_range_.last = entry_.id.number;
-  note(entry_, notes);
+  note(entry_, notes, next_index());
 }
 
 bool store::end_turn() {
@@ -188,14 +189,15 @@ void store::came_whole() {
   changed_at_.fill(whole_until_);
 }
 
-void store::note(const versions::entry& applied, const std::optional<request_notes>& of) {
+void store::note(const versions::entry& applied, const std::optional<request_notes>& of,
+                 log_index place) {
   if (of && requests_.note(applied, *of) && notes_answers_)
     executed_.push_back({of->session, of->sequence});
   for (const auto& each : applied.changes)
     if (each.kind == versions::change_kind::clear)
-      changed_at_.fill(next_index());
+      changed_at_.fill(place);
     else
-      changed_at_[cell_of(each.key)] = next_index();
+      changed_at_[cell_of(each.key)] = place;
 }
 
 void store::doubt_origin() {
@@ -207,20 +209,27 @@ void store::doubt_origin() {
 /// take longer than all else. Errors: those of `f`, and what is malformed, once all before it was
 /// told.
 status store::each_entry(std::string_view bundle, const entry_function& f) {
-  read_.resize(32);
   versions::bundle_reader reader{bundle, records_.landmarks()};
   result<bool> more = true;
-  while (more && *more) {
+  for (bool first = true; more && *more; first = false) {
     std::size_t count = 0;
-    keys_.clear();
-    while (count < read_.size() && (more = reader.next(read_[count])) && *more)
-      for (const auto& each : read_[count++].changes) keys_.push_back(each.key);
-    records_.expect(keys_);
-    for (std::size_t i = 0; i < count; ++i) {
-      const auto go_on = f(read_[i]);
-      if (!go_on) return go_on.error();
-      if (!*go_on) return done{};
+    hashes_.clear();
+    for (; count < read_ahead; ++count) {
+      if (count == read_.size()) read_.emplace_back();
+      if (more = reader.next(read_[count]); !more || !*more) break;
+      for (const auto& each : read_[count].changes) hashes_.push_back(key_hash(each.key));
     }
+    entries all{read_.data(), first && more && !*more ? count : 0};
+    records_.expect(hashes_);
+    for (std::size_t i = 0; i < count; ++i) {
+      const auto go_on = f(read_[i], std::exchange(all, {}));
+      if (!go_on || !*go_on) {
+        more = go_on;
+        break;
+      }
+    }
+    for (auto& each : std::span{read_}.first(count))
+      if (each.notes.capacity() > notes_kept_bytes) std::string{}.swap(each.notes);
   }
   return more ? status{done{}} : more.error();
 }
@@ -229,30 +238,38 @@ store::taken store::take(entry_bytes bundle, std::vector<versions::conflict>& co
   (void)end_turn();
   bundle_range range;  // of what was new
   taken ended;
-  const auto read = each_entry(*bundle, [&](const versions::entry& next) -> result<bool> {
-    const auto id = next.id;
-    if (!range.none() && id != versions::dot{range.origin, range.last + 1})
-      return failure{errc::corrupted, "a bundle has entries of several origins, or a gap"};
-    const auto applied = records_.apply(next, &conflicts);
-    if (!applied) return applied.error();
-    if (*applied == versions::verdict::early) ended.early = id;
-    if (*applied == versions::verdict::applied) {
-      took(next);
-      range = {id.origin, range.none() ? id.number : range.first, id.number};
-    }
-    return ended.early.none();
-  });
+  const auto place = next_index();
+  const auto read =
+      each_entry(*bundle, [&](const versions::entry& next, entries all) -> result<bool> {
+        const auto id = next.id;
+        if (!range.none() && id != versions::dot{range.origin, range.last + 1})
+          return failure{errc::corrupted, "a bundle has entries of several origins, or a gap"};
+        const auto applied = records_.apply(next, &conflicts);
+        if (!applied) return applied.error();
+        if (*applied == versions::verdict::early) ended.early = id;
+        if (*applied == versions::verdict::applied) {
+          // The disk works while the other entries are applied.
+          if (all.size() > 1 && records_.will_apply_rest(all))
+            append(bundle, {id.origin, id.number, all.back().id.number});
+          took(next, place);
+          range = {id.origin, range.none() ? id.number : range.first, id.number};
+        }
+        return ended.early.none();
+      });
   if (!read) ended.wrong = read.error().text;
   ended.applied = !range.none();
-  if (!ended.applied) return ended;
-  if (!read || !ended.early.none()) bundle = only(*bundle, range, records_.landmarks());
+  const bool whole = read && ended.early.none();
+  const bool logged = place != next_index();
+  ensure(whole || !logged, range.first, range.last);
+  if (!ended.applied || logged) return ended;
+  if (!whole) bundle = only(*bundle, range, records_.landmarks());
   append(std::move(bundle), range);
   return ended;
 }
 
-void store::took(const versions::entry& theirs) {
+void store::took(const versions::entry& theirs, log_index place) {
   clock_.heard(theirs.stamp);
-  note(theirs, read_notes(theirs.notes));
+  note(theirs, read_notes(theirs.notes), place);
   // Made by a former seat here, and lost by the disk. Only with its answer it would be known.
   if (!notes_answers_ && theirs.node == node_) requests_.forget_until(theirs.stamp);
 }

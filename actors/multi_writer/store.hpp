@@ -29,6 +29,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -116,6 +117,8 @@ class store {
                       const std::optional<request_notes>& notes);
   /// Appends the turn's bundle to the log; true: there was one.
   bool end_turn();
+  /// Of the next bundles. Every replica has to be able to read them.
+  void write_notes_as(versions::notes_form form) { notes_form_ = form; }
   /// The next entry is stamped later than that.
   void heard(versions::stamp of) { clock_.heard(of); }
   versions::stamp latest_stamp() const { return clock_.last(); }
@@ -193,15 +196,17 @@ class store {
   status merge_parts(const std::vector<entry_bytes>& parts);
   status merge_piece(std::string_view piece);
   void contest(std::vector<versions::conflict> met);
-  /// False: enough.
-  using entry_function = std::function<result<bool>(const versions::entry&)>;
+  using entries = std::span<const versions::entry>;
+  /// False: enough. `all`: with the first entry of a short bundle, all of its entries; else empty.
+  using entry_function = std::function<result<bool>(const versions::entry&, entries all)>;
   status each_entry(std::string_view bundle, const entry_function& f);
   result<read_bundle> apply_bundle(std::string_view bundle);
   void begin_entry(std::int64_t now_ms);
   void write_entry(const std::optional<request_notes>& notes);
   void came_whole();
-  void took(const versions::entry& theirs);
-  void note(const versions::entry& applied, const std::optional<request_notes>& of);
+  void took(const versions::entry& theirs, log_index place);
+  void note(const versions::entry& applied, const std::optional<request_notes>& of,
+            log_index place);
   void append(entry_bytes record, const bundle_range& range = {});
   void wrote(log_index durable);
   void forget_copied();
@@ -230,12 +235,12 @@ class store {
   versions::origin_id origin_;
   // Their memory is used again.
   versions::entry entry_;               ///< that is being made
-  std::string notes_;                   ///< of that entry
   std::vector<versions::entry> read_;   ///< of a bundle
-  std::vector<std::string_view> keys_;  ///< that these change
+  std::vector<std::uint64_t> hashes_;   ///< of the keys that these change
   std::shared_ptr<std::string> turn_;
   std::size_t turn_bytes_ = 0;  ///< of the next one, as it seems
   std::optional<versions::bundle_writer> writer_;
+  versions::notes_form notes_form_ = versions::notes_form::whole;
   bundle_range turn_range_;
   /// By a part of the keys each: where the newest change of any of them lies in the log.
   std::array<log_index, cells> changed_at_{};

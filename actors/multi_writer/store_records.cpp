@@ -122,7 +122,7 @@ void store::contest(std::vector<versions::conflict> met) {
 result<store::read_bundle> store::apply_bundle(std::string_view bundle) {
   read_bundle found;
   std::vector<versions::conflict> conflicts;
-  const auto read = each_entry(bundle, [&](const versions::entry& next) -> result<bool> {
+  const auto read = each_entry(bundle, [&](const versions::entry& next, entries) -> result<bool> {
     const auto applied = records_.apply(next, &conflicts);
     if (!applied) return applied.error();
     if (found.range.none()) found.range = {next.id.origin, next.id.number, 0};

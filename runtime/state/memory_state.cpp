@@ -65,16 +65,14 @@ class memory_state final : public state {
     return slot_table::read(block).value;
   }
   void apply(std::span<const state_change> changes, const entry_id& of) override {
+    applied_ = of;
+    if (changes.size() == 1) return make(changes[0], key_hash(changes[0].key));
     hashes_.clear();
     for (const auto& change : changes) hashes_.push_back(key_hash(change.key));
     // What a change will read is fetched while the changes before it are made.
     fetch(hashes_, [&](std::size_t at) { make(changes[at], hashes_[at]); });
-    applied_ = of;
   }
-  void expect(std::span<const std::string_view> keys) const {
-    std::vector<std::uint64_t> hashes;
-    hashes.reserve(keys.size());
-    for (const auto key : keys) hashes.push_back(key_hash(key));
+  void expect(std::span<const std::uint64_t> hashes) const {
     // Each step reads what the one before it has asked for, which takes a while to come.
     for (const auto hash : hashes) tables_.fetch(slot_of_hash(hash));
     for (const auto hash : hashes) fetch_cells(hash);
@@ -108,7 +106,6 @@ class memory_state final : public state {
   template <class Then>
   void fetch(std::span<const std::uint64_t> hashes, Then&& then) const {
     const auto count = hashes.size();
-    if (count == 1) return then(0);
     for (std::size_t i = 0; i < count + 4 * stride; ++i) {
       if (i < count) tables_.fetch(slot_of_hash(hashes[i]));
       if (const auto at = i - stride; at < count) fetch_cells(hashes[at]);
@@ -164,8 +161,8 @@ std::unique_ptr<state> make_memory_state() {
   return std::make_unique<memory_state>();
 }
 
-void expect_lookups(const state& in, std::span<const std::string_view> keys) {
-  static_cast<const memory_state&>(in).expect(keys);
+void expect_lookups(const state& in, std::span<const std::uint64_t> hashes) {
+  static_cast<const memory_state&>(in).expect(hashes);
 }
 
 }  // namespace us

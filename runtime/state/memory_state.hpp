@@ -14,8 +14,8 @@ namespace us {
 
 std::unique_ptr<state> make_memory_state();
 
-/// These keys are looked up next. What that will read is fetched now: one lookup after another
-/// would wait for memory each time. `in`: made by make_memory_state().
-void expect_lookups(const state& in, std::span<const std::string_view> keys);
+/// The keys with these key_hash() are looked up next. What that will read is fetched now: one
+/// lookup after another would wait for memory each time. `in`: made by make_memory_state().
+void expect_lookups(const state& in, std::span<const std::uint64_t> hashes);
 
 }  // namespace us

@@ -1,6 +1,7 @@
 #include "runtime/state/slot_table.hpp"
 
 #include "messages/memory.hpp"
+#include "runtime/state/state.hpp"
 
 #include <xxhash.h>
 

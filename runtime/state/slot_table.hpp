@@ -77,7 +77,4 @@ class slot_table {
   std::uint32_t count_ = 0;
 };
 
-/// Spreads keys over slots (low bits) and over a slot's cells (higher bits).
-std::uint64_t key_hash(std::string_view key);
-
 }  // namespace us

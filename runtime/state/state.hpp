@@ -52,6 +52,9 @@ class state_failure : public std::runtime_error {
   failure why_;
 };
 
+/// Spreads keys over slots (low bits) and over a slot's cells (higher bits).
+std::uint64_t key_hash(std::string_view key);
+
 class state {
  public:
   static constexpr std::uint32_t slots = 16384;

@@ -4,22 +4,30 @@
 #include "runtime/versions/numbers.hpp"
 
 #include <algorithm>
+#include <bit>
 
 // A bundle: format (1 byte), then entries. An origin is told by its place among those that the
 // bundle has named so far, from 1; 0: a new one, whose 8 bytes follow. An entry:
-//   origin; of its first one in the bundle the node's name, and in the second format whether what it
-//   had seen goes by a landmark (1 byte), and that one's origin and number;
-//   number - the one before it in the bundle - 1; stamp - the one before it in the bundle (zigzag);
-//   how many origins it has seen more of than the entry before it of the same origin, or than the
-//   landmark covers; of each the origin, and how many entries more; its own origin is left out;
-//   how many changes; of each a byte (kind, what base it has, whether it settles), key, value,
-//   base; notes.
+//   origin; of its first one in the bundle the node's name, and in the second format whether what
+//   it had seen goes by a landmark (1 byte), and that one's origin and number; number - the one
+//   before it in the bundle - 1; stamp - the one before it in the bundle (zigzag); how many origins
+//   it has seen more of than the entry before it of the same origin, or than the landmark covers;
+//   of each the origin, and how many entries more; its own origin is left out; how many changes; of
+//   each a byte (kind, what base it has, whether it settles), key, value, base; notes.
+// The third format is the second with other notes: their length; a bit for each of their words
+// (8 bytes) that differs from the word that notes had there last, or from 0; these words. Notes of
+// more than 512 bytes follow their length as they are.
 
 namespace us::versions {
 namespace {
 
-constexpr char plain_format = 1;
-constexpr char landmark_format = 2;
+constexpr unsigned char plain_format = 1;
+constexpr unsigned char landmark_format = 2;
+constexpr unsigned char difference_format = 3;
+
+constexpr std::size_t words_of(std::size_t bytes) {
+  return (bytes + sizeof(std::uint64_t) - 1) / sizeof(std::uint64_t);
+}
 
 enum base_form : unsigned char { no_base = 0, own_base = 0x10, other_base = 0x20 };
 constexpr unsigned char kind_bits = 0x0f;
@@ -31,6 +39,12 @@ bool has_key(change_kind kind) {
 }
 bool has_value(change_kind kind) {
   return kind == change_kind::put || kind == change_kind::merge;
+}
+
+/// f(position) for each bit that is set, the lowest first.
+template <class F>
+void each_bit(std::uint64_t bits, F&& f) {
+  for (; bits != 0; bits &= bits - 1) f(static_cast<std::size_t>(std::countr_zero(bits)));
 }
 
 template <class Origins>
@@ -45,10 +59,10 @@ std::size_t place_of(const Origins& origins, origin_id origin) {
 std::size_t bundle_writer::put_origin(origin_id origin) {
   const auto at = place_of(origins_, origin);
   if (at < origins_.size()) {
-    put_number(at + 1, to_);
+    out_.number(at + 1);
   } else {
-    put_number(0, to_);
-    put_fixed(origin.value, to_);
+    out_.number(0);
+    out_.fixed(origin.value);
     origins_.push_back({origin, 0, {}});
   }
   return at;
@@ -58,58 +72,73 @@ void bundle_writer::add(const entry& next) {
   ensure(next.id.number > 0 && next.id.number <= number_max, next.id.number);
   ensure(next.seen[next.id.origin] == next.id.number - 1, next.id.number);
   if (format_ == 0)
-    to_.push_back(format_ = next.seen.base() == nullptr ? plain_format : landmark_format);
+    out_.byte(format_ = notes_form_ == notes_form::difference ? difference_format
+                        : next.seen.base() != nullptr         ? landmark_format
+                                                              : plain_format);
   const auto writer = put_origin(next.id.origin);
   const auto before = origins_[writer].number;
   ensure(before < next.id.number, before, next.id.number);
-  if (before == 0) put_text(next.node.substr(0, node_name_bytes_max), to_);
-  if (before == 0 && format_ == landmark_format) put_landmark(writer, next.seen.base());
-  put_number(next.id.number - before - 1, to_);
-  put_signed(static_cast<std::int64_t>(next.stamp.value - stamp_.value), to_);
+  if (before == 0) out_.text(next.node.substr(0, node_name_bytes_max));
+  if (before == 0 && format_ >= landmark_format) put_landmark(writer, next.seen.base());
+  out_.number(next.id.number - before - 1);
+  out_.signed_number(static_cast<std::int64_t>(next.stamp.value - stamp_.value));
   stamp_ = next.stamp;
   put_seen(writer, next);
-  put_number(next.changes.size(), to_);
+  out_.number(next.changes.size());
   for (const auto& each : next.changes) put_change(each, next.id);
-  put_text(next.notes, to_);
+  put_notes(next.notes);
+  out_.flush();
   origins_[writer].number = next.id.number;
 }
 
 void bundle_writer::put_landmark(std::size_t writer, const landmark_ptr& base) {
-  to_.push_back(base == nullptr ? 0 : 1);
+  out_.byte(base == nullptr ? 0 : 1);
   if (base == nullptr) return;
   put_origin(base->at.origin);
-  put_number(base->at.number, to_);
+  out_.number(base->at.number);
   origins_[writer].seen = vector{base};
 }
 
 void bundle_writer::put_seen(std::size_t writer, const entry& next) {
-  auto before = std::move(origins_[writer].seen);
-  std::vector<dot> more;
-  if (!before.covers(next.seen)) {
-    more = next.seen.beyond(before).dots();
+  if (origins_[writer].seen.covers(next.seen)) {
+    out_.number(0);
+  } else {
+    auto more = next.seen.beyond(origins_[writer].seen).dots();
     std::erase_if(more, [&](const dot& each) { return each.origin == next.id.origin; });
+    out_.number(more.size());
+    for (const auto& each : more) {
+      put_origin(each.origin);
+      out_.number(each.number - origins_[writer].seen[each.origin]);
+    }
+    origins_[writer].seen.merge(next.seen);
   }
-  put_number(more.size(), to_);
-  for (const auto& each : more) {
-    put_origin(each.origin);
-    put_number(each.number - before[each.origin], to_);
-  }
-  if (!more.empty()) before.merge(next.seen);
-  before.cover(next.id);  // so that only others' entries are looked at for the next one
-  origins_[writer].seen = std::move(before);
+  origins_[writer].seen.cover(next.id);  // the next entry has seen this one
 }
 
 void bundle_writer::put_change(const change& next, const dot& of) {
   const auto form = next.base.none()                ? no_base
                     : next.base.origin == of.origin ? own_base
                                                     : other_base;
-  to_.push_back(static_cast<char>(static_cast<unsigned char>(next.kind) | form |
-                                  (next.settles ? settles_bit : 0)));
-  if (has_key(next.kind)) put_text(next.key, to_);
-  if (has_value(next.kind)) put_text(next.value, to_);
+  out_.byte(static_cast<unsigned char>(static_cast<unsigned char>(next.kind) | form |
+                                       (next.settles ? settles_bit : 0)));
+  if (has_key(next.kind)) out_.text(next.key);
+  if (has_value(next.kind)) out_.text(next.value);
   if (form == other_base) put_origin(next.base.origin);
-  if (form == other_base) put_number(next.base.number, to_);
-  if (form == own_base) put_number(of.number - next.base.number, to_);
+  if (form == other_base) out_.number(next.base.number);
+  if (form == own_base) out_.number(of.number - next.base.number);
+}
+
+void bundle_writer::put_notes(std::string_view next) {
+  if (format_ != difference_format || next.size() > sizeof notes_) return out_.text(next);
+  const auto count = words_of(next.size());
+  notes_words words;
+  if (count > 0) words[count - 1] = 0;
+  next.copy(reinterpret_cast<char*>(words.data()), next.size());
+  std::uint64_t differ = 0;
+  for (auto i = count; i-- > 0;) differ = 2 * differ + (words[i] != notes_[i] ? 1 : 0);
+  out_.number(next.size());
+  out_.number(differ);
+  each_bit(differ, [&](std::size_t i) { out_.fixed(notes_[i] = words[i]); });
 }
 
 /// Reads one entry; what is malformed shows in number_reader::sound().
@@ -123,7 +152,7 @@ class bundle_reader::parser {
     if (bundle_.origins_[writer].number == 0) {
       bundle_.origins_[writer].node = in_.text();
       in_.insist(bundle_.origins_[writer].node.size() <= node_name_bytes_max);
-      if (bundle_.format_ == landmark_format) read_landmark(writer);
+      if (bundle_.format_ >= landmark_format) read_landmark(writer);
     }
     if (!in_.sound()) return false;
     into.id = {bundle_.origins_[writer].origin,
@@ -134,7 +163,7 @@ class bundle_reader::parser {
     into.changes.clear();
     const auto changes = in_.number();
     for (std::uint64_t i = 0; i < changes && in_.sound(); ++i) into.changes.push_back(one(into.id));
-    into.notes = in_.text();
+    into.notes = notes();
     into.node = bundle_.origins_[writer].node;
     into.seen = bundle_.origins_[writer].seen;
     into.lacks = bundle_.origins_[writer].lacks;
@@ -184,6 +213,16 @@ class bundle_reader::parser {
     }
     bundle_.origins_[writer].seen.cover({id.origin, id.number - 1});
   }
+  /// Valid until the next ones are read.
+  std::string_view notes() {
+    auto& words = bundle_.notes_;
+    const auto size = in_.number();
+    if (bundle_.format_ != difference_format || size > sizeof words) return in_.bytes(size);
+    const auto differ = in_.number();
+    in_.insist(static_cast<std::size_t>(std::bit_width(differ)) <= words_of(size));
+    each_bit(differ, [&](std::size_t i) { words[i] = in_.fixed(); });
+    return {reinterpret_cast<const char*>(words.data()), size};
+  }
   change one(const dot& of) {
     const auto head = in_.byte();
     change read{static_cast<change_kind>(head & kind_bits), {}, {}, {}, (head & settles_bit) != 0};
@@ -223,8 +262,8 @@ const landmarks& bundle_reader::no_landmarks() {
 result<bool> bundle_reader::next(entry& into) {
   if (format_ == 0) {
     if (left_.empty()) return failure{errc::corrupted, "a bundle of entries has no head"};
-    format_ = left_.front();
-    if (format_ != plain_format && format_ != landmark_format)
+    format_ = static_cast<unsigned char>(left_.front());
+    if (format_ < plain_format || format_ > difference_format)
       return failure{errc::newer_format, "a bundle of entries has format " +
                                              std::to_string(static_cast<int>(format_)) +
                                              ", which this program does not know"};

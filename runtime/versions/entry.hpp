@@ -4,13 +4,15 @@
 /// its difference to those before it in the same bundle (a dozen bytes beside key and value). What
 /// the first one had seen is told by its difference to a landmark, once there is one.
 ///
-/// Keys, values, names and notes are views: of whoever made the entry, or of the bundle's bytes.
+/// Keys, values and names are views: of whoever made the entry, or of the bundle's bytes.
 /// Errors: what a bundle says is checked, since it comes from peers and disks.
 
 #include "runtime/error.hpp"
+#include "runtime/versions/numbers.hpp"
 #include "runtime/versions/stamp.hpp"
 #include "runtime/versions/vector.hpp"
 
+#include <array>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,7 +43,7 @@ struct entry {
   /// before it, always.
   vector seen;
   std::vector<change> changes;  ///< in order: a later one replaces what an earlier one did
-  std::string_view notes;       ///< the pattern's own: replies, requests for the loss journal
+  std::string notes;            ///< the pattern's own: replies, requests for the loss journal
   /// As read: a landmark that its reader does not know; `seen` has only what is beyond it.
   dot lacks = {};
 
@@ -54,10 +56,20 @@ struct entry {
 
 constexpr std::size_t node_name_bytes_max = 255;
 
+/// How a bundle has the notes of its entries.
+enum class notes_form : unsigned char {
+  whole,      ///< every program reads this
+  difference  ///< only what differs from the notes before; older programs refuse such a bundle
+};
+
+/// What the next notes are compared with. Longer notes are always written whole.
+using notes_words = std::array<std::uint64_t, 64>;
+
 class bundle_writer {
  public:
   /// A bundle that begins at the end of `to`, which stays as it is but for what add() appends.
-  explicit bundle_writer(std::string& to) : to_(to) {}
+  explicit bundle_writer(std::string& to, notes_form notes = notes_form::whole)
+      : out_(to), notes_form_(notes) {}
   /// Entries of one origin in their order; those of several may be mixed.
   void add(const entry& next);
 
@@ -71,11 +83,14 @@ class bundle_writer {
   void put_landmark(std::size_t writer, const landmark_ptr& base);
   void put_seen(std::size_t writer, const entry& next);
   void put_change(const change& next, const dot& of);
+  void put_notes(std::string_view next);
 
-  std::string& to_;
-  char format_ = 0;  ///< 0: nothing is written yet
+  number_writer out_;
+  notes_form notes_form_;
+  unsigned char format_ = 0;  ///< 0: nothing is written yet
   std::vector<origin_state> origins_;
   versions::stamp stamp_;
+  notes_words notes_{};
 };
 
 class bundle_reader {
@@ -100,9 +115,10 @@ class bundle_reader {
 
   std::string_view left_;
   const landmarks& known_;
-  char format_ = 0;  ///< 0: nothing is read yet
+  unsigned char format_ = 0;  ///< 0: nothing is read yet
   std::vector<origin_state> origins_;
   versions::stamp stamp_;
+  notes_words notes_{};
 };
 
 }  // namespace us::versions

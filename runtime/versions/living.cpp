@@ -41,24 +41,32 @@ living take_one(std::string_view& left) {
 living_records::living_records() : state_(make_memory_state()) {}
 
 std::optional<std::uint64_t> living_records::tag(const dot& entry, std::string_view node) {
-  const auto known = places_.find(entry.origin.value);
-  auto place = known == places_.end() ? writers_.size() : known->second;
-  if (known == places_.end()) {
-    if (!free_.empty()) {
-      place = free_.back();
-      free_.pop_back();
-    } else if (place == writers_max) {
-      return std::nullopt;
-    } else {
-      writers_.emplace_back();
-    }
-    writers_[place] = {entry.origin, std::string{node}};
-    places_[entry.origin.value] = static_cast<std::uint16_t>(place);
-    ++new_writers_;
+  if (last_place_ >= writers_.size() || writers_[last_place_].origin != entry.origin) {
+    const auto place = place_of(entry.origin, node);
+    if (!place) return std::nullopt;
+    last_place_ = *place;
   }
-  if (writers_[place].node != node) return std::nullopt;
-  writers_[place].named = true;
-  return std::uint64_t{place} << 48 | entry.number;
+  if (writers_[last_place_].node != node) return std::nullopt;
+  writers_[last_place_].named = true;
+  return std::uint64_t{last_place_} << 48 | entry.number;
+}
+
+/// Gives a new origin a place. nullopt: the table is full.
+std::optional<std::size_t> living_records::place_of(origin_id origin, std::string_view node) {
+  if (const auto known = places_.find(origin.value); known != places_.end()) return known->second;
+  auto place = writers_.size();
+  if (!free_.empty()) {
+    place = free_.back();
+    free_.pop_back();
+  } else if (place == writers_max) {
+    return std::nullopt;
+  } else {
+    writers_.emplace_back();
+  }
+  writers_[place] = {origin, std::string{node}};
+  places_[origin.value] = static_cast<std::uint16_t>(place);
+  ++new_writers_;
+  return place;
 }
 
 /// Two copies may be under way: whichever piece follows the last one that was walked counts.
@@ -108,8 +116,8 @@ void living_records::read_in(std::string_view bytes, std::vector<living>& into) 
   for (auto left = bytes.substr(2 * word); !left.empty();) into.push_back(take_one(left));
 }
 
-void living_records::expect(std::span<const std::string_view> keys) const {
-  expect_lookups(*state_, keys);
+void living_records::expect(std::span<const std::uint64_t> hashes) const {
+  expect_lookups(*state_, hashes);
 }
 
 std::optional<living_records::held> living_records::find(std::string_view key) const {

@@ -63,7 +63,7 @@ class living_records {
 
   std::uint64_t size() const { return state_->size(); }
   /// See expect_lookups().
-  void expect(std::span<const std::string_view> keys) const;
+  void expect(std::span<const std::uint64_t> hashes) const;
   /// As state::walk(): f(key, what find() gives).
   template <class F>
   std::uint32_t walk(std::uint32_t from, walk_budget& budget, F&& f) const {
@@ -88,12 +88,14 @@ class living_records {
 
   static held held_in(std::string_view bytes);
   static void read_in(std::string_view bytes, std::vector<living>& into);
+  std::optional<std::size_t> place_of(origin_id origin, std::string_view node);
   void sort(std::vector<living>& versions) const;
   void make(const state_change& change) { state_->apply({&change, 1}, {}); }
 
   std::unique_ptr<state> state_;
   std::vector<writer> writers_;
   std::vector<std::uint16_t> free_;  ///< places in writers_
+  std::size_t last_place_ = 0;       ///< that tag() used: the next entry is mostly of that origin
   std::uint32_t walked_to_ = 0;      ///< 0: no walk has begun
   std::size_t new_writers_ = 0;
   std::unordered_map<std::uint64_t, std::uint16_t> places_;  ///< of origins in writers_

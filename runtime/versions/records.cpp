@@ -101,6 +101,20 @@ result<verdict> records::apply(const entry& next, std::vector<conflict>* conflic
   return verdict::applied;
 }
 
+/// In a bundle, the entries of one origin share node and landmark, and the last has seen the most.
+bool records::will_apply_rest(std::span<const entry> bundle) const {
+  const auto merges = [](const change& c) { return c.kind == change_kind::merge; };
+  auto id = bundle.front().id;
+  if (!settled()) return false;
+  for (const auto& each : bundle.subspan(1)) {
+    ++id.number;
+    if (each.id != id || std::ranges::any_of(each.changes, merges)) return false;
+  }
+  auto then = applied_;
+  then.cover(id);
+  return then.covers(bundle.back().seen);
+}
+
 /// Before anything is changed: what is malformed changes nothing.
 status records::read_merges(const entry& next) {
   merges_.clear();

@@ -63,8 +63,8 @@ class records {
   };
   shown get(std::string_view key) const;
   bool has(std::string_view key) const { return living_.find(key).has_value(); }
-  /// They are looked up or written next: costs less than waiting for memory at each.
-  void expect(std::span<const std::string_view> keys) const { living_.expect(keys); }
+  /// The keys with these key_hash() are looked up or written next: see expect_lookups().
+  void expect(std::span<const std::uint64_t> hashes) const { living_.expect(hashes); }
   /// All living versions, what is shown first. Of a record in parts none.
   std::vector<version> all(std::string_view key) const;
   /// What there is of a record, all versions and what was added: the same text wherever the same
@@ -96,6 +96,9 @@ class records {
   /// An entry of this replica or of another. The writes that it met and had not seen are added to
   /// `conflicts`.
   result<verdict> apply(const entry& next, std::vector<conflict>* conflicts = nullptr);
+  /// Whether apply() is certain to apply all entries of one bundle, now that it has applied the
+  /// first. False also where that would take long to find out.
+  bool will_apply_rest(std::span<const entry> bundle) const;
   /// Every replica has applied this much: what was kept for those that had not is forgotten.
   void have_all(const vector& everywhere);
   /// How many sums of what was taken are kept for replicas that may not know it.

@@ -170,8 +170,9 @@ std::size_t request_view::bytes() const {
   return sum;
 }
 
-std::vector<change> request_view::changes(const dot& of) const {
-  std::vector<change> all;
+std::vector<change> request_view::changes(const dot& of, std::vector<change> used) const {
+  auto all = std::move(used);
+  all.clear();
   all.reserve(made_.all().size());
   if (made_.cleared()) {
     add_taken(all);

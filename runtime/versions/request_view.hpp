@@ -38,8 +38,9 @@ class request_view : public request_records {
   /// Of a record that is there: the same at every replica that shows the same version.
   std::uint64_t mark(std::string_view key) override;
 
-  /// For the entry `of`: at most one for each record. Views of this.
-  std::vector<change> changes(const dot& of) const;
+  /// For the entry `of`: at most one for each record. Views of this. The memory of `used` is
+  /// used again.
+  std::vector<change> changes(const dot& of, std::vector<change> used = {}) const;
   bool changed() const { return !made_.empty(); }
   bool only_erases() const { return made_.only_erases(); }
   std::size_t bytes() const;  ///< of what it changes

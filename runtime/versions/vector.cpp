@@ -7,20 +7,6 @@
 #include <utility>
 
 namespace us::versions {
-namespace {
-
-/// 0: none.
-std::uint64_t number_in(const std::vector<dot>& all, origin_id origin) {
-  const auto at = std::ranges::lower_bound(all, origin, {}, &dot::origin);
-  return at != all.end() && at->origin == origin ? at->number : 0;
-}
-
-}  // namespace
-
-std::uint64_t vector::operator[](origin_id origin) const {
-  const auto number = number_in(last_, origin);
-  return number > 0 || base_ == nullptr ? number : number_in(base_->last, origin);
-}
 
 bool vector::covers(const vector& other) const {
   if (base_ != other.base_) {
@@ -125,6 +111,16 @@ std::optional<vector> vector::decode(std::string_view& from) {
   }
   if (!in.sound()) return std::nullopt;
   return read;
+}
+
+bool vector::continues(std::string_view earlier, std::string_view later) {
+  number_reader before{earlier};
+  number_reader after{later};
+  auto count = before.number();
+  after.insist(after.number() == count);
+  for (; count > 0 && after.sound(); --count)
+    after.insist(after.fixed() == before.fixed() && after.number() >= before.number());
+  return before.sound() && after.sound();
 }
 
 void landmarks::add(landmark_ptr next) {

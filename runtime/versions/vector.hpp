@@ -9,6 +9,7 @@
 /// sent. What a vector covers stays exact: nothing is forgotten, and an entry that an old copy of a
 /// disk brings back is known for what it is.
 
+#include <algorithm>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
@@ -57,7 +58,10 @@ class vector {
   explicit vector(landmark_ptr base) : base_(std::move(base)) {}
 
   /// The number of the last entry of an origin; 0: none.
-  std::uint64_t operator[](origin_id origin) const;
+  std::uint64_t operator[](origin_id origin) const {
+    const auto number = number_in(last_, origin);
+    return number > 0 || base_ == nullptr ? number : number_in(base_->last, origin);
+  }
   bool covers(const dot& entry) const { return (*this)[entry.origin] >= entry.number; }
   bool covers(const vector& other) const;
   /// Adds an entry with all of its origin before it.
@@ -89,8 +93,17 @@ class vector {
   /// Takes what encode() wrote off the front of `from`. nullopt: malformed. Needs no more memory
   /// than twice the bytes that are there, whatever these say.
   static std::optional<vector> decode(std::string_view& from);
+  /// Whether two encoded vectors name the same origins, and `later` covers `earlier`. Allocates
+  /// nothing. False if one is malformed.
+  static bool continues(std::string_view earlier, std::string_view later);
 
  private:
+  /// 0: none.
+  static std::uint64_t number_in(const std::vector<dot>& all, origin_id origin) {
+    const auto at = std::ranges::lower_bound(all, origin, {}, &dot::origin);
+    return at != all.end() && at->origin == origin ? at->number : 0;
+  }
+
   landmark_ptr base_;
   std::vector<dot> last_;  ///< beyond base_, by origin; no number is 0
 };

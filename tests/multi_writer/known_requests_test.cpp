@@ -56,7 +56,7 @@ TEST(RequestNotes, SayHowTheRequestWasAnswered) {
 
 // SET k VALUE: its entry has the value once. Who does not know that finds no request in the notes.
 TEST(RequestNotes, LeaveOutWhatTheRecordHas) {
-  const std::string value(100, 'v');
+  const std::string value(104, 'v');
   const std::string body = "SET k " + value;
   const std::string record = "expires " + value;
   const auto notes = encode({here, {3}, 7, body, request_notes::answer{{1}, "OK"}});

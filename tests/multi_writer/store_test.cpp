@@ -102,6 +102,42 @@ class node {
   group of_{.service = service{"n"}, .directory = "n/leaders/log"};
 };
 
+// A bundle may go to the disk before all of it is applied. A log that had an entry which cannot be
+// applied would count as damaged at the next start.
+TEST(Store, LogsOfABundleOnlyWhatCanBeApplied) {
+  using versions::entry;
+  const std::vector<std::pair<std::function<void(entry&)>, std::uint64_t>> last_entries{
+      {[](entry&) {}, 3},
+      {[](entry& early) {
+         early.seen.cover({{8}, 1});
+       },
+       2},
+      {[](entry& after_gap) {
+         after_gap.seen.cover({{7}, after_gap.id.number++});
+       },
+       2},
+      {[](entry& malformed) { malformed.changes[0].kind = versions::change_kind::merge; }, 2}};
+  for (const auto& [alter, applied] : last_entries) {
+    auto bundle = std::make_shared<std::string>();
+    versions::bundle_writer writer{*bundle};
+    entry next{{{7}, 0}, {1}, "b", {}, {{versions::change_kind::put, "k", "\xff", {}}}, {}};
+    for (int i = 1; i <= 3; ++i) {
+      next.seen.cover(next.id);
+      ++next.id.number;
+      if (i == 3) alter(next);
+      writer.add(next);
+    }
+    node a{"a"};
+    std::vector<versions::conflict> met;
+    (void)a.own->take(bundle, met);
+    EXPECT_EQ(a.own->changed_at("k"), a.own->log().last_index());
+    a.jobs->run_all();
+    EXPECT_EQ(a.own->on_disk()[{7}], applied);
+    a.open();
+    EXPECT_EQ(a.own->records().applied()[{7}], applied);
+  }
+}
+
 // Only a second reading at the same place shows that it is the disk.
 TEST(Store, EndsWhenOldEntriesAreDamaged) {
   node a{"a"};

@@ -109,6 +109,22 @@ landmark_ptr mark(const vector& of) {
 }
 
 // Whatever they rest on, vectors say the same as without.
+TEST(Vector, ContinuesOneOfTheSameOriginsThatItCovers) {
+  const auto encoded = [](std::initializer_list<dot> dots) {
+    vector all;
+    for (const auto& each : dots) all.cover(each);
+    std::string bytes;
+    all.encode(bytes);
+    return bytes;
+  };
+  const auto before = encoded({{{1}, 5}, {{2}, 300}});
+  EXPECT_TRUE(vector::continues(before, encoded({{{1}, 5}, {{2}, 301}})));
+  EXPECT_FALSE(vector::continues(before, encoded({{{1}, 4}, {{2}, 301}})));
+  EXPECT_FALSE(vector::continues(before, encoded({{{1}, 5}, {{3}, 301}})));
+  EXPECT_FALSE(vector::continues(before, encoded({{{1}, 5}})));
+  EXPECT_FALSE(vector::continues(before.substr(0, 12), before));
+}
+
 TEST(Vector, SaysTheSameByALandmark) {
   const auto old = many(100);
   auto more = old;

@@ -33,9 +33,9 @@ std::vector<entry> some_entries() {
       entry_of({{1}, 6}, seen_b, {})};
 }
 
-std::string bundle_of(const std::vector<entry>& entries) {
+std::string bundle_of(const std::vector<entry>& entries, notes_form notes = notes_form::whole) {
   std::string bytes;
-  bundle_writer to{bytes};
+  bundle_writer to{bytes, notes};
   for (const auto& each : entries) to.add(each);
   return bytes;
 }
@@ -55,9 +55,8 @@ void expect_same(const entry& read, const entry& written) {
   }
 }
 
-TEST(Bundle, GivesBackItsEntries) {
-  const auto entries = some_entries();
-  const auto bytes = bundle_of(entries);
+void expect_back(const std::vector<entry>& entries, notes_form notes) {
+  const auto bytes = bundle_of(entries, notes);
   bundle_reader from{bytes};
   entry read;
   for (const auto& each : entries) {
@@ -67,6 +66,24 @@ TEST(Bundle, GivesBackItsEntries) {
   }
   const auto last = from.next(read);
   EXPECT_TRUE(last && !*last);
+}
+
+TEST(Bundle, GivesBackItsEntries) {
+  for (const auto notes : {notes_form::whole, notes_form::difference})
+    expect_back(some_entries(), notes);
+}
+
+TEST(Bundle, GivesBackNotesOfAnyLengthByTheirDifferences) {
+  std::mt19937_64 random{1};
+  std::vector<entry> entries;
+  std::string text(600, '\0');
+  for (std::uint64_t number = 1; number < 5000; ++number) {
+    text[random() % text.size()] = static_cast<char>(random());
+    entries.push_back(entry_of({{1}, number}, {}, {}));
+    entries.back().notes = text.substr(0, random() % text.size());
+  }
+  expect_back(entries, notes_form::difference);
+  EXPECT_LT(bundle_of(entries, notes_form::difference).size(), bundle_of(entries).size() / 2);
 }
 
 TEST(Bundle, SaysInAFewBytesWhatGoesOn) {
@@ -94,8 +111,7 @@ std::size_t read_all(std::string_view bytes) {
   return sum;
 }
 
-TEST(Bundle, RefusesWhatIsMalformed) {
-  const auto bytes = bundle_of(some_entries());
+void read_damaged(const std::string& bytes) {
   for (std::size_t size = 0; size < bytes.size(); ++size) {
     // A copy of just that size, so that a sanitizer sees who reads beyond it.
     const std::vector<char> part{bytes.begin(), bytes.begin() + static_cast<std::ptrdiff_t>(size)};
@@ -110,9 +126,14 @@ TEST(Bundle, RefusesWhatIsMalformed) {
   }
 }
 
+TEST(Bundle, RefusesWhatIsMalformed) {
+  for (const auto notes : {notes_form::whole, notes_form::difference})
+    read_damaged(bundle_of(some_entries(), notes));
+}
+
 TEST(Bundle, OfANewerFormatSaysSo) {
   entry read;
-  const auto found = bundle_reader{"\x03"}.next(read);
+  const auto found = bundle_reader{"\x04"}.next(read);
   ASSERT_FALSE(found);
   EXPECT_EQ(found.error().code, errc::newer_format);
   EXPECT_EQ(bundle_reader{""}.next(read).error().code, errc::corrupted);

@@ -138,6 +138,20 @@ records with_landmark() {
   return all;
 }
 
+TEST(Formats, NotesAsDifferencesAreWrittenAsEver) {
+  std::string bundle;
+  bundle_writer to{bundle, notes_form::difference};
+  entry next{{{0xa}, 1}, {1}, "a", {}, {}, "the same1"};
+  to.add(next);
+  next.seen.cover(next.id);
+  next.id.number = 2;
+  next.notes = "the same2";
+  to.add(next);
+  EXPECT_EQ(hex(bundle),
+            "03000a000000000000000161000002000009037468652073616d653100000000000000"
+            "010000000009023200000000000000");
+}
+
 TEST(Formats, EntriesThatGoByALandmarkAreWrittenAndReadAsEver) {
   auto all = with_landmark();
   const auto next = after(all, 3, {change_kind::erase, "y", {}, {}});

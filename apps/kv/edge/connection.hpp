@@ -40,6 +40,7 @@ class connection {
   /// counts.
   void saw(const us::outcome& answer) {
     session_.seen = std::max(session_.seen, answer.index);
+    if (session_.known == answer.seen) return;  // as for all answers of a batch but the first
     const bool sent = answer.age && session_.reads.who == us::read_policy::kind::bounded;
     session_.known =
         sent ? std::string{answer.seen} : us::seen_by_both(session_.known, answer.seen);

@@ -3,6 +3,7 @@
 #include "apps/kv/commands/call.hpp"
 #include "apps/kv/commands/placing.hpp"
 #include "runtime/node/node_actor.hpp"
+#include "runtime/state/state.hpp"
 
 #include <algorithm>
 
@@ -15,8 +16,8 @@ namespace {
 using us::message::Reason;
 
 // The answers of one batch leave together: nobody waits until another client's large value is on
-// the disks.
-constexpr std::size_t batch_bytes_max = 256u << 10;
+// the disks, or until all of many pipelines are.
+constexpr std::size_t batch_bytes_max = 64u << 10;
 constexpr char cross_partition_text[] =
     "CROSSSLOT Keys in request don't hash to the same slot: they are in different partitions; with "
     "the same {...} in them they are not";
@@ -277,6 +278,8 @@ void redis_broker::fill_request(std::size_t i, us::message::Request::Builder req
   request.setType(capnp::typeId<Command>());
   const auto begin = i == 0 ? 0 : draft_.ends[i - 1];
   const auto words = static_cast<unsigned>(draft_.ends[i] - begin);
+  constexpr unsigned few = 6;  // longer commands mostly have several keys
+  if (words > 1 && words <= few) request.setKeyHash(us::key_hash(draft_.arguments[begin + 1]));
   auto into = request.getBody().initAs<Command>().initArguments(words);
   for (unsigned at = 0; at < words; ++at) into.set(at, as_data(draft_.arguments[begin + at]));
 }

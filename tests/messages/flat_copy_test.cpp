@@ -1,0 +1,69 @@
+#include "messages/flat_copy.hpp"
+#include "tests/messages/frame_samples.hpp"
+
+#include <gtest/gtest.h>
+
+#include <random>
+
+#include "tests/messages/evolution_new.capnp.h"
+
+namespace us::test {
+namespace {
+
+void fill_in_order(later::Order::Builder order) {
+  order.setQuantity(3);
+  order.setItem("tea");
+  for (auto line : order.initLines(2)) {
+    line.setText("black and strong");
+    line.setOrigin("Assam");
+  }
+  order.initNotes(3).set(1, "fragile");
+}
+
+/// Empty: the body does not lie in one piece. Otherwise the copy has been compared with it.
+std::string checked_copy(const frame& f) {
+  opened_frame opened{f};
+  const auto body = opened.body<capnp::AnyStruct>();
+  std::string copy;
+  if (!flat_copy(body, copy)) return copy;
+  capnp::FlatArrayMessageReader reader{
+      kj::arrayPtr(reinterpret_cast<const capnp::word*>(copy.data()), copy.size() / 8)};
+  EXPECT_TRUE(reader.getRoot<capnp::AnyStruct>() == body);
+  return copy;
+}
+
+TEST(FlatCopy, GivesTheBytesOfTheLibrarysCopy) {
+  capnp::MallocMessageBuilder alone;
+  fill_in_order(alone.initRoot<later::Order>());
+  const auto words = capnp::messageToFlatArray(alone);
+  EXPECT_EQ(checked_copy(make_frame<later::Order>(sample_envelope(), fill_in_order)),
+            text_of(words.asBytes()));
+}
+
+TEST(FlatCopy, RefusesWhatLiesApart) {
+  const auto with_hole = make_frame<later::Order>(sample_envelope(), [](auto order) {
+    order.setItem("tea");
+    order.setItem("coffee");
+  });
+  EXPECT_EQ(checked_copy(with_hole), "");
+  EXPECT_EQ(checked_copy(make_frame<later::Order>(sample_envelope(), fill_in_order, 8)), "")
+      << "several segments";
+}
+
+TEST(FlatCopy, IsRightOrRefusedForEveryFrameThatIsAccepted) {
+  const auto sound = make_frame<later::Order>(sample_envelope(), fill_in_order);
+  std::mt19937_64 random{1};
+  int copied = 0;
+  for (int run = 0; run < 20'000; ++run) {
+    bytes damaged{sound.payload().begin(), sound.payload().end()};
+    constexpr std::size_t head = 80;  // the envelope stays, so that the body is a struct
+    for (int i = 0; i < 2; ++i)
+      damaged[head + random() % (damaged.size() - head)] ^= std::byte{1} << random() % 8;
+    frame f;
+    if (frame::decode(damaged, {}, f) == frame_error::none && !checked_copy(f).empty()) ++copied;
+  }
+  EXPECT_GT(copied, 1000);
+}
+
+}  // namespace
+}  // namespace us::test

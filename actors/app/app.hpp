@@ -24,9 +24,10 @@ namespace us {
 struct edge {
   std::string key;  ///< in [[node]]
   std::string service;
-  /// Starts it; `partitions`: of the service. Errors (port in use) are one line for a person.
+  /// Starts it, with the configuration of its service. Errors (port in use) are one line for a
+  /// person.
   std::function<result<caf::actor>(caf::actor_system&, const node_ptr&, const endpoint&,
-                                   std::uint32_t partitions)>
+                                   const service_config&)>
       start;
   /// Meant for strangers: its address may be beyond loopback without further words.
   bool open = false;

@@ -199,10 +199,10 @@ child_spec singleton_child(const node_ptr& node, const plan_ptr& plan, const sin
 
 child_spec edge_child(const node_ptr& node, const plan_ptr& plan, const edge& of,
                       const endpoint& where) {
-  return {.name = "edge " + of.key,
-          .start = [node, of, where,
-                    partitions = plan->partitions(of.service)](caf::actor_system& system) {
-            auto started = of.start(system, node, where, partitions);
+  const auto* found = plan->find(of.service);
+  const auto how = found != nullptr ? *found : service_config{};
+  return {.name = "edge " + of.key, .start = [node, of, where, how](caf::actor_system& system) {
+            auto started = of.start(system, node, where, how);
             if (!started) throw std::runtime_error{started.error().text};
             return *started;
           }};

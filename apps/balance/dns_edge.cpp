@@ -74,7 +74,7 @@ us::app make_app() {
   auto app = std::make_shared<shared>();
   us::edge dns{"dns", "",
                [app](caf::actor_system& system, const us::node_ptr& node, const us::endpoint& where,
-                     std::uint32_t) { return start(app, system, node, where); },
+                     const us::service_config&) { return start(app, system, node, where); },
                true};
   us::app made{"balance", {}, {std::move(dns)}};
   made.about = "a DNS zone for any servers, which names only those that live";

@@ -71,6 +71,17 @@ const pattern_traits& read_pattern(const toml_reader& from) {
   return pattern;
 }
 
+read_policy read_reads(const toml_reader& from, const pattern_traits& pattern) {
+  if (!pattern.chooses_reads) {
+    (void)from.choice_or("reads", {"linearizable", "quorum", "local"}, "local");
+    return {};
+  }
+  const auto policy = read_policy_of(from.text_or("reads", "quorum"));
+  if (!policy)
+    from.fail("reads", "must be quorum, all, local, or how old an answer may be, as 50ms or 2s");
+  return *policy;
+}
+
 /// 0: fsync.
 milliseconds read_sync_interval(const toml_reader& from) {
   const bool interval = from.choice_or("durability", {"fsync", "interval"}, "fsync") == "interval";
@@ -121,7 +132,7 @@ service_config read_service(const std::string& name, const toml_reader& from, co
   service_config service{.name = name,
                          .replication = pattern.pattern,
                          .acknowledge = read_acknowledge(from, pattern.acknowledge)};
-  (void)from.choice_or("reads", {"linearizable", "quorum", "local"}, "local");  // see patterns.cpp
+  service.reads = read_reads(from, pattern);
   if (from.choice_or("conflicts", {"newest", "siblings"}, "newest") == "siblings")
     service.conflicts = conflict_policy::siblings;
   service.clients_coordinate =

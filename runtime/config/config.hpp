@@ -11,6 +11,7 @@
 #include "runtime/node/timing.hpp"
 #include "runtime/service/conflict_policy.hpp"
 #include "runtime/service/partition.hpp"
+#include "runtime/service/read_policy.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -55,6 +56,8 @@ struct service_config {
   failover_pattern failover = failover_pattern::active_active;
   replication_pattern replication = replication_pattern::leader_follower;
   acknowledgement acknowledge = acknowledgement::quorum;
+  /// Leaderless: for reads that come through an edge or HTTP, and do not choose for themselves.
+  read_policy reads = {};
   conflict_policy conflicts = conflict_policy::newest;
   /// A follower that lacks an entry for longer leaves the set that "all" waits for.
   std::chrono::milliseconds in_sync_lag{1000};

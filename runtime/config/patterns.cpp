@@ -67,8 +67,6 @@ constexpr refusal by_leader_leader[]{
      "\"rocksdb\" is not available with replication = \"leader-leader\"; use \"memory\""}};
 
 constexpr refusal by_leaderless[]{
-    {"reads", "local",
-     "\"local\" is asked for by each request with replication = \"leaderless\"; leave it out"},
     {"in_sync_lag_ms", "", "\"all\" waits for every owner; leave it out"},
     {"clock_drift_ppm", "", of_one_leader},
     {"witnesses", "", "nobody votes with replication = \"leaderless\"; leave it out"},
@@ -113,7 +111,7 @@ constexpr std::array<pattern_traits, 4> patterns{{
     {replication_pattern::leader_leader, "leader-leader", acknowledgement::async, by_leader_leader,
      "/leaders", of_leaders},
     {replication_pattern::leaderless, "leaderless", acknowledgement::quorum, by_leaderless,
-     "/owners", of_owned, true},
+     "/owners", of_owned, true, true},
 }};
 
 }  // namespace

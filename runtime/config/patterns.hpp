@@ -42,6 +42,7 @@ struct pattern_traits {
   std::optional<std::string_view> files;
   pattern_words words;
   bool read_lease = false;  ///< unless the configuration says otherwise
+  bool chooses_reads = false;  ///< false: the key `reads` only states what holds anyway
 
   std::string directory(const std::string& service) const {
     return service + std::string{files.value_or("")};

@@ -290,7 +290,10 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
     reply.work(
         [reply, schema, outcome = std::move(outcome)] { reply.give(answer_of(outcome, schema)); });
   };
-  us::post(gateway, execute_request{type.id, std::move(request), std::move(answer), options});
+  const auto* how = configured(name);
+  const bool chosen = how == nullptr || options.only_reads || options.once != 0;
+  us::post(gateway, execute_request{type.id, std::move(request), std::move(answer), options,
+                                    chosen ? read_policy{} : how->reads});
 }
 
 void admin_api::change_members(const std::string& name, const http_request& request,

@@ -41,6 +41,7 @@ class gateway final : public node_actor {
   }
 
  private:
+  using reads = read_policy::kind;
   using taker = std::function<void(call_outcome)>;
   struct long_call {
     execute_request asked;
@@ -53,8 +54,35 @@ class gateway final : public node_actor {
     if (auto series = partitions_.series ? partitions_.series(call.type, body) : nullptr) {
       const auto all = std::make_shared<long_call>(long_call{call, std::move(series)});
       all->asked.options.once = 0;  // its requests are different ones, and only read
+      all->asked.options = as_read(all->asked, call.if_read.who);
       return go_on(all);
     }
+    if (call.if_read.who == reads::linearizable) return submit_as_asked(call);
+    // A write must not wait for all owners just to be told that it is none of the reads.
+    try_as_read(call, call.if_read.who == reads::all ? reads::local : call.if_read.who);
+  }
+
+  static submit_options as_read(const execute_request& call, reads who) {
+    auto options = call.options;
+    if (who == reads::linearizable) return options;
+    options.reads.who = who;
+    options.reads.staleness = call.if_read.staleness;
+    return options;
+  }
+
+  /// Only its handler knows whether a request writes. A handler that throws may have been shown old
+  /// records, so that is no answer to a write.
+  void try_as_read(const execute_request& call, reads who) {
+    submit(call.type, *call.body, as_read(call, who), [this, call, who](call_outcome o) {
+      if (o.reason == message::Reason::NOT_A_READ || o.reason == message::Reason::FAILED)
+        return submit_as_asked(call);
+      if (o.kind == outcome_kind::done && who != call.if_read.who)
+        return try_as_read(call, call.if_read.who);
+      call.into(std::move(o));
+    });
+  }
+
+  void submit_as_asked(const execute_request& call) {
     submit(call.type, *call.body, call.options,
            [into = call.into](call_outcome o) { into(std::move(o)); });
   }

@@ -34,6 +34,8 @@ struct execute_request {
   std::shared_ptr<capnp::MessageBuilder> body;  ///< left alone by the sender from now on
   std::function<void(call_outcome)> into;
   submit_options options = {};
+  /// The service's own `reads`: it holds if the request turns out to only read.
+  read_policy if_read = {};
 };
 
 actor_key gateway_key(const std::string& service);

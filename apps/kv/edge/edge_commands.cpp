@@ -52,6 +52,7 @@ void quit(edge_call& c) {
 void reset(edge_call& c) {
   c.who.name.clear();
   static_cast<terms&>(c.who) = {};
+  c.who.reads = c.facts.reads;
   c.who.queue.reset();
   c.who.watched = {};
   c.writer.simple("RESET");

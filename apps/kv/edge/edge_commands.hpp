@@ -61,6 +61,7 @@ struct edge_facts {
   std::uint64_t connections_total = 0;
   std::uint64_t commands_total = 0;
   us::time_point since{};
+  us::read_policy reads;  ///< of a new connection, and after RESET
   bool loading = false;  ///< the node still reads its disk: nothing about keys is executed
   std::shared_ptr<sent_scripts> scripts = std::make_shared<sent_scripts>();
   std::function<us::time_point()> now = [] { return us::time_point{}; };

@@ -51,6 +51,7 @@ void redis_broker::accept(const caf::io::new_connection_msg& m) {
   session who;
   who.id = ++serials_;
   who.peer = us::peer_text(socket);
+  who.reads = facts_.reads;
   who.since = node_->ports.clock->now();
   auto c = std::make_unique<client>(std::move(who));
   c->handle = m.handle;

@@ -27,7 +27,8 @@ std::size_t clients_allowed(std::size_t wanted) {
 
 us::result<caf::actor> start(redis_options options, caf::actor_system& system,
                              const us::node_ptr& node, const us::endpoint& where,
-                             std::uint32_t partitions) {
+                             const us::service_config& service) {
+  options.reads = service.reads;
   auto listener = us::listen_on(where, "redis");
   if (!listener) return listener.error();
   (void)::listen(listener->get(), backlog);
@@ -42,7 +43,7 @@ us::result<caf::actor> start(redis_options options, caf::actor_system& system,
   node->ports.log->write(us::severity::info, "redis_listens", {{"at", us::to_string(bound)}});
   caf::actor_config config{&system.middleman().backend()};
   return system.spawn_class<redis_broker, caf::no_spawn_options>(
-      config, node, options, where, partitions,
+      config, node, options, where, service.partitions,
       std::make_shared<us::owned_socket>(std::move(*listener)));
 }
 
@@ -51,8 +52,8 @@ us::result<caf::actor> start(redis_options options, caf::actor_system& system,
 us::edge redis_edge(redis_options options) {
   return {"redis", "kv",
           [options](caf::actor_system& system, const us::node_ptr& node, const us::endpoint& where,
-                    std::uint32_t partitions) {
-            return start(options, system, node, where, partitions);
+                    const us::service_config& service) {
+            return start(options, system, node, where, service);
           }};
 }
 

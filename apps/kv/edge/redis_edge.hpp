@@ -19,6 +19,7 @@ struct redis_options {
   std::size_t input_bytes_max = 256u << 20;
   /// Beyond so many commands without an outcome the edge stops reading; it goes on at half.
   std::size_t open_max = 50'000;
+  us::read_policy reads = {};  ///< of new connections; the edge takes it from the configuration
 };
 
 /// Listens where the node's key "redis" says; is a client of the service "kv".

@@ -58,6 +58,8 @@ struct Request {
   recordsWere @4 :UInt64;    # leader-follower: refused (changed) unless the records that it changes have this digest; 0: any
   keyHash @5 :UInt64;        # a hint: us::key_hash() of the record that it probably touches, which is fetched from memory
                              # ahead. A wrong one costs time only. 0: the service is asked what it touches
+  remember @6 :Bool;         # its reply is kept like that of a write, even if it only reads. A later request of its batch
+                             # changes what it reads: executed again after a failover, it would show that change
 }
 
 enum Outcome {

@@ -14,6 +14,7 @@ constexpr duration insists_for = 2s;
 }  // namespace
 
 bool misdirected_requests::hold(const frame& request, const sender& from, time_point now) {
+  if (left_.contains(from.node)) return true;
   if (const auto at = insist_until_.find(from.node);
       at != insist_until_.end() && now < at->second) {
     at->second = now + insists_for;
@@ -23,6 +24,14 @@ bool misdirected_requests::hold(const frame& request, const sender& from, time_p
   bytes_ += request.size();
   held_.push_back({request, from, now});
   return true;
+}
+
+void misdirected_requests::left(node_id node) {
+  left_.insert(node);
+  insist_until_.erase(node);
+  for (const auto& each : held_)
+    if (each.from.node == node) bytes_ -= each.request.size();
+  std::erase_if(held_, [node](const one& each) { return each.from.node == node; });
 }
 
 misdirected_requests::one misdirected_requests::take(time_point now, bool any) {

@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <deque>
 #include <map>
+#include <set>
 
 namespace us::leaderless {
 
@@ -29,6 +30,10 @@ class misdirected_requests {
   /// The next one whose time has come, or, if this owner executes them now, any; none: an empty
   /// request.
   one take(time_point now, bool any);
+  /// That node has sent its requests to another owner. They are dropped here, until it asks here
+  /// again: the other owner may be slow, and then both would execute them.
+  void left(node_id node);
+  void asked_by(node_id node) { left_.erase(node); }
   /// Another owner executes requests from now on. Who has insisted on this one before may reach it.
   void forget_insistence() { insist_until_.clear(); }
 
@@ -36,6 +41,7 @@ class misdirected_requests {
   std::size_t bytes_max_;
   std::size_t bytes_ = 0;
   std::deque<one> held_;
+  std::set<node_id> left_;
   std::map<node_id, time_point> insist_until_;
 };
 

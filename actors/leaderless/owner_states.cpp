@@ -40,6 +40,7 @@ void owner_states::heard(const member_changed& change) {
 void owner_states::heard(message::OwnerState::Reader state, const sender& from) {
   auto* of = find(from.node);
   if (of == nullptr || of->gone) return;  // its first heartbeat may come later
+  of->met = true;
   if (state.getAnswers()) of->asked = of->anew = false;
   // One that stops in order has said before that it takes no requests.
   if (state.getTable() == table_) return learn(*of, state.getAbility(), state.getEnded());
@@ -61,11 +62,12 @@ void owner_states::beat() {
       learn(each, ability::NONE);  // no heartbeat has followed what it said
 }
 
-void owner_states::ask(owner& of) {
+void owner_states::ask(owner& of, bool leaves) {
   of.asked = true;
   (void)self_.send_frame<message::WatchOwner>(
       {of.node, self_.key()}, {},
       [&](message::WatchOwner::Builder watch) {
+        watch.setLeaves(leaves);
         watch.setAnew(of.anew);
         watch.setExecutes(own_ != ability::NONE);
       },
@@ -102,11 +104,28 @@ void owner_states::say(const us::address& to, bool ended, bool answers) const {
 
 void owner_states::learn(owner& of, ability now, bool died) {
   const bool answered = std::exchange(of.able, now) != ability::NONE;
-  const auto next = leaderless::executor(owners_);
+  const auto next = choose();
   const bool same = next == executor_;
   if (!same) former_lives_ = !(died && executor_ == of.node);
+  if (auto* former = find(executor_); !same && former != nullptr && former->lives)
+    ask(*former, true);
   executor_ = next;
   if (!same || answered != (now != ability::NONE)) changed_();
+}
+
+node_id owner_states::choose() {
+  const auto first = leaderless::executor(owners_);
+  const auto missed = [this](const owner& each) {
+    return !each.met && !each.gone && each.node != self_.node().id;
+  };
+  if (first.none() || std::none_of(owners_.data(), find(first), missed)) return first;
+  if (!std::exchange(waits_, true)) {
+    self_.after(start_patience, [this] {
+      for (auto& each : owners_) each.met = true;
+      learn(owners_.front(), owners_.front().able);
+    });
+  }
+  return {};
 }
 
 std::vector<node_id> owner_states::answering() const {

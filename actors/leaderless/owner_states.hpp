@@ -5,7 +5,9 @@
 /// changes; and whoever asks it: this does when it hears the owner anew, and each second while
 /// requests come, as messages may be lost. An owner that the heartbeat monitor suspects can do
 /// nothing. So all nodes go to the same owner, but for the moments in which they have heard
-/// different things.
+/// different things. A node that has just started hears the owners one after another. It passes
+/// over none that it has not heard yet, for start_patience: two owners would get its first
+/// requests.
 
 #include "actors/leaderless/owners.hpp"
 #include "runtime/health/member.hpp"
@@ -19,6 +21,8 @@ namespace us::leaderless {
 class owner_states {
  public:
   using ability = message::OwnerState::Ability;
+
+  static constexpr duration start_patience = std::chrono::milliseconds{300};
 
   /// `table`: stands for the table of owners that this node goes by. `changed`: executor() or
   /// answering() is another one.
@@ -55,7 +59,8 @@ class owner_states {
   owner* find(node_id node);
 
   void learn(owner& of, ability now, bool died = false);
-  void ask(owner& of);
+  node_id choose();
+  void ask(owner& of, bool leaves = false);
 
   node_actor& self_;
   std::vector<owner> owners_;
@@ -66,6 +71,7 @@ class owner_states {
   node_id executor_;
   bool former_lives_ = true;
   time_point asked_{};
+  bool waits_ = false;  ///< start_patience has begun
   bool used_ = false;
   bool other_table_told_ = false;
 };

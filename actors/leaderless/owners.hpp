@@ -28,6 +28,7 @@ struct owner {
   bool lives = false;  ///< as an owner on another node
   bool gone = false;   ///< it is suspected: what comes of it now is late
   bool asked = false;  ///< and it has not answered since
+  bool met = false;    ///< it has said what it can do, since this seat began
   bool anew = false;   ///< it was silent, and has not answered since
 };
 

@@ -87,6 +87,7 @@ std::vector<typed_handler> owner_seat::more_frames() {
           }),
           on<message::WatchOwner>([this](auto watch, const us::sender& from) {
             owner_states_.tell(from.where());
+            if (watch.getLeaves()) misdirected_.left(from.node);
             if (!watch.getAnew() || !asking_) return;
             if (watch.getExecutes()) expect(from.node);
             asking_->ask_all();
@@ -131,6 +132,7 @@ std::vector<node_id> owner_seat::sent_by_clients() const {
 
 /// Clients ask again for what nobody takes now.
 void owner_seat::take_here(const frame& f, const us::sender& from) {
+  misdirected_.asked_by(from.node);
   if (takes_requests()) {
     const auto by = answers(f);
     if (by == answerer::this_one) return execute(f, from);

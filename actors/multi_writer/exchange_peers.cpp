@@ -283,7 +283,11 @@ void exchange::tell_all() {
 }
 
 void exchange::serve(bool now) {
-  if (std::exchange(serves_, now) != now) tell_all();
+  if (std::exchange(serves_, now) == now) return;
+  // The next owner must have these entries before it hears that it executes.
+  if (group_.strict)
+    for (auto& each : peers_) pump(each, each.own);
+  tell_all();
 }
 
 void exchange::give() {

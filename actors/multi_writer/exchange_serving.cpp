@@ -21,7 +21,7 @@ constexpr unsigned at_once_max = 4;
 
 /// Only while the first ones and this replica are a majority that can answer and write.
 bool exchange::served_later(const peer& to) const {
-  if (!group_.strict || to.first) return false;
+  if (!group_.strict || to.first || !serves_) return false;
   const auto able = [this](const peer& each) {
     return each.first && hears(each) && each.serves && each.stays && !each.doubted && !each.full &&
            !each.went_back;

@@ -3,7 +3,6 @@
 #include "actors/multi_writer/notes.hpp"
 #include "actors/replica/answers.hpp"
 #include "actors/replica/client_messages.hpp"
-#include "actors/replica/time_to_carry.hpp"
 #include "messages/flat_copy.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
@@ -130,6 +129,18 @@ void expect_records(const group& of, const store& own, request_list requests, un
   own.records().expect(all);
 }
 
+/// The last of these requests that has an entry here; 0: none has.
+request_sequence last_executed(const store& own, session_id session, request_list requests) {
+  request_sequence last;
+  if (requests.size() == 0) return last;
+  const request_sequence end{requests[requests.size() - 1].getSequence()};
+  auto next = own.requests().executed_from(session, {requests[0].getSequence()});
+  for (; next && *next > last && *next <= end;
+       next = own.requests().executed_from(session, last.next()))
+    last = *next;
+  return last;
+}
+
 }  // namespace
 
 requests::requests(node_actor& self, const group& of, store& own, exchange& others)
@@ -141,13 +152,6 @@ requests::requests(node_actor& self, const group& of, store& own, exchange& othe
 std::int64_t requests::now_ms() const {
   const auto date = self_.node().date_ms();
   return now_ms_ > date && now_ms_ - date <= clock_off_max_ms ? now_ms_ : date;
-}
-
-/// A little before its client does.
-time_point requests::gives_up_at(message::SubmitBatch::Reader batch, std::size_t bytes) const {
-  const std::chrono::milliseconds patience{batch.getTimeoutMillis()};
-  const auto usual = self_.node().timing.request_timeout;
-  return self_.now() + (patience.count() > 0 ? patience : usual) * 9 / 10 + time_to_carry(bytes);
 }
 
 void requests::open_session(message::OpenSession::Reader request, const sender& from) {
@@ -184,6 +188,8 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
   if (!instead && !store_.records().applied().covers(saw))
     instead = refusal{message::Reason::UNREACHABLE,
                       "no node that was reached has all that this client has seen"};
+  const auto passed =
+      group_.strict && !reads ? last_executed(store_, session, asked) : request_sequence{};
   for (unsigned i = 0; i < asked.size(); ++i) {
     if (i % expected_at_once == 0 && !how.entries_only) expect_records(group_, store_, asked, i);
     const auto request = asked[i];
@@ -192,7 +198,7 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
     if (before == standing::late) continue;
     if (how.entries_only && store_.requests().executed_from(session, sequence) != sequence)
       continue;
-    auto made = !reads    ? execute_one(batch, request, before, instead)
+    auto made = !reads    ? execute_one(batch, request, before, instead, sequence < passed)
                 : instead ? outcome{refused(instead->reason, instead->text)}
                           : read_one(batch, request, how.up_to_date);
     answer.needs = std::max(answer.needs, made.needs);
@@ -233,7 +239,7 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
 
 requests::outcome requests::execute_one(message::SubmitBatch::Reader batch,
                                         message::Request::Reader request, standing before,
-                                        const std::optional<refusal>& instead) {
+                                        const std::optional<refusal>& instead, bool passed) {
   const session_id session{batch.getSession()};
   const request_sequence sequence{request.getSequence()};
   auto& known = store_.requests();
@@ -256,7 +262,12 @@ requests::outcome requests::execute_one(message::SubmitBatch::Reader batch,
     return {refused(message::Reason::MALFORMED, other_of_that_name)};
   }
   auto made = instead ? outcome{refused(instead->reason, instead->text)}
-                      : run(batch, request, !batch.getOnlyReads(), mark);
+                      : run(batch, request, !batch.getOnlyReads() && !passed, mark);
+  if (passed && made.what.reason == message::Reason::NOT_A_READ)
+    made.what = {message::Outcome::UNKNOWN,
+                 message::Reason::UNREACHABLE,
+                 "another owner executed the requests after it, and its answer to this one is lost",
+                 {}};
   // What the service refused stays refused: a copy that comes late must not be executed after all.
   // A refusal for want of other owners is no answer for a client that has asked more than once.
   const bool noted = notes_answer_of(request) && !made.wrote.none();
@@ -311,9 +322,10 @@ requests::outcome requests::run(message::SubmitBatch::Reader batch,
     return {refused(message::Reason::DISK_FULL, no_space_text(store_.log().full(), reserve))};
   outcome made{{message::Outcome::DONE, message::Reason::NONE, {}, std::move(ran.reply)},
                view.seen()};
-  made.repeatable = !view.changed() && view.reads_only();
-  // One that has a name is told to the others even if it has changed nothing.
-  const bool tell = !made.repeatable && request.getOnce() != 0 && !store_.log().full();
+  made.repeatable = !view.changed() && view.reads_only() && !request.getRemember();
+  // Another replica may be asked for it. So it gets an entry even if it has changed nothing: a DEL
+  // that found no record would otherwise be executed there again, after the SET that followed it.
+  const bool tell = !made.repeatable && notes_answer_of(request) && may_write && !full;
   if (!view.changed() && !tell) {
     made.saw = std::move(view.saw());
     return made;
@@ -370,14 +382,6 @@ bool requests::upkeep(const service::upkeep& work) {
   }
   if (view.changed() && !store_.log().full()) (void)store_.write(view, {});
   return ran.more;
-}
-
-void requests::end_turn() {
-  (void)store_.end_turn();
-  const auto wanted = std::exchange(turn_wants_, acknowledgement::async);
-  if (std::exchange(ended_, store_.log().last_index()) != store_.log().last_index())
-    others_.send_new(wanted);
-  if (wanted != acknowledgement::async && group_.strict) others_.pass_on_now();
 }
 
 }  // namespace us::multi_writer

@@ -68,8 +68,10 @@ class requests {
     time_point until{};        ///< its client gives up soon after
   };
 
+  /// `passed`: a later request of its batch was executed. This one must not write after that.
   outcome execute_one(message::SubmitBatch::Reader batch, message::Request::Reader request,
-                      known_requests::standing before, const std::optional<refusal>& instead);
+                      known_requests::standing before, const std::optional<refusal>& instead,
+                      bool passed);
   outcome read_one(message::SubmitBatch::Reader batch, message::Request::Reader request,
                    bool up_to_date);
   outcome run(message::SubmitBatch::Reader batch, message::Request::Reader request, bool may_write,

@@ -1,12 +1,28 @@
 // When clients are answered: once enough disks have what their requests changed and saw.
 #include "actors/multi_writer/requests.hpp"
 #include "actors/replica/answers.hpp"
+#include "actors/replica/time_to_carry.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
 #include <utility>
 
 namespace us::multi_writer {
+
+/// A little before its client does.
+time_point requests::gives_up_at(message::SubmitBatch::Reader batch, std::size_t bytes) const {
+  const std::chrono::milliseconds patience{batch.getTimeoutMillis()};
+  const auto usual = self_.node().timing.request_timeout;
+  return self_.now() + (patience.count() > 0 ? patience : usual) * 9 / 10 + time_to_carry(bytes);
+}
+
+void requests::end_turn() {
+  (void)store_.end_turn();
+  const auto wanted = std::exchange(turn_wants_, acknowledgement::async);
+  if (std::exchange(ended_, store_.log().last_index()) != store_.log().last_index())
+    others_.send_new(wanted);
+  if (wanted != acknowledgement::async && group_.strict) others_.pass_on_now();
+}
 
 void requests::hold(held answer) {
   for (const auto& each : answer.frames) answer.bytes += each.size();

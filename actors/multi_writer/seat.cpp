@@ -343,9 +343,9 @@ void seat::stop() {
   if (before == phase::damaged) return quit();
   if (before == phase::opening) return;
   since_ = now();
+  requests_->end_turn();
   exchange_->serve(false);
   changed();
-  requests_->end_turn();
   wake();
   may_end();
 }
@@ -353,8 +353,15 @@ void seat::stop() {
 void seat::may_end() {
   if (phase_ != phase::ending || !store_) return;
   const auto peers = exchange_->peers();
-  const bool given = std::ranges::any_of(
-      peers, [this](const auto& each) { return each.has.covers(store_->records().applied()); });
+  const auto has = [this](const auto& each) {
+    return each.has.covers(store_->records().applied());
+  };
+  const auto lacks_own = [this, own = store_->origin()](const auto& each) {
+    return each.heard && each.has[own] < store_->records().applied()[own];
+  };
+  // Leaderless: an owner that lacks some of these entries would execute their requests again.
+  const bool given =
+      group_.strict ? std::ranges::none_of(peers, lacks_own) : std::ranges::any_of(peers, has);
   const bool heard = std::ranges::any_of(peers, [](const auto& each) { return each.heard; });
   if (now() - since_ >= drain_max || (store_->log().idle() && (given || !heard))) quit();
 }

@@ -9,7 +9,8 @@
 /// anything, before all are there. One whose log is damaged sets it aside once it hears another
 /// replica that takes requests, and goes on as a new one. Errors: a disk that fails ends the seat;
 /// its supervisor starts it anew. On user_shutdown it takes no more requests, and ends when its log
-/// is on the disk and another replica has all of it, or after drain_max.
+/// is on the disk and another replica has all of it (leaderless: each owner that is heard has its
+/// own entries), or after drain_max.
 
 #include "actors/multi_writer/losing.hpp"
 #include "actors/multi_writer/records_transfer.hpp"

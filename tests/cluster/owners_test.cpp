@@ -103,6 +103,46 @@ TEST_F(LeaderlessProcesses, EveryRequestIsDoneOnceWhileTheExecutingOwnerIsKilled
   EXPECT_EQ(run("a", {"GET", "n"}), std::to_string(clients.done()));
 }
 
+/// Asks for each of these keys, in one pipeline, what depends on the order; returns the replies.
+std::string order_dependent(redis_client& client, int first, int count) {
+  for (int i = first; i < first + count; ++i) {
+    const auto key = std::to_string(i);
+    for (const auto* command : {"DEL", "EXISTS"}) client.send({command, key});
+    client.send({"SET", key, "1"});
+  }
+  std::string replies;
+  for (int i = 0; i < 3 * count; ++i) replies += client.receive().text;
+  return replies;
+}
+
+// The next node gets a pipeline of which it has some entries. It must not execute a DEL or a read
+// again after the SET that followed them.
+TEST(Pipelines, KeepTheirOrderWhenTheExecutingNodeIsKilled) {
+  for (const auto& service : {leaderless, std::string{}}) {
+    process_cluster cluster{{"a", "b", "c"}, "", service};
+    cluster.start_all();
+    for (const auto& node : cluster.nodes())
+      ASSERT_TRUE(eventually(
+          [&] { return cluster.http_get(node, "/readyz").find(" 200 ") != std::string::npos; }));
+    const auto victim =
+        service.empty() ? cluster.wait_for_leader() : cluster.wait_for_first_owner();
+    const auto port = cluster.redis_port(victim == "c" ? "b" : "c");
+    std::atomic<int> keys{0};
+    {
+      std::vector<std::jthread> clients;
+      for (int i = 0; i < 6; ++i)
+        clients.emplace_back([&](const std::stop_token& stop) {
+          redis_client client{port, 20'000};
+          while (!stop.stop_requested())
+            ASSERT_EQ(order_dependent(client, keys.fetch_add(2), 2), "00OK00OK") << service;
+        });
+      ASSERT_TRUE(eventually([&] { return keys > 1000; }));
+      cluster.kill_hard(victim);
+    }
+    EXPECT_EQ(redis_client(port, 20'000).run({"DBSIZE"}).text, std::to_string(keys)) << service;
+  }
+}
+
 TEST_F(LeaderlessProcesses, RequestsGoOnWhileTheExecutingOwnerHangs) {
   start_all();
   counting_clients clients{cluster_, {"b", "c"}};
@@ -185,6 +225,33 @@ TEST_F(LeaderlessProcesses, OneAloneSaysWhatItLacks) {
   const auto ready = cluster_.http_get("a", "/readyz");
   EXPECT_NE(ready.find(" 503 "), std::string::npos) << ready;
   EXPECT_NE(ready.find("2 of 3 owners needed, 1 reachable"), std::string::npos) << ready;
+}
+
+// a reads locally and b asks all, unless a request chooses. Writes need a majority either way.
+TEST_F(LeaderlessProcesses, TheConfigurationSaysWhoAnswersReads) {
+  cluster_.configure("a", leaderless + "reads = \"local\"\n");
+  cluster_.configure("b", leaderless + "reads = \"all\"\n");
+  start_all();
+  const auto answers = [&](const char* node, const std::string& words, const char* query = "") {
+    return cluster_
+               .http_post(node, std::string{"/api/v1/services/kv/Command"} + query,
+                          "{\"arguments\":[" + words + "]}")
+               .find(" 200 ") != std::string::npos;
+  };
+  const std::string get = R"("GET","n")";
+  EXPECT_TRUE(eventually([&] { return answers("b", get); }));
+  cluster_.kill_hard("c");
+  for (const auto* node : {"a", "b"}) EXPECT_TRUE(answers(node, R"("INCR","n")"));
+  EXPECT_FALSE(answers("b", get));
+  EXPECT_TRUE(answers("b", get, "?reads=quorum"));
+  EXPECT_NE(run("b", {"GET", "n"}).find("3 of 3 owners needed"), std::string::npos);
+  cluster_.kill_hard("b");
+  EXPECT_TRUE(eventually([&] { return !answers("a", get, "?reads=quorum"); }));
+  EXPECT_TRUE(answers("a", get));
+  redis_client client{cluster_.redis_port("a"), 10'000};
+  EXPECT_EQ(client.run({"GET", "n"}).text, "2");
+  client.run({"RESET"});
+  EXPECT_EQ(client.run({"CLIENT", "READS"}).text, "local");
 }
 
 // Whoever runs it reads of owners, and never of a leader.

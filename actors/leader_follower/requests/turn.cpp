@@ -165,8 +165,9 @@ turn::answer turn::run(session_id session, message::Request::Reader request, log
                   {message::Reason::FAILED, outcome_too_long(whole, limits.request_bytes)});
   // What changed nothing this time might if it is executed once more, by a retry that is under way
   // while its client takes this answer. So its outcome is kept too, unless it only reads.
+  const bool kept = request.getRemember() && !limits.disk_full;
   const bool repeatable =
-      !view.changed() && (view.reads_only() || mutant(bug::refusal_not_remembered));
+      !view.changed() && !kept && (view.reads_only() || mutant(bug::refusal_not_remembered));
   if (repeatable)
     return {sequence,   message::Outcome::DONE, message::Reason::NONE,
             {},         std::move(bytes),       nullptr,

@@ -92,4 +92,16 @@ us::request_place place_of(std::span<const std::string_view> arguments, std::uin
   return us::place_of(touched_by(arguments), partitions, placed_part);
 }
 
+bool later_writes::add_before(std::span<const std::string_view> arguments) {
+  const auto keys = touched_by(arguments).keys;
+  const bool written =
+      all_ || (keys.empty() && !keys_.empty()) ||
+      std::ranges::any_of(keys, [this](const auto& key) { return keys_.contains(key); });
+  const auto* what = find_command(arguments[0]);
+  if (what != nullptr && (what->flags & command::readonly) != 0) return written;
+  all_ = all_ || keys.empty();
+  keys_.insert(keys.begin(), keys.end());
+  return written;
+}
+
 }  // namespace kv

@@ -10,7 +10,9 @@
 #include "runtime/service/touched.hpp"
 
 #include <cstdint>
+#include <set>
 #include <span>
+#include <string>
 #include <string_view>
 
 namespace kv {
@@ -21,5 +23,17 @@ std::string_view placed_part(std::string_view key);
 /// `arguments`: with the command's name. Of a command that is wrong: nothing.
 us::touched touched_by(std::span<const std::string_view> arguments);
 us::request_place place_of(std::span<const std::string_view> arguments, std::uint32_t partitions);
+
+/// Finds the commands of a pipeline whose records a later command writes.
+class later_writes {
+ public:
+  /// Takes the commands from the last to the first. True: one after it writes what it touches. A
+  /// command that names no keys, such as EXEC or DBSIZE, touches everything.
+  bool add_before(std::span<const std::string_view> arguments);
+
+ private:
+  std::set<std::string> keys_;
+  bool all_ = false;
+};
 
 }  // namespace kv

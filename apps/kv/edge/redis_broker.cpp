@@ -78,6 +78,7 @@ redis_broker::redis_broker(caf::actor_config& config, us::node_ptr node, redis_o
   facts_.local = us::to_string(where);
   facts_.port = where.port;
   facts_.clients_max = options_.clients_max;
+  facts_.reads = options_.reads;
   facts_.since = node_->ports.clock->now();
   facts_.now = [this] { return node_->ports.clock->now(); };
   facts_.each_session = [this](const std::function<void(const session&)>& each) {
@@ -260,6 +261,9 @@ void redis_broker::add_to_draft(client& c, std::uint32_t index,
     draft_.words += all->words();
   }
   draft_.tickets.push_back({{static_cast<int>(c.handle.id()), c.serial}, index});
+  const bool reads = (c.talk.current().flags & command::readonly) != 0;
+  if (!reads && draft_.reads && index > 0) draft_.mixed_until = draft_.tickets.size();
+  draft_.reads = draft_.reads || reads || all != nullptr;
   draft_.words += 8 + arguments.size();
   for (auto argument : arguments) {
     draft_.arguments.push_back(argument);
@@ -284,13 +288,28 @@ void redis_broker::fill_request(std::size_t i, us::message::Request::Builder req
   for (unsigned at = 0; at < words; ++at) into.set(at, as_data(draft_.arguments[begin + at]));
 }
 
+/// Of the first commands: whether their own client writes their records later in this batch.
+std::vector<bool> redis_broker::overwritten_in_draft() const {
+  std::vector<bool> found(draft_.mixed_until);
+  later_writes later;
+  for (auto i = found.size(); i-- > 0;) {
+    const auto begin = i == 0 ? 0 : draft_.ends[i - 1];
+    found[i] = later.add_before(std::span{draft_.arguments}.subspan(begin, draft_.ends[i] - begin));
+    if (i > 0 && draft_.tickets[i - 1].who.serial != draft_.tickets[i].who.serial) later = {};
+  }
+  return found;
+}
+
 void redis_broker::submit_draft() {
   if (draft_.tickets.empty()) return;
   const auto count = draft_.tickets.size();
   submitting_ = true;
   const auto first = service_->submit(
       count,
-      [this](std::size_t i, us::message::Request::Builder request) { fill_request(i, request); },
+      [this, overwritten = overwritten_in_draft()](std::size_t i, auto request) {
+        fill_request(i, request);
+        request.setRemember(i < overwritten.size() && overwritten[i]);
+      },
       [&](std::size_t i) { return std::move(draft_.places[i]); }, draft_.words + 32,
       draft_.options);
   submitting_ = false;
@@ -300,7 +319,8 @@ void redis_broker::submit_draft() {
   draft_.arguments.clear();
   draft_.places.clear();
   draft_.transactions.clear();
-  draft_.words = 0;
+  draft_.words = draft_.mixed_until = 0;
+  draft_.reads = false;
   draft_.options.reads.after = {};
   for (const auto& [sequence, o] : std::exchange(early_, {})) outcome(sequence, o);
 }

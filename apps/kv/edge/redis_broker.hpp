@@ -104,6 +104,8 @@ class redis_broker final : public us::counted_broker {
     std::vector<us::request_place> places;                             ///< with several partitions
     std::unordered_map<std::size_t, const transaction*> transactions;  ///< by their place
     std::size_t words = 0;
+    bool reads = false;           ///< some command may only read
+    std::size_t mixed_until = 0;  ///< so many end with a write that follows a read
     us::submit_options options;  ///< of all of them
   };
 
@@ -145,6 +147,7 @@ class redis_broker final : public us::counted_broker {
   void add_to_draft(client& c, std::uint32_t index, std::span<const std::string_view> arguments,
                     us::request_place place, const transaction* all = nullptr);
   void submit_draft();
+  std::vector<bool> overwritten_in_draft() const;
   void fill_request(std::size_t i, us::message::Request::Builder request) const;
   void outcome(us::request_sequence sequence, const us::outcome& o);
   void finish(const ticket& t, const us::outcome& o);

@@ -1,0 +1,67 @@
+// A request reaches two owners one after another. The second must find what the first did with it.
+#include "tests/leaderless/owners.hpp"
+#include "tests/simulated_cluster/simulated_kv.hpp"
+
+namespace us {
+namespace {
+
+using namespace std::chrono_literals;
+
+// a's answers to d are lost, so d asks b. The DEL had found nothing, and must not take the SET.
+TEST(LeaderlessRepeated, AWriteThatChangedNothingIsNotExecutedAgain) {
+  for_each_seed(1, 10, [](std::uint64_t seed) {
+    simulated_cluster cluster{owners(4, seed), kv::make_service};
+    ASSERT_TRUE(owners_begin(cluster));
+    ASSERT_EQ(run_command(cluster, "d", {"SET", "up", "1"}), "OK");
+    cluster.advance(500ms);
+    cluster.network().cut("a", "d");
+    auto erase = begin_command(cluster, "d", {"DEL", "k"});
+    cluster.advance(10ms);
+    auto set = begin_command(cluster, "d", {"SET", "k", "1"});
+    cluster.advance(30ms);
+    cluster.node("a").kill();
+    ASSERT_TRUE(cluster.advance_until([&] { return erase.done() && set.done(); }, 5s));
+    EXPECT_EQ(erase.reply().getInteger(), 0);
+    EXPECT_EQ(run_command(cluster, "d", {"GET", "k"}), "1");
+  });
+}
+
+// b starts, and reaches c before it reaches a. Only a executes what b's clients ask meanwhile.
+TEST(LeaderlessRepeated, ANodeThatStartsWaitsForTheFirstOwner) {
+  for_each_seed(1, 10, [](std::uint64_t seed) {
+    simulated_cluster cluster{owners(3, seed), counter_service};
+    ASSERT_TRUE(owners_begin(cluster));
+    cluster.node("b").kill();
+    cluster.network().split({"a"}, {"b"});
+    cluster.node("b").start();
+    auto call = add(cluster, "b", "x");
+    cluster.advance(200ms);
+    EXPECT_EQ(value_at(cluster, "a", "x"), 0);
+    cluster.network().heal();
+    ASSERT_TRUE(cluster.advance_until([&] { return call.done(); }, 1s));
+    EXPECT_EQ(value_at(cluster, "a", "x"), 1);
+  });
+}
+
+// a is back, and d hears it late. So d asks b first, and then a on a slow link. b must leave the
+// request to a, however long that takes.
+TEST(LeaderlessRepeated, AnOwnerDropsWhatItsClientHasTakenElsewhere) {
+  simulated_cluster cluster{owners(4, 1), counter_service};
+  ASSERT_TRUE(owners_begin(cluster));
+  cluster.advance(500ms);
+  cluster.node("a").kill();
+  add_now(cluster, "d", "up");
+  cluster.advance(1s);
+  cluster.network().clog("a", "d", 500ms);
+  cluster.node("a").start();
+  cluster.advance(490ms);
+  auto call = add(cluster, "d", "x");
+  cluster.network().clog("d", "a", 250ms);
+  cluster.advance(200ms);
+  EXPECT_EQ(value_at(cluster, "a", "x"), 0);
+  ASSERT_TRUE(cluster.advance_until([&] { return call.done(); }, 2s));
+  EXPECT_EQ(value_at(cluster, "a", "x"), 1);
+}
+
+}  // namespace
+}  // namespace us

@@ -155,6 +155,10 @@ void process_cluster::start_all() {
 
 void process_cluster::signal(const std::string& node, int number) const {
   ::kill(pids_.at(node), number);
+  if (number != SIGSTOP) return;
+  // Its threads go on until the one that takes the signal gets a processor. They might answer yet.
+  siginfo_t stopped{};
+  ::waitid(P_PID, static_cast<id_t>(pids_.at(node)), &stopped, WSTOPPED | WEXITED | WNOWAIT);
 }
 
 int process_cluster::wait_for_exit(const std::string& node, std::chrono::milliseconds limit) {

@@ -50,6 +50,8 @@ constexpr std::string_view names =
     "forgotten_executed own_tail_kept lost_disk_trusted "
     "earlier_answer_counts answer_before_entries entries_of_restarted_ignored owner_lease_outlives "
     "owner_lease_ignored "
+    "idle_write_without_entry passed_request_executed pipelined_read_forgotten "
+    "stops_before_all_have starting_owner_passed_over leaving_node_executed_for "
     "first_disk_is_enough disks_of_two_entries_added "
     "past_not_awaited echo_applied tie_by_arrival stamp_of_wall_clock origin_kept "
     "piece_for_all_slots taken_sum_forgotten ";

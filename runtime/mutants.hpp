@@ -134,6 +134,13 @@ enum class bug : unsigned char {
   entries_of_restarted_ignored,
   owner_lease_outlives,
   owner_lease_ignored,
+  // pipelines at the next owner
+  idle_write_without_entry,
+  passed_request_executed,
+  pipelined_read_forgotten,
+  stops_before_all_have,
+  starting_owner_passed_over,
+  leaving_node_executed_for,
   // clients that count the disks of owners
   first_disk_is_enough,
   disks_of_two_entries_added,

@@ -1,5 +1,7 @@
 #include "actors/leaderless/owner_states.hpp"
 
+#include "runtime/mutants.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -116,7 +118,8 @@ void owner_states::learn(owner& of, ability now, bool died) {
 node_id owner_states::choose() {
   const auto first = leaderless::executor(owners_);
   const auto missed = [this](const owner& each) {
-    return !each.met && !each.gone && each.node != self_.node().id;
+    return !each.met && !each.gone && each.node != self_.node().id &&
+           !mutant(bug::starting_owner_passed_over);
   };
   if (first.none() || std::none_of(owners_.data(), find(first), missed)) return first;
   if (!std::exchange(waits_, true)) {

@@ -87,7 +87,8 @@ std::vector<typed_handler> owner_seat::more_frames() {
           }),
           on<message::WatchOwner>([this](auto watch, const us::sender& from) {
             owner_states_.tell(from.where());
-            if (watch.getLeaves()) misdirected_.left(from.node);
+            if (watch.getLeaves() && !mutant(bug::leaving_node_executed_for))
+              misdirected_.left(from.node);
             if (!watch.getAnew() || !asking_) return;
             if (watch.getExecutes()) expect(from.node);
             asking_->ask_all();

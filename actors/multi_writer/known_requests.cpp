@@ -6,7 +6,8 @@
 
 namespace us::multi_writer {
 
-bool known_requests::note(const versions::entry& applied, const request_notes& of) {
+[[gnu::flatten]] bool known_requests::note(const versions::entry& applied,
+                                           const request_notes& of) {
   if (!of.answered || mutant(bug::executed_elsewhere_forgotten)) return false;
   const auto& answered = *of.answered;
   if (last_ == nullptr || last_->reply != answered.reply)

@@ -3,6 +3,7 @@
 #include "runtime/versions/numbers.hpp"
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 // session (8 bytes), sequence, type (8 bytes), body; then, where the answer is noted: how many
@@ -28,10 +29,12 @@ struct shortened_request {
 std::size_t same_at_end(std::string_view x, std::string_view y) {
   const auto most = std::min(x.size(), y.size());
   std::size_t same = 0;
-  for (const std::size_t step : {64u, 8u})
-    while (same + step <= most &&
-           x.substr(x.size() - same - step, step) == y.substr(y.size() - same - step, step))
-      same += step;
+  const auto equal = [&](std::size_t bytes) {
+    return same + bytes <= most && std::memcmp(x.data() + x.size() - same - bytes,
+                                               y.data() + y.size() - same - bytes, bytes) == 0;
+  };
+  while (equal(32)) same += 32;
+  while (equal(8)) same += 8;
   return same;
 }
 
@@ -76,13 +79,13 @@ std::string encode(const request_notes& what) {
   return notes;
 }
 
-std::optional<request_notes> read_notes(std::string_view notes) {
+[[gnu::flatten]] std::optional<request_notes> read_notes(std::string_view notes) {
   shortened_request request;
   return read(notes, request);
 }
 
-void encode(const request_notes& what, const std::vector<versions::change>& made,
-            std::string& into) {
+[[gnu::flatten]] void encode(const request_notes& what, const std::vector<versions::change>& made,
+                             std::string& into) {
   into.clear();
   const auto same = what.answered && !made.empty() ? same_at_end(what.body, made.front().value) : 0;
   versions::number_writer out{into};

@@ -1,13 +1,13 @@
 #include "actors/multi_writer/requests.hpp"
 
 #include "actors/multi_writer/notes.hpp"
+#include "actors/multi_writer/watched_view.hpp"
 #include "actors/replica/answers.hpp"
 #include "actors/replica/client_messages.hpp"
 #include "messages/flat_copy.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/execute.hpp"
-#include "runtime/versions/request_view.hpp"
 
 #include <xxhash.h>
 
@@ -20,10 +20,12 @@ namespace {
 
 using standing = known_requests::standing;
 
-/// Of a request that cannot be copied: it is malformed where its handler did not look.
-answer_table::answer refused_copy() {
-  auto why = refusal_of_exception();
-  return refused(why.reason, std::move(why.text));
+/// Returns the entry that a refused request makes: none.
+versions::dot refuse(request_answer& reply, refusal why) {
+  reply.outcome = message::Outcome::REJECTED;
+  reply.reason = why.reason;
+  reply.text = std::move(why.text);
+  return {};
 }
 
 /// In place of what `into` has.
@@ -55,52 +57,11 @@ std::uint64_t mark_of(message::Request::Reader request) {
   return XXH3_64bits_withSeed(bytes.data(), bytes.size(), request.getType());
 }
 
-/// Notes what has to be on this disk before anybody is told what a handler has seen, and what
-/// another replica has to have before it tells the same.
-class watched_view final : public versions::request_view {
- public:
-  watched_view(const store& base, std::int64_t now_ms, const group& of)
-      : request_view(base.records(), now_ms, of.partition, of.plans), base_(base) {}
-
-  record_bytes get(std::string_view key) override {
-    look(base_.changed_at(key));
-    return request_view::get(key);
-  }
-  std::vector<record_bytes> versions(std::string_view key) override {
-    look(base_.changed_at(key));
-    return request_view::versions(key);
-  }
-  std::uint64_t mark(std::string_view key) override {
-    look(base_.changed_at(key));
-    return request_view::mark(key);
-  }
-  std::uint64_t size() override {
-    look_at_all();
-    return request_view::size();
-  }
-  std::uint32_t walk(std::uint32_t from, walk_budget& budget, const show_record& f) override {
-    look_at_all();
-    return request_view::walk(from, budget, f);
-  }
-
-  log_index seen() const { return seen_; }
-  versions::vector& saw() { return saw_; }
-
- private:
-  void look(log_index place) {
-    if (place == seen_) return;
-    seen_ = std::max(seen_, place);
-    base_.add_made_at(place, saw_);
-  }
-  void look_at_all() {
-    seen_ = base_.latest();
-    saw_ = base_.records().applied();
-  }
-
-  const store& base_;
-  log_index seen_;
-  versions::vector saw_;
-};
+/// Whether executing that request once more would do no harm. `view`: as its handler left it.
+bool repeatable(const watched_view& view, const message::Request::Reader& request) {
+  return !view.changed() && view.reads_only() &&
+         (!request.getRemember() || mutant(bug::pipelined_read_forgotten));
+}
 
 using request_list = capnp::List<message::Request>::Reader;
 constexpr unsigned expected_at_once = 32;
@@ -143,6 +104,18 @@ request_sequence last_executed(const store& own, session_id session, request_lis
 
 }  // namespace
 
+/// A batch while it is executed.
+struct requests::running {
+  message::SubmitBatch::Reader batch;
+  session_id session;
+  acknowledgement when;
+  watched_view view;
+  versions::vector saw;                 ///< whoever has this can give the same answers
+  std::optional<refusal> instead = {};  ///< see terms
+  request_sequence passed = {};         ///< this one was executed: earlier ones must not write now
+  log_index needs = {};                 ///< has to be on a disk before the answers are told
+};
+
 requests::requests(node_actor& self, const group& of, store& own, exchange& others)
     : self_(self), group_(of), store_(own), others_(others) {}
 
@@ -181,15 +154,18 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
               .when = when_of(batch, group_.acknowledge),
               .until = gives_up_at(batch, bytes)};
   auto known = text_of(batch.getSeen());
-  auto saw = versions::vector::decode(known).value_or(versions::vector{});
+  running all{batch,
+              session,
+              answer.when,
+              {store_, now_ms_, group_},
+              versions::vector::decode(known).value_or(versions::vector{}),
+              how.instead};
   const bool counts = batch.getExecutor() != 0;  // its client counts the disks of all owners
   bool all_logged = counts;
-  auto instead = how.instead;
-  if (!instead && !store_.records().applied().covers(saw))
-    instead = refusal{message::Reason::UNREACHABLE,
-                      "no node that was reached has all that this client has seen"};
-  const auto passed =
-      group_.strict && !reads ? last_executed(store_, session, asked) : request_sequence{};
+  if (!all.instead && !store_.records().applied().covers(all.saw))
+    all.instead = refusal{message::Reason::UNREACHABLE,
+                          "no node that was reached has all that this client has seen"};
+  if (group_.strict && !reads) all.passed = last_executed(store_, session, asked);
   for (unsigned i = 0; i < asked.size(); ++i) {
     if (i % expected_at_once == 0 && !how.entries_only) expect_records(group_, store_, asked, i);
     const auto request = asked[i];
@@ -198,29 +174,22 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
     if (before == standing::late) continue;
     if (how.entries_only && store_.requests().executed_from(session, sequence) != sequence)
       continue;
-    auto made = !reads    ? execute_one(batch, request, before, instead, sequence < passed)
-                : instead ? outcome{refused(instead->reason, instead->text)}
-                          : read_one(batch, request, how.up_to_date);
-    answer.needs = std::max(answer.needs, made.needs);
-    if (!made.saw.empty()) saw.merge(made.saw);
-    saw.cover(made.wrote);  // whoever has it has all that its handler had seen
-    const bool newer =
-        made.wrote.origin != answer.wrote.origin || made.wrote.number > answer.wrote.number;
-    if (!made.wrote.none() && newer) answer.wrote = made.wrote;
+    auto& reply = replies.emplace_back();
+    reply.sequence = sequence;
+    const auto wrote = reads ? read_one(all, request, how.up_to_date, reply)
+                             : execute_one(all, request, before, reply);
+    all.saw.cover(wrote);  // whoever has it has all that its handler had seen
+    const bool newer = wrote.origin != answer.wrote.origin || wrote.number > answer.wrote.number;
+    if (!wrote.none() && newer) answer.wrote = wrote;
     // Not those that were known by their name: other owners look for an entry of this request.
     const bool logged = counts && store_.requests().executed_from(session, sequence) == sequence;
     all_logged = all_logged && logged;
-    auto& reply = replies.emplace_back();
-    reply.sequence = sequence;
-    reply.outcome = made.what.outcome;
-    reply.reason = made.what.reason;
-    if (!made.what.text.empty()) reply.text = std::move(made.what.text);
-    reply.body = std::move(made.what.reply);
-    reply.entry = logged ? number_of(made.wrote) : 0;
+    reply.entry = logged ? number_of(wrote) : 0;
   }
+  answer.needs = all.needs;
   if (replies.empty()) return;
   std::string told;
-  if (const auto some = saw.beyond(others_.common()); !some.empty()) some.encode(told);
+  if (const auto some = all.saw.beyond(others_.common()); !some.empty()) some.encode(told);
   // What was asked of a majority is as new as its question.
   const auto age = !reads ? std::nullopt : how.up_to_date ? duration{0} : others_.age();
   const auto disks = counts ? group_.disks(answer.when) : 0;
@@ -237,134 +206,145 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
   hold(std::move(answer));
 }
 
-requests::outcome requests::execute_one(message::SubmitBatch::Reader batch,
-                                        message::Request::Reader request, standing before,
-                                        const std::optional<refusal>& instead, bool passed) {
-  const session_id session{batch.getSession()};
-  const request_sequence sequence{request.getSequence()};
+versions::dot requests::execute_one(running& in, const request_reader& request, standing before,
+                                    request_answer& reply) {
   auto& known = store_.requests();
-  switch (before) {
-    case standing::known: return answered(*known.find(session, sequence));
-    case standing::forgotten:
-      return {refused(message::Reason::SESSION_EXPIRED,
-                      "this node does not remember whether it was executed")};
-    default: break;
-  }
+  if (before == standing::known) return repeat(in, *known.find(in.session, reply.sequence), reply);
+  if (before == standing::forgotten)
+    return refuse(reply, {message::Reason::SESSION_EXPIRED,
+                          "this node does not remember whether it was executed"});
   const auto name = request.getOnce();
   std::uint64_t mark = 0;
   if (name != 0) try {
       mark = mark_of(request);
     } catch (...) {
-      return {refused_copy()};
+      return refuse(reply, refusal_of_exception());
     }
   if (const auto* named = name == 0 ? nullptr : known.find_named(name)) {
-    if (named->mark == mark) return answered(*named);
-    return {refused(message::Reason::MALFORMED, other_of_that_name)};
+    if (named->mark == mark) return repeat(in, *named, reply);
+    return refuse(reply, {message::Reason::MALFORMED, other_of_that_name});
   }
-  auto made = instead ? outcome{refused(instead->reason, instead->text)}
-                      : run(batch, request, !batch.getOnlyReads() && !passed, mark);
-  if (passed && made.what.reason == message::Reason::NOT_A_READ)
-    made.what = {message::Outcome::UNKNOWN,
-                 message::Reason::UNREACHABLE,
-                 "another owner executed the requests after it, and its answer to this one is lost",
-                 {}};
-  // What the service refused stays refused: a copy that comes late must not be executed after all.
   // A refusal for want of other owners is no answer for a client that has asked more than once.
-  const bool noted = notes_answer_of(request) && !made.wrote.none();
-  if (!made.repeatable && !noted && !instead)
-    known.keep(session, sequence,
-               {std::make_shared<const answer_table::answer>(made.what), made.wrote, mark},
+  if (in.instead) return refuse(reply, *in.instead);
+  const bool passed = reply.sequence < in.passed && !mutant(bug::passed_request_executed);
+  const auto wrote = run(in, request, !in.batch.getOnlyReads() && !passed, mark, reply);
+  // A read that was to be remembered would show what the requests after it have written.
+  if (passed && (reply.reason == message::Reason::NOT_A_READ || request.getRemember()))
+    reply = {reply.sequence,
+             message::Outcome::UNKNOWN,
+             message::Reason::UNREACHABLE,
+             "another owner executed the requests after it, and its answer to this one is lost",
+             {}};
+  if (!wrote.none() && notes_answer_of(request)) return wrote;
+  // What the service refused stays refused: a copy that comes late must not be executed after all.
+  if (reply.outcome != message::Outcome::DONE || !repeatable(in.view, request))
+    known.keep(in.session, reply.sequence,
+               {std::make_shared<const answer_table::answer>(
+                    answer_table::answer{reply.outcome, reply.reason, reply.text, reply.body}),
+                wrote, mark},
                store_.latest_stamp());
-  return made;
+  return wrote;
 }
 
-/// What was done may not be on the disks yet.
-requests::outcome requests::answered(const known_requests::outcome& before) {
-  return {*before.what, store_.latest(), {}, before.by};
+/// Answers as before. What was done then may not be on the disks yet.
+versions::dot requests::repeat(running& in, const known_requests::outcome& before,
+                               request_answer& reply) const {
+  const auto& what = *before.what;
+  reply = {reply.sequence, what.outcome, what.reason, what.text, what.reply};
+  in.needs = store_.latest();
+  return before.by;
 }
 
-requests::outcome requests::read_one(message::SubmitBatch::Reader batch,
-                                     message::Request::Reader request, bool up_to_date) {
-  if (batch.getAfter() != 0)
-    return {refused(message::Reason::MALFORMED,
-                    "after: this service gives no numbers; send the Understudy-Index of one of "
-                    "its answers")};
-  const duration bound = std::chrono::microseconds{batch.getStaleMicros()};
+versions::dot requests::read_one(running& in, const request_reader& request, bool up_to_date,
+                                 request_answer& reply) {
+  if (in.instead) return refuse(reply, *in.instead);
+  if (in.batch.getAfter() != 0)
+    return refuse(reply,
+                  {message::Reason::MALFORMED,
+                   "after: this service gives no numbers; send the Understudy-Index of one of "
+                   "its answers"});
+  const duration bound = std::chrono::microseconds{in.batch.getStaleMicros()};
   const auto age = others_.age();
-  if (batch.getReads() != message::Reads::LOCAL && !up_to_date && (!age || *age > bound))
-    return {refused(message::Reason::UNREACHABLE,
-                    "this node may lack what another one took since: it has not heard all of them "
-                    "for longer than that")};
-  return run(batch, request, false);
+  if (in.batch.getReads() != message::Reads::LOCAL && !up_to_date && (!age || *age > bound))
+    return refuse(reply,
+                  {message::Reason::UNREACHABLE,
+                   "this node may lack what another one took since: it has not heard all of them "
+                   "for longer than that"});
+  return run(in, request, false, 0, reply);
 }
 
-requests::outcome requests::run(message::SubmitBatch::Reader batch,
-                                message::Request::Reader request, bool may_write,
-                                std::uint64_t mark) {
+versions::dot requests::run(running& in, const request_reader& request, bool may_write,
+                            std::uint64_t mark, request_answer& reply) {
   if (held_bytes_ > group_.limits.unanswered_bytes)
-    return {refused(message::Reason::OVERLOADED, "too many answers wait for the disk, try again")};
-  watched_view view{store_, now_ms_, group_};
+    return refuse(reply,
+                  {message::Reason::OVERLOADED, "too many answers wait for the disk, try again"});
+  auto& view = in.view;
+  view.reset();
   const auto most = group_.limits.request_bytes();
   auto ran = us::execute(group_.service, request, view, *self_.node().ports.pulse, most);
-  if (ran.refused) return {refused(ran.refused->reason, ran.refused->text), view.seen()};
+  if (ran.refused) {
+    in.needs = std::max(in.needs, view.seen());
+    return refuse(reply, *ran.refused);
+  }
   if (!may_write && (view.changed() || !view.reads_only()))
-    return {refused(message::Reason::NOT_A_READ, not_a_read)};
+    return refuse(reply, {message::Reason::NOT_A_READ, not_a_read});
   const auto bytes = view.bytes() + ran.reply.size();
-  if (bytes > most) return {refused(message::Reason::FAILED, outcome_too_long(bytes, most))};
+  if (bytes > most) return refuse(reply, {message::Reason::FAILED, outcome_too_long(bytes, most)});
   const bool full = store_.log().full() || (group_.strict && others_.too_many_full());
-  // What only takes records away has a reserve, as it is how people get space.
   constexpr std::size_t head = 4096;  // of an entry: what it notes beside keys and reply
   const bool erases = view.changed() && view.only_erases();
-  const bool reserve = store_.has_room(4 * bytes + 2 * head) &&
-                       !(group_.strict && others_.too_many_without_reserve());
-  const bool frees = full && erases && reserve;
-  if (view.changed() && full && !frees)
-    return {refused(message::Reason::DISK_FULL, no_space_text(store_.log().full(), reserve))};
-  outcome made{{message::Outcome::DONE, message::Reason::NONE, {}, std::move(ran.reply)},
-               view.seen()};
-  made.repeatable = !view.changed() && view.reads_only() && !request.getRemember();
+  if (full && view.changed()) {
+    // What only takes records away has a reserve, as it is how people get space.
+    const bool reserve = store_.has_room(4 * bytes + 2 * head) &&
+                         !(group_.strict && others_.too_many_without_reserve());
+    if (!erases || !reserve)
+      return refuse(reply,
+                    {message::Reason::DISK_FULL, no_space_text(store_.log().full(), reserve)});
+  }
   // Another replica may be asked for it. So it gets an entry even if it has changed nothing: a DEL
   // that found no record would otherwise be executed there again, after the SET that followed it.
-  const bool tell = !made.repeatable && notes_answer_of(request) && may_write && !full;
-  if (!view.changed() && !tell) {
-    made.saw = std::move(view.saw());
-    return made;
+  const bool tell = !repeatable(view, request) && notes_answer_of(request) && may_write && !full &&
+                    !mutant(bug::idle_write_without_entry);
+  versions::dot wrote;
+  if (view.changed() || tell) {
+    try {
+      if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);
+    } catch (...) {  // it is malformed where its handler did not look
+      return refuse(reply, refusal_of_exception());
+    }
+    in.needs = store_.next_index();
+    const auto notes = notes_of(in, request, ran.reply, mark, full ? bytes + head : most - bytes);
+    wrote = store_.write(view, &notes);
+    if (erases) others_.let_through(in.needs);
+  } else {
+    in.needs = std::max(in.needs, view.seen());
+    in.saw.merge(view.saw());
   }
-  request_notes notes;
-  try {
-    notes = notes_of(batch, request, made.what.reply, mark, frees ? bytes + head : most - bytes);
-  } catch (...) {
-    return {refused_copy()};
-  }
-  made.needs = store_.next_index();
-  made.wrote = store_.write(view, notes);
-  if (erases) others_.let_through(made.needs);
-  return made;
+  reply.body = std::move(ran.reply);
+  return wrote;
 }
 
 /// Whether the entry of such a request has its answer: another replica may be asked for it.
-bool requests::notes_answer_of(message::Request::Reader request) const {
+bool requests::notes_answer_of(const request_reader& request) const {
   return group_.strict || request.getOnce() != 0;
 }
 
 /// The request itself, for the loss journal, is left out where it has more than `bytes_max`: the
 /// entry would fit into no message.
-request_notes requests::notes_of(message::SubmitBatch::Reader batch,
-                                 message::Request::Reader request, const std::string& reply,
-                                 std::uint64_t mark, std::size_t bytes_max) {
-  if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);
+request_notes requests::notes_of(const running& in, const request_reader& request,
+                                 const std::string& reply, std::uint64_t mark,
+                                 std::size_t bytes_max) const {
   const bool fits = body_.size() <= bytes_max;
-  request_notes what{{batch.getSession()},
+  request_notes what{in.session,
                      {request.getSequence()},
                      fits ? request.getType() : 0,
-                     fits ? std::string_view{body_} : std::string_view{}};
-  if (notes_answer_of(request))
-    what.answered =
-        request_notes::answer{{batch.getFirstOpen()},
-                              reply,
-                              when_of(batch, group_.acknowledge) == acknowledgement::async,
-                              request.getOnce(),
-                              mark};
+                     fits ? std::string_view{body_} : std::string_view{},
+                     request_notes::answer{{in.batch.getFirstOpen()},
+                                           reply,
+                                           in.when == acknowledgement::async,
+                                           request.getOnce(),
+                                           mark}};
+  if (!notes_answer_of(request)) what.answered.reset();
   return what;
 }
 
@@ -380,7 +360,7 @@ bool requests::upkeep(const service::upkeep& work) {
                                   {{"service", group_.name()}, {"why", ran.refused->text}});
     return false;
   }
-  if (view.changed() && !store_.log().full()) (void)store_.write(view, {});
+  if (view.changed() && !store_.log().full()) (void)store_.write(view, nullptr);
   return ran.more;
 }
 

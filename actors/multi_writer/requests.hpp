@@ -11,6 +11,7 @@
 
 #include "actors/multi_writer/exchange.hpp"
 #include "actors/multi_writer/notes.hpp"
+#include "actors/replica/answers.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <deque>
@@ -48,13 +49,8 @@ class requests {
   void answer();
 
  private:
-  struct outcome {
-    answer_table::answer what;
-    log_index needs{};        ///< has to be on a disk before it is told
-    versions::vector saw{};   ///< whoever has this can tell it, too
-    versions::dot wrote{};    ///< none: nothing
-    bool repeatable = false;  ///< executing it once more would do no harm
-  };
+  using request_reader = message::Request::Reader;
+  struct running;
   /// Answers that wait for disks.
   struct held {
     us::address to;
@@ -68,19 +64,20 @@ class requests {
     time_point until{};        ///< its client gives up soon after
   };
 
-  /// `passed`: a later request of its batch was executed. This one must not write after that.
-  outcome execute_one(message::SubmitBatch::Reader batch, message::Request::Reader request,
-                      known_requests::standing before, const std::optional<refusal>& instead,
-                      bool passed);
-  outcome read_one(message::SubmitBatch::Reader batch, message::Request::Reader request,
-                   bool up_to_date);
-  outcome run(message::SubmitBatch::Reader batch, message::Request::Reader request, bool may_write,
-              std::uint64_t mark = 0);
-  outcome answered(const known_requests::outcome& before);
-  bool notes_answer_of(message::Request::Reader request) const;
+  // These four fill in `reply`, and return the request's entry; none: it has none.
+  versions::dot execute_one(running& in, const request_reader& request,
+                            known_requests::standing before, request_answer& reply);
+  versions::dot read_one(running& in, const request_reader& request, bool up_to_date,
+                         request_answer& reply);
+  versions::dot run(running& in, const request_reader& request, bool may_write, std::uint64_t mark,
+                    request_answer& reply);
+  versions::dot repeat(running& in, const known_requests::outcome& before,
+                       request_answer& reply) const;
+
+  bool notes_answer_of(const request_reader& request) const;
   /// Views of the reply, and of body_.
-  request_notes notes_of(message::SubmitBatch::Reader batch, message::Request::Reader request,
-                         const std::string& reply, std::uint64_t mark, std::size_t bytes_max);
+  request_notes notes_of(const running& in, const request_reader& request, const std::string& reply,
+                         std::uint64_t mark, std::size_t bytes_max) const;
   void hold(held answer);
   bool enough_have(const held& what) const;
   std::size_t holders(const versions::dot& wrote, log_index needs) const;

@@ -3,6 +3,7 @@
 #include "actors/client/service_client.hpp"
 #include "actors/multi_writer/reporting.hpp"
 #include "actors/replica/upkeep.hpp"
+#include "runtime/mutants.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -360,8 +361,9 @@ void seat::may_end() {
     return each.heard && each.has[own] < store_->records().applied()[own];
   };
   // Leaderless: an owner that lacks some of these entries would execute their requests again.
-  const bool given =
-      group_.strict ? std::ranges::none_of(peers, lacks_own) : std::ranges::any_of(peers, has);
+  const bool given = group_.strict && !mutant(bug::stops_before_all_have)
+                         ? std::ranges::none_of(peers, lacks_own)
+                         : std::ranges::any_of(peers, has);
   const bool heard = std::ranges::any_of(peers, [](const auto& each) { return each.heard; });
   if (now() - since_ >= drain_max || (store_->log().idle() && (given || !heard))) quit();
 }

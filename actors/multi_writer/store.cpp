@@ -115,12 +115,11 @@ void store::wrote(log_index durable) {
   calls_.durable();
 }
 
-versions::dot store::write(const versions::request_view& what,
-                           const std::optional<request_notes>& notes) {
+versions::dot store::write(const versions::request_view& what, const request_notes* notes) {
   if (records_.applied().loose() > loose_origins_max) {
     begin_entry(what.now_ms());
     entry_.changes = {{versions::change_kind::landmark, {}, {}, {}}};
-    write_entry({});
+    write_entry(nullptr);
   }
   begin_entry(what.now_ms());
   entry_.changes = what.changes(entry_.id, std::move(entry_.changes));
@@ -142,8 +141,8 @@ void store::begin_entry(std::int64_t now_ms) {
   entry_.notes.clear();
 }
 
-void store::write_entry(const std::optional<request_notes>& notes) {
-  const auto applied = records_.apply(entry_);
+void store::write_entry(const request_notes* notes) {
+  const auto applied = records_.apply_own(entry_);
   ensure(applied && *applied == versions::verdict::applied, entry_.id.number);
   if (!turn_) {
     turn_ = std::make_shared<std::string>();
@@ -189,8 +188,7 @@ void store::came_whole() {
   changed_at_.fill(whole_until_);
 }
 
-void store::note(const versions::entry& applied, const std::optional<request_notes>& of,
-                 log_index place) {
+void store::note(const versions::entry& applied, const request_notes* of, log_index place) {
   if (of && requests_.note(applied, *of) && notes_answers_)
     executed_.push_back({of->session, of->sequence});
   for (const auto& each : applied.changes)
@@ -269,7 +267,8 @@ store::taken store::take(entry_bytes bundle, std::vector<versions::conflict>& co
 
 void store::took(const versions::entry& theirs, log_index place) {
   clock_.heard(theirs.stamp);
-  note(theirs, read_notes(theirs.notes), place);
+  const auto notes = read_notes(theirs.notes);
+  note(theirs, notes ? &*notes : nullptr, place);
   // Made by a former seat here, and lost by the disk. Only with its answer it would be known.
   if (!notes_answers_ && theirs.node == node_) requests_.forget_until(theirs.stamp);
 }

@@ -112,9 +112,8 @@ class store {
 
   // -- own entries
   /// Applies an entry of what a request has changed; it joins the turn's bundle.
-  /// `notes`: of the request; none: it is no client's.
-  versions::dot write(const versions::request_view& what,
-                      const std::optional<request_notes>& notes);
+  /// `notes`: of the request; null: it is no client's.
+  versions::dot write(const versions::request_view& what, const request_notes* notes);
   /// Appends the turn's bundle to the log; true: there was one.
   bool end_turn();
   /// Of the next bundles. Every replica has to be able to read them.
@@ -202,11 +201,10 @@ class store {
   status each_entry(std::string_view bundle, const entry_function& f);
   result<read_bundle> apply_bundle(std::string_view bundle);
   void begin_entry(std::int64_t now_ms);
-  void write_entry(const std::optional<request_notes>& notes);
+  void write_entry(const request_notes* notes);
   void came_whole();
   void took(const versions::entry& theirs, log_index place);
-  void note(const versions::entry& applied, const std::optional<request_notes>& of,
-            log_index place);
+  void note(const versions::entry& applied, const request_notes* of, log_index place);
   void append(entry_bytes record, const bundle_range& range = {});
   void wrote(log_index durable);
   void forget_copied();

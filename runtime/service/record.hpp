@@ -71,6 +71,9 @@ class request_records : public record_view {
   /// Its handler has said so.
   bool reads_only() const { return reads_only_; }
 
+ protected:
+  void next_request() { reads_only_ = false; }
+
  private:
   std::int64_t now_ms_;
   partition_id partition_;

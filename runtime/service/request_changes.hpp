@@ -40,6 +40,13 @@ class request_changes {
     indexed_ = made_.size();
   }
 
+  /// As new, but keeps its memory.
+  void reset() {
+    made_.clear();
+    cleared_ = false;
+    if (std::exchange(indexed_, 0) > 0) newest_.clear();
+  }
+
   /// All records that were there before are gone.
   bool cleared() const { return cleared_; }
   /// The newest change of that record since all were cleared. Null: none.
@@ -52,6 +59,10 @@ class request_changes {
     for (auto at = made_.size(); at-- > 0 && made_[at].kind != change_kind::cleared;)
       if (made_[at].key == key) return &made_[at];
     return nullptr;
+  }
+  /// Whether no later change replaces this one, which is of all().
+  bool stands(const one& made) const {
+    return made.kind != change_kind::cleared && (&made == &made_.back() || find(made.key) == &made);
   }
   /// Calls f for the newest change of each record that was changed since all were cleared.
   template <class F>

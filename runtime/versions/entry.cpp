@@ -68,7 +68,7 @@ std::size_t bundle_writer::put_origin(origin_id origin) {
   return at;
 }
 
-void bundle_writer::add(const entry& next) {
+[[gnu::flatten]] void bundle_writer::add(const entry& next) {
   ensure(next.id.number > 0 && next.id.number <= number_max, next.id.number);
   ensure(next.seen[next.id.origin] == next.id.number - 1, next.id.number);
   if (format_ == 0)
@@ -146,7 +146,7 @@ class bundle_reader::parser {
  public:
   explicit parser(bundle_reader& bundle) : bundle_(bundle), in_(bundle.left_) {}
 
-  bool read(entry& into) {
+  [[gnu::flatten]] bool read(entry& into) {
     const auto writer = origin();
     if (!in_.sound()) return false;
     if (bundle_.origins_[writer].number == 0) {

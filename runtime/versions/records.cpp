@@ -70,13 +70,18 @@ result<verdict> records::apply(const entry& next, std::vector<conflict>* conflic
                    "an entry tells what it had seen by a landmark that is forgotten here"};
   const bool past_is_here = applied_.covers(next.seen) || mutant(bug::past_not_awaited);
   if (!next.lacks.none() || !past_is_here) return verdict::early;
+  return make(next, next.seen.covers(applied_), conflicts);
+}
+
+/// `next` is new here, and its past is here. `saw_all`: nothing else is.
+result<verdict> records::make(const entry& next, bool saw_all, std::vector<conflict>* conflicts) {
   if (auto read = read_merges(next); !read) return read.error();
   const auto tag = living_.tag(next.id, next.node);
   if (!tag)
     return failure{errc::corrupted, "node " + std::string{next.node} +
                                         " has an entry of another node's origin, or there are "
                                         "more origins than a partition can have"};
-  const bool met_nothing = settled() && next.seen.covers(applied_);
+  const bool met_nothing = settled() && saw_all;
   const auto met_before = conflicts == nullptr ? 0 : conflicts->size();
   auto merge = merges_.begin();
   for (const auto& each : next.changes) {

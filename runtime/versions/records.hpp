@@ -96,6 +96,9 @@ class records {
   /// An entry of this replica or of another. The writes that it met and had not seen are added to
   /// `conflicts`.
   result<verdict> apply(const entry& next, std::vector<conflict>* conflicts = nullptr);
+  /// As apply(), without its comparisons: for the next entry of an origin, whose `seen` is
+  /// applied().
+  result<verdict> apply_own(const entry& next) { return make(next, true, nullptr); }
   /// Whether apply() is certain to apply all entries of one bundle, now that it has applied the
   /// first. False also where that would take long to find out.
   bool will_apply_rest(std::span<const entry> bundle) const;
@@ -124,6 +127,7 @@ class records {
   struct piece;
 
   shown shown_of(const living_records::held& found) const;
+  result<verdict> make(const entry& next, bool saw_all, std::vector<conflict>* conflicts);
   status read_merges(const entry& next);
   void change_one(const entry& e, const change& c, std::uint64_t tag,
                   std::vector<conflict>* conflicts);

@@ -50,6 +50,13 @@ const merge_plans& request_view::no_plans() {
   return none;
 }
 
+void request_view::reset() {
+  next_request();
+  made_.reset();
+  if (!shown_.empty()) shown_.clear();
+  owned_.clear();
+}
+
 request_view::view_of request_view::look(std::string_view key, records::shown found) const {
   if (found.form == record_form::one) return {std::move(found.value), {found.id}};
   if (found.form == record_form::parts) return look_at_parts(key);
@@ -173,14 +180,12 @@ std::size_t request_view::bytes() const {
 std::vector<change> request_view::changes(const dot& of, std::vector<change> used) const {
   auto all = std::move(used);
   all.clear();
-  all.reserve(made_.all().size());
   if (made_.cleared()) {
     add_taken(all);
     all.push_back({change_kind::clear, {}, {}, {}});
   }
   for (const auto& each : made_.all())
-    if (each.kind != us::change_kind::cleared && made_.find(each.key) == &each)
-      all.push_back(change_of(each, of));
+    if (made_.stands(each)) all.push_back(change_of(each, of));
   return all;
 }
 

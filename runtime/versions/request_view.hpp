@@ -38,6 +38,9 @@ class request_view : public request_records {
   /// Of a record that is there: the same at every replica that shows the same version.
   std::uint64_t mark(std::string_view key) override;
 
+  /// Forgets what a handler saw and changed, for the next request. The records may have changed.
+  void reset();
+
   /// For the entry `of`: at most one for each record. Views of this. The memory of `used` is
   /// used again.
   std::vector<change> changes(const dot& of, std::vector<change> used = {}) const;

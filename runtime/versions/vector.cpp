@@ -23,13 +23,17 @@ bool vector::covers(const vector& other) const {
   return true;
 }
 
-void vector::cover(const dot& entry) {
-  if (entry.none()) return;
-  const auto at = std::ranges::lower_bound(last_, entry.origin, {}, &dot::origin);
-  if (at != last_.end() && at->origin == entry.origin)
-    at->number = std::max(at->number, entry.number);
-  else if (base_ == nullptr || number_in(base_->last, entry.origin) < entry.number)
-    last_.insert(at, entry);
+std::ptrdiff_t vector::below(const std::vector<dot>& all, origin_id origin) {
+  return std::ranges::lower_bound(all, origin, {}, &dot::origin) - all.begin();
+}
+
+std::uint64_t vector::number_in(const std::vector<dot>& all, origin_id origin) {
+  const auto at = find_in(all, origin);
+  return at == all.end() ? 0 : at->number;
+}
+
+void vector::add(const dot& entry) {
+  if (!covers(entry)) last_.insert(last_.begin() + below(last_, entry.origin), entry);
 }
 
 void vector::merge(const vector& other) {

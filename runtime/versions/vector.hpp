@@ -59,13 +59,17 @@ class vector {
 
   /// The number of the last entry of an origin; 0: none.
   std::uint64_t operator[](origin_id origin) const {
-    const auto number = number_in(last_, origin);
-    return number > 0 || base_ == nullptr ? number : number_in(base_->last, origin);
+    const auto at = find_in(last_, origin);
+    return at != last_.end() ? at->number : base_ == nullptr ? 0 : number_in(base_->last, origin);
   }
   bool covers(const dot& entry) const { return (*this)[entry.origin] >= entry.number; }
   bool covers(const vector& other) const;
   /// Adds an entry with all of its origin before it.
-  void cover(const dot& entry);
+  void cover(const dot& entry) {
+    const auto at = find_in(last_, entry.origin);
+    if (at == last_.end()) return add(entry);
+    at->number = std::max(at->number, entry.number);
+  }
   /// Adds what the other covers.
   void merge(const vector& other);
   /// Leaves what the other covers, too.
@@ -98,11 +102,22 @@ class vector {
   static bool continues(std::string_view earlier, std::string_view later);
 
  private:
-  /// 0: none.
-  static std::uint64_t number_in(const std::vector<dot>& all, origin_id origin) {
-    const auto at = std::ranges::lower_bound(all, origin, {}, &dot::origin);
-    return at != all.end() && at->origin == origin ? at->number : 0;
+  /// The place of an origin in `all`, or its end. Most vectors have a few origins, and each entry
+  /// asks a dozen times.
+  template <class Dots>
+  static auto find_in(Dots& all, origin_id origin) -> decltype(all.begin()) {
+    constexpr std::size_t few = 8;
+    auto at = all.begin();
+    if (all.size() > few) at += below(all, origin);
+    while (at != all.end() && at->origin.value < origin.value) ++at;
+    return at != all.end() && at->origin == origin ? at : all.end();
   }
+  /// How many origins of `all` are lower.
+  static std::ptrdiff_t below(const std::vector<dot>& all, origin_id origin);
+  /// 0: none.
+  static std::uint64_t number_in(const std::vector<dot>& all, origin_id origin);
+  /// As cover(), for an origin that is not in last_.
+  void add(const dot& entry);
 
   landmark_ptr base_;
   std::vector<dot> last_;  ///< beyond base_, by origin; no number is 0

@@ -42,6 +42,7 @@ copies::one copies::find(session_id session, request_sequence first) const {
 std::vector<copies::one> copies::with(
     const std::vector<multi_writer::known_requests::request_id>& executed) const {
   std::vector<one> found;
+  if (all_.empty()) return found;
   auto newest = all_.end();
   for (const auto& each : executed) {
     auto at = all_.upper_bound({each.session, each.sequence});

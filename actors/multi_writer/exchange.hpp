@@ -50,7 +50,8 @@ class exchange {
   /// Somebody wants something: no rest for a while.
   void rouse() { moved_ = beat_; }
   void hear(message::ReplicaHas::Reader has, const sender& from);
-  void take(message::EntryBundles::Reader entries, const sender& from);
+  /// `f`: EntryBundles.
+  void take(const frame& f, const sender& from);
   /// More is on this replica's disk.
   void durable();
   /// That one lives no more: nobody waits for it until it is heard again.
@@ -167,9 +168,9 @@ class exchange {
     };
     std::deque<bundle> sent;  ///< not confirmed
     std::size_t bytes = 0;
-    time_point moved{};  ///< something was confirmed, or the first may still be on its way
+    time_point moved{};    ///< something was confirmed, or the first may still be on its way
     time_point sent_at{};  ///< the newest frame
-    unsigned tries = 0;  ///< since something was confirmed
+    unsigned tries = 0;    ///< since something was confirmed
     bool reading = false;
     void again(log_index from);
   };
@@ -188,7 +189,7 @@ class exchange {
     bool stays = false;         ///< what it has: it takes nothing back any more
     bool may_have_cut = false;  ///< the end of its log, when it was opened anew
     bool full = false;
-    bool no_reserve = false;  ///< not even for what frees some
+    bool no_reserve = false;         ///< not even for what frees some
     bool reads_differences = false;  ///< its program does: see versions::notes_form
     bool rests = false;
     bool asks = false;           ///< to be told that its newest has come

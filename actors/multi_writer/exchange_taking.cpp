@@ -16,14 +16,20 @@ bool exchange::has_room_for(message::EntryBundles::Reader entries) const {
   return entries.getFrees() && store_.has_room(bytes);
 }
 
-void exchange::take(message::EntryBundles::Reader entries, const sender& from) {
+void exchange::take(const frame& f, const sender& from) {
+  opened_frame opened{f};
+  const auto entries = opened.body<message::EntryBundles>();
   auto* peer = find(from.node);
   if (peer == nullptr || !has_room_for(entries)) return;
   if (entries.getRun() != 0 && entries.getRun() != peer->run) return;
   (void)store_.end_turn();  // what is appended from here on has come from the peer
   auto newest = store_.log().last_index();
+  // A small part of a frame is copied: it would keep more memory than the log counts.
   for (auto bundle : entries.getBundles())
-    take(std::make_shared<const std::string>(text_of(bundle)));
+    if (bundle.size() > f.size() / 2)
+      take({text_of(bundle), std::make_shared<const frame>(f)});
+    else
+      take(std::make_shared<const std::string>(text_of(bundle)));
   while (newest < store_.log().last_index()) {
     newest = newest.next();
     peer->received.cover(store_.contents().at(newest).end());

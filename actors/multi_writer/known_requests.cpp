@@ -6,18 +6,32 @@
 
 namespace us::multi_writer {
 
-[[gnu::flatten]] bool known_requests::note(const versions::entry& applied,
-                                           const request_notes& of) {
+by_sequence<known_requests::run>::iterator known_requests::session::from(
+    request_sequence sequence) const {
+  const auto earlier = [sequence](const auto& each) {
+    return each.first.value + (each.second.count - 1) < sequence.value;
+  };
+  if (ended.empty() || earlier(ended.end()[-1])) return ended.end();
+  return std::partition_point(ended.begin(), ended.end(), earlier);
+}
+
+const std::pair<request_sequence, known_requests::run>* known_requests::session::with(
+    request_sequence sequence) const {
+  const auto at = from(sequence);
+  return at != ended.end() && std::max(at->first, first_open) <= sequence ? &*at : nullptr;
+}
+
+bool known_requests::note(const versions::entry& applied, const request_notes& of) {
   if (!of.answered || mutant(bug::executed_elsewhere_forgotten)) return false;
   const auto& answered = *of.answered;
   if (last_ == nullptr || last_->reply != answered.reply)
     last_ = std::make_shared<const answer>(
         answer{message::Outcome::DONE, message::Reason::NONE, {}, std::string{answered.reply}});
-  outcome made{last_, applied.id, answered.mark};
-  if (answered.name != 0) put_named(answered.name, made);
+  if (answered.name != 0) put_named(answered.name, {last_, applied.id, answered.mark});
   auto& in = touch(of.session, applied.stamp);
   advance(in, answered.first_open);
-  put(in, of.sequence, std::move(made));
+  if (extend(in, of.sequence, applied.id)) return true;
+  put(in, of.sequence, {last_, applied.id});
   shrink();
   return true;
 }
@@ -36,16 +50,20 @@ known_requests::standing known_requests::look(session_id which, request_sequence
                                               versions::stamp born) const {
   if (const auto at = sessions_.find(which); at != sessions_.end()) {
     if (sequence < at->second.first_open) return standing::late;
-    if (at->second.ended.find(sequence) != nullptr) return standing::known;
+    if (at->second.with(sequence) != nullptr) return standing::known;
   }
   const bool any = forgotten_until_ > versions::stamp{} && !mutant(bug::forgotten_executed);
   return any && born <= forgotten_until_ ? standing::forgotten : standing::fresh;
 }
 
-const known_requests::outcome* known_requests::find(session_id which,
-                                                    request_sequence sequence) const {
+std::optional<known_requests::outcome> known_requests::find(session_id which,
+                                                            request_sequence sequence) const {
   const auto at = sessions_.find(which);
-  return at == sessions_.end() ? nullptr : at->second.ended.find(sequence);
+  const auto* in = at == sessions_.end() ? nullptr : at->second.with(sequence);
+  if (in == nullptr) return std::nullopt;
+  auto found = in->second.first;
+  found.by.number += sequence.value - in->first.value;
+  return found;
 }
 
 const known_requests::outcome* known_requests::find_named(std::uint64_t name) const {
@@ -57,13 +75,10 @@ std::optional<request_sequence> known_requests::executed_from(session_id which,
                                                               request_sequence from) const {
   const auto in = sessions_.find(which);
   if (in == sessions_.end()) return std::nullopt;
-  const auto& ended = in->second.ended;
-  const auto first = std::lower_bound(
-      ended.begin(), ended.end(), from,
-      [](const auto& each, request_sequence wanted) { return each.first < wanted; });
-  const auto executed =
-      std::find_if(first, ended.end(), [](const auto& each) { return !each.second.by.none(); });
-  return executed == ended.end() ? std::nullopt : std::optional{executed->first};
+  from = std::max(from, in->second.first_open);
+  for (auto at = in->second.from(from); at != in->second.ended.end(); ++at)
+    if (!at->second.first.by.none()) return std::max(from, at->first);
+  return std::nullopt;
 }
 
 known_requests::session& known_requests::touch(session_id which, versions::stamp now) {
@@ -80,22 +95,32 @@ known_requests::session& known_requests::touch(session_id which, versions::stamp
 void known_requests::advance(session& in, request_sequence first_open) {
   if (first_open <= in.first_open) return;
   in.first_open = first_open;
-  for (const auto& [sequence, ended] : in.ended) {
-    if (sequence >= first_open) break;
-    bytes_ -= cost(ended);
-  }
-  in.ended.erase_below(first_open);
+  const auto open = in.from(first_open);
+  for (auto at = in.ended.begin(); at != open; ++at) bytes_ -= cost(at->second.first);
+  in.ended.erase_below(open == in.ended.end() ? first_open : open->first);
+}
+
+/// Adds a request that was answered with last_ to the newest run. False: it does not continue that.
+bool known_requests::extend(session& in, request_sequence sequence, const versions::dot& by) {
+  if (in.ended.empty()) return false;
+  const auto& [begin, newest] = in.ended.end()[-1];
+  const versions::dot next{newest.first.by.origin, newest.first.by.number + newest.count};
+  if (newest.first.what != last_ || by != next || sequence <= begin ||
+      sequence.value - begin.value != newest.count)
+    return false;
+  ++in.ended.newest().count;
+  return true;
 }
 
 /// The first outcome stays: its client may have it. But what changed nothing here may have been
 /// executed elsewhere.
 void known_requests::put(session& in, request_sequence sequence, outcome what) {
   if (sequence < in.first_open) return;
-  const auto* known = in.ended.find(sequence);
-  if (known != nullptr && !known->by.none()) return;
-  if (known != nullptr) bytes_ -= cost(*known);
+  const auto* known = in.with(sequence);
+  if (known != nullptr && !known->second.first.by.none()) return;
+  if (known != nullptr) bytes_ -= cost(known->second.first);
   bytes_ += cost(what);
-  in.ended.put(sequence, std::move(what));
+  in.ended.put(sequence, {std::move(what)});
 }
 
 void known_requests::put_named(std::uint64_t name, outcome what) {
@@ -117,7 +142,7 @@ void known_requests::shrink() {
          (bytes_ > limits_.bytes_max && !by_use_.empty())) {
     const auto oldest = sessions_.find(by_use_.front());
     forget_until(oldest->second.latest);
-    for (const auto& [sequence, ended] : oldest->second.ended) bytes_ -= cost(ended);
+    for (const auto& [sequence, ended] : oldest->second.ended) bytes_ -= cost(ended.first);
     sessions_.erase(oldest);
     by_use_.pop_front();
   }

@@ -64,8 +64,9 @@ class known_requests {
   void forget_until(versions::stamp last) { forgotten_until_ = std::max(forgotten_until_, last); }
 
   standing look(session_id session, request_sequence sequence, versions::stamp born) const;
+  /// nullopt unless known.
+  std::optional<outcome> find(session_id session, request_sequence sequence) const;
   /// Null unless known.
-  const outcome* find(session_id session, request_sequence sequence) const;
   const outcome* find_named(std::uint64_t name) const;
   /// The first one of that session, from `from` on, that made an entry which is here; nullopt: none
   /// did.
@@ -76,11 +77,22 @@ class known_requests {
   std::size_t bytes() const { return bytes_; }
 
  private:
+  /// Requests in a row that were answered alike, and whose entries follow each other: the SETs of
+  /// a batch are one run. A request without an entry is a run of its own.
+  struct run {
+    outcome first;
+    std::uint64_t count = 1;
+  };
   struct session {
     request_sequence first_open{1};
     versions::stamp latest;  ///< of all that was executed in it
-    by_sequence<outcome> ended;
+    by_sequence<run> ended;  ///< by the first of each; that may be below first_open
     std::list<session_id>::iterator used;
+
+    /// The first run that has this request or later ones.
+    by_sequence<run>::iterator from(request_sequence sequence) const;
+    /// The run that has it; null: none has.
+    const std::pair<request_sequence, run>* with(request_sequence sequence) const;
   };
 
   static std::size_t cost(const outcome& of) {
@@ -88,6 +100,7 @@ class known_requests {
   }
   session& touch(session_id which, versions::stamp now);
   void advance(session& in, request_sequence first_open);
+  bool extend(session& in, request_sequence sequence, const versions::dot& by);
   void put(session& in, request_sequence sequence, outcome what);
   void put_named(std::uint64_t name, outcome what);
   void shrink();

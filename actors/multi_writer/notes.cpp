@@ -53,7 +53,8 @@ void encode(const request_notes& what, bool named, versions::number_writer& out)
   out.fixed(what.answered->mark);
 }
 
-std::optional<request_notes> read(std::string_view notes, shortened_request& request) {
+/// `request`: null if it is not wanted.
+std::optional<request_notes> read(std::string_view notes, shortened_request* request) {
   versions::number_reader in{notes};
   std::optional read{request_notes{{in.fixed()}, {in.number()}, in.fixed(), in.text()}};
   if (!in.done()) {
@@ -65,7 +66,7 @@ std::optional<request_notes> read(std::string_view notes, shortened_request& req
     answered.alone = head % 2 != 0;
     if (!in.done()) answered.name = in.fixed();
     if (!in.done()) answered.mark = in.fixed();
-    if (!in.done()) request = {in.fixed(), in.text(), in.number()};
+    if (!in.done() && request != nullptr) *request = {in.fixed(), in.text(), in.number()};
   }
   if (!in.sound()) read.reset();
   return read;
@@ -80,8 +81,7 @@ std::string encode(const request_notes& what) {
 }
 
 [[gnu::flatten]] std::optional<request_notes> read_notes(std::string_view notes) {
-  shortened_request request;
-  return read(notes, request);
+  return read(notes, nullptr);
 }
 
 [[gnu::flatten]] void encode(const request_notes& what, const std::vector<versions::change>& made,
@@ -102,7 +102,7 @@ std::string encode(const request_notes& what) {
 
 std::string whole_notes(const versions::entry& of) {
   shortened_request request;
-  auto what = read(of.notes, request);
+  auto what = read(of.notes, &request);
   const auto value = of.changes.empty() ? std::string_view{} : of.changes.front().value;
   if (!what || request.left_out == 0 || request.left_out > value.size()) return of.notes;
   const auto body =

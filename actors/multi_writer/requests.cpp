@@ -241,7 +241,7 @@ versions::dot requests::execute_one(running& in, const request_reader& request, 
     known.keep(in.session, reply.sequence,
                {std::make_shared<const answer_table::answer>(
                     answer_table::answer{reply.outcome, reply.reason, reply.text, reply.body}),
-                wrote, mark},
+                wrote},
                store_.latest_stamp());
   return wrote;
 }

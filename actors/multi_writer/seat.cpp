@@ -38,7 +38,7 @@ caf::behavior seat::make_behavior() {
        }),
        on_frame<message::OpenSession>(
            [this](const frame& f, const us::sender& from) { take_request(f, from); }),
-       on<message::EntryBundles>([this](auto entries, const us::sender& from) {
+       on_frame<message::EntryBundles>([this](const frame& entries, const us::sender& from) {
          if (!exchange_) return;
          exchange_->take(entries, from);
          end_turn_soon();

@@ -15,6 +15,8 @@ namespace us {
 template <class T>
 class by_sequence {
  public:
+  using iterator = typename std::vector<std::pair<request_sequence, T>>::const_iterator;
+
   bool empty() const { return begin() == end(); }
   std::size_t size() const { return static_cast<std::size_t>(end() - begin()); }
   auto begin() const { return kept_.begin() + gone_; }
@@ -24,6 +26,8 @@ class by_sequence {
     return empty() || kept_.back().first < sequence;
   }
 
+  /// There is one.
+  T& newest() { return kept_.back().second; }
   /// Null: it is not here.
   const T* find(request_sequence sequence) const {
     if (is_newest(sequence)) return nullptr;

@@ -2,6 +2,9 @@
 #include "actors/multi_writer/known_requests.hpp"
 #include "actors/multi_writer/notes.hpp"
 
+#include <map>
+#include <random>
+
 #include <gtest/gtest.h>
 
 namespace us::multi_writer {
@@ -99,6 +102,58 @@ TEST(KnownRequests, WhatWasExecutedCountsMoreThanARefusal) {
   EXPECT_EQ(all.find(here, {1})->what->reply, "yes");
   note(all, {here, {1}, "again"});
   EXPECT_EQ(all.find(here, {1})->what->reply, "yes") << "its client may have the first answer";
+}
+
+// Those that are answered alike, one after another, are kept as one.
+TEST(KnownRequests, OfABatchCostAsMuchAsOneAndKeepTheirOwnEntries) {
+  known_requests all;
+  note(all, {here, {1}});
+  const auto one = all.bytes();
+  for (std::uint64_t i = 2; i <= 100; ++i) note(all, {here, {i}});
+  EXPECT_EQ(all.bytes(), one);
+  EXPECT_EQ(all.find(here, {70})->by.number, all.find(here, {1})->by.number + 69);
+  EXPECT_EQ(all.look(here, {101}, now), standing::fresh);
+  all.advance(here, {50});
+  EXPECT_FALSE(all.find(here, {49}));
+  EXPECT_EQ(all.executed_from(here, {1}), request_sequence{50});
+  all.advance(here, {101});
+  EXPECT_EQ(all.bytes(), 0u);
+}
+
+// Beside a map that keeps each request by itself: gaps, refusals, late entries, other sessions.
+TEST(KnownRequests, AreKnownAsIfEachWereKeptByItself) {
+  const auto no = std::make_shared<const answer_table::answer>(
+      answer_table::answer{message::Outcome::REJECTED, message::Reason::FAILED, "no", {}});
+  for (unsigned seed = 1; seed <= 200; ++seed) {
+    std::minstd_rand chance{seed};
+    known_requests all;
+    std::map<std::uint64_t, std::pair<std::string, std::uint64_t>> each;  // reply, entry
+    std::uint64_t first_open = 1, newest = 0, entries = 0;
+    for (int step = 0; step < 100; ++step) {
+      const auto sequence = chance() % 5 == 0 ? 1 + chance() % (newest + 3) : newest + 1;
+      newest = std::max(newest, sequence);
+      entries += chance() % 8 == 0 ? 2 : 1;
+      const std::string reply = chance() % 6 == 0 ? "other" : "done";
+      const bool refused = chance() % 8 == 0;
+      if (refused)
+        all.keep(here, {sequence}, {no}, now);
+      else
+        all.note({{{1}, entries}, now, "a", {}, {}, {}},
+                 {here, {sequence}, 7, "", request_notes::answer{{1}, reply}});
+      if (each[sequence].second == 0) each[sequence] = {refused ? "" : reply, refused ? 0 : entries};
+      if (chance() % 10 == 0) all.advance(here, {first_open += chance() % 12});
+      each.erase(each.begin(), each.lower_bound(first_open));
+      std::optional<request_sequence> executed;
+      for (auto i = newest + 1; i > 0; --i) {
+        const auto found = all.find(here, {i});
+        ASSERT_EQ(found.has_value(), each.contains(i)) << "seed " << seed;
+        if (found && !found->by.none()) executed = request_sequence{i};
+        ASSERT_EQ(all.executed_from(here, {i}), executed) << "seed " << seed;
+        if (!found) continue;
+        ASSERT_EQ(std::pair(found->what->reply, found->by.number), each[i]) << "seed " << seed;
+      }
+    }
+  }
 }
 
 TEST(KnownRequests, WhatMayHaveBeenForgottenIsRefused) {

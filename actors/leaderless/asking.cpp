@@ -31,11 +31,23 @@ void asking::take(const frame& request, const sender& from) {
   if (const auto why = too_few()) return execute_(request, from, why);
   bytes_ += request.size();
   next_.push_back({request, from, self_.now()});
-  if (std::exchange(turn_ends_, true)) return;
-  self_.at_end_of_turn([this] {
-    turn_ends_ = false;
-    go_on();
+  if (std::exchange(collects_, true)) return;
+  if (wrote_) return poll_on(self_.now() + gathered_far);
+  self_.at_end_of_turn([this] { collected(); });
+}
+
+/// The loop reads only some of its sockets at a time. A part of what waits there would cost each
+/// owner a frame and a sync of its own, and the rest would wait for these.
+void asking::poll_on(time_point until) {
+  self_.after_poll([this, until, before = next_.size()] {
+    const bool more = next_.size() > before && bytes_ < gathered_bytes && self_.now() < until;
+    more ? poll_on(until) : collected();
   });
+}
+
+void asking::collected() {
+  collects_ = false;
+  go_on();
 }
 
 /// Asks for all that wait, unless more are to gather first.
@@ -61,7 +73,7 @@ asking::row asking::take_next() {
     portion.push_back(std::move(next_.front()));
   }
   // Not at the end of the turn: that comes before the links have had theirs.
-  if (!next_.empty()) self_.after(duration{1}, [this] { go_on(); });
+  if (!next_.empty()) self_.after_poll([this] { go_on(); });
   return portion;
 }
 
@@ -71,12 +83,13 @@ bool asking::leased() const {
 }
 
 bool asking::gathers() {
+  if (collects_ && bytes_ < gathered_bytes) return true;
   const auto waited = self_.now() - asked_at_;
   if (asked_.empty() && !others_.writing()) {
     if (waited < gathered_far) gathered_at_most_ = gathered_near;
     return false;
   }
-  if (asked_.empty() && bytes_ >= portion_bytes / 2) return false;
+  if (asked_.empty() && bytes_ >= gathered_bytes) return false;
   const auto left = gathered_at_most_ - waited;
   if (left <= duration{0}) {
     gathered_at_most_ = gathered_far;
@@ -174,6 +187,7 @@ std::optional<refusal> asking::too_few() const {
 void asking::end(const waiting& one, const std::optional<refusal>& instead) {
   bytes_ -= one.request.size();
   execute_(one.request, one.from, instead);
+  wrote_ = others_.writing();
 }
 
 }  // namespace us::leaderless

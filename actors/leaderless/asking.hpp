@@ -16,9 +16,10 @@
 /// Part of a seat's actor. One question serves all requests that came before it. It costs every
 /// owner the same, however many requests wait for it, so those that come while others are on their
 /// way gather for the next one; on distant links for gathered_far, and then several
-/// questions are under way. When too few owners are heard, the requests are refused before
-/// anything is executed. Source: research on quorum reads (ABD 1995), with one vector for the whole
-/// partition instead of one version for each record.
+/// questions are under way. Writes also gather while each look at the sockets brings more; the loop
+/// never sleeps for that. When too few owners are heard, the requests are refused
+/// before anything is executed. Source: research on quorum reads (ABD 1995), with one vector for
+/// the whole partition instead of one version for each record.
 
 #include "actors/multi_writer/exchange.hpp"
 #include "runtime/service/execute.hpp"
@@ -41,8 +42,10 @@ class asking {
   /// to that.
   static constexpr duration gathered_far = std::chrono::milliseconds{2};
   static constexpr duration gathered_near = std::chrono::milliseconds{8};
-  /// Of requests that are executed together. Half as much is worth a frame and a sync.
+  /// Of requests that are executed together.
   static constexpr std::size_t portion_bytes = 40u << 10;
+  /// So much is worth a frame and a sync. With more, all clients would wait for the same sync.
+  static constexpr std::size_t gathered_bytes = portion_bytes / 2;
 
   /// Executes the request, or refuses it for the given reason.
   using run = std::function<void(const frame&, const sender&, const std::optional<refusal>&)>;
@@ -75,6 +78,8 @@ class asking {
     std::uint64_t number;  ///< 0: it was not asked
     row requests;
   };
+  void poll_on(time_point until);
+  void collected();
   void go_on();
   row take_next();
   bool gathers();
@@ -99,7 +104,8 @@ class asking {
   std::uint64_t all_answer_ = 0;  ///< this one, before anything is executed; 0: none
   std::size_t bytes_ = 0;         ///< of all that wait
   duration gathered_at_most_ = gathered_far;
-  bool turn_ends_ = false;
+  bool collects_ = false;  ///< more requests may be in the mailbox, or in the sockets
+  bool wrote_ = false;     ///< the last ones did; reads cost no sync, and gain nothing by waiting
   bool timer_ = false;
 };
 

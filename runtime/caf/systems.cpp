@@ -1,5 +1,7 @@
 #include "runtime/caf/systems.hpp"
 
+#include "runtime/caf/post.hpp"
+
 #include <caf/actor_system_config.hpp>
 #include <caf/atom.hpp>
 #include <caf/io/middleman.hpp>
@@ -44,6 +46,12 @@ void handle_now(caf::execution_unit* unit, const caf::actor& who, What what) {
 }
 
 }  // namespace
+
+/// CAF 0.17 polls between two rounds of what was posted to its multiplexer.
+void post_after_poll(actor_loop& loop, caf::actor to, task what) {
+  static_cast<caf::io::network::multiplexer&>(loop).post(
+      [to = std::move(to), what = std::move(what)] { post(to, what); });
+}
 
 loop_system::loop_system()
     : config_(loop_config()), actors_(std::make_unique<caf::actor_system>(*config_)) {}

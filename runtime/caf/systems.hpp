@@ -15,6 +15,9 @@ namespace us {
 /// The thread on which the actors of a node run.
 using actor_loop = caf::execution_unit;
 
+/// Sends once the loop has looked at its sockets again. A timer would wake two threads for that.
+void post_after_poll(actor_loop& loop, caf::actor to, task what);
+
 /// Destruction waits until every actor has ended.
 class loop_system {
  public:

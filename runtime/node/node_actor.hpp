@@ -46,6 +46,10 @@ class node_actor : public loop_actor {
     post(handle(), task{std::move(f)});
   }
 
+  /// Runs `f` in this actor once the node has read its sockets again, and this actor has handled
+  /// what the edges made of that. It does not wait for anything to arrive.
+  void after_poll(std::function<void()> f);
+
   /// Sends a frame of type Body to an actor of any node.
   template <class Body, class Fill>
   errc send_frame(const us::address& to, us::epoch epoch, Fill&& fill,

@@ -1,10 +1,10 @@
 // Node actors on the middleman's loop: the reasoning is in runtime/live/live_system.hpp.
 #include "tests/live/live_cluster.hpp"
 
+#include <gtest/gtest.h>
+
 #include <future>
 #include <thread>
-
-#include <gtest/gtest.h>
 
 namespace us {
 namespace {
@@ -82,13 +82,29 @@ TEST_F(Loop, RunsTimersInTheirActorAndInTheirOrder) {
   test::end_actors(system, {one});
 }
 
+// `two` stands for an edge that passes on what it has read.
+TEST_F(Loop, RunsOtherActorsBeforeWhatWaitsForAPoll) {
+  auto one = system.actors().spawn<worker>(a.node());
+  auto two = system.actors().spawn<worker>(a.node());
+  auto* self = caf::actor_cast<worker*>(one);
+  (void)where_it_runs(two);
+  std::promise<std::string> order;
+  std::string seen;  // touched on the loop only
+  caf::anon_send(one, task{[&] {
+                   self->after_poll([&] { order.set_value(seen + "polled"); });
+                   self->at_end_of_turn([&] { seen += "turn, "; });
+                   post(two, task{[&] { post(one, task{[&] { seen += "passed on, "; }}); }});
+                 }});
+  EXPECT_EQ(order.get_future().get(), "turn, passed on, polled");
+  test::end_actors(system, {one, two});
+}
+
 TEST_F(Loop, CompletesJobsOfTheExecutorInTheActor) {
   auto one = system.actors().spawn<worker>(a.node());
   auto loop = where_it_runs(one);
   std::promise<bool> on_loop;
   a.node()->ports.executor->run(
-      lane::bulk, [] {}, one,
-      task{[&] { on_loop.set_value(std::this_thread::get_id() == loop); }});
+      lane::bulk, [] {}, one, task{[&] { on_loop.set_value(std::this_thread::get_id() == loop); }});
   EXPECT_TRUE(on_loop.get_future().get());
   test::end_actors(system, {one});
 }

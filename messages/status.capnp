@@ -63,6 +63,7 @@ struct ServiceStatus {
   leaderless @25 :UInt32;      # and of how many it knows no leader
   each @26 :List(ServiceStatus);  # each of them, when asked for with ?partitions=true
   diskFull @27 :Bool $Json.name("disk_full");  # this node's: it takes no writes but deletes
+  othersFull @28 :Bool $Json.name("others_full");  # leaderless: the disks of so many other owners that no majority has space
 
   struct Member {
     name @0 :Text;

@@ -57,7 +57,9 @@ void seat::report(const us::sender& to) {
         const auto why = phase_ == phase::damaged ? damage_ : refuses + why_waiting();
         if (!why.empty()) status.setWhy(why);
         if (!executes.none()) status.setLeader(node().name_of(executes));
-        if (store_) fill_state(status, node(), *store_, *exchange_);
+        if (!store_) return;
+        fill_state(status, node(), *store_, *exchange_);
+        status.setOthersFull(group_.strict && exchange_->too_many_full());
       },
       128);
 }

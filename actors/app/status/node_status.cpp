@@ -106,7 +106,8 @@ std::string full_disks(const node_view& seen) {
   for (const auto& [service, told] : seen.services) {
     const bool full = std::ranges::any_of(told, [](const auto& each) {
       opened_frame opened{each.second};
-      return opened.body<message::ServiceStatus>().getDiskFull();
+      const auto status = opened.body<message::ServiceStatus>();
+      return status.getDiskFull() || status.getOthersFull();
     });
     if (full) names += (names.empty() ? "" : ", ") + service;
   }

@@ -41,6 +41,7 @@ void add(service_status::Builder sum, service_status::Reader one, const std::str
   sum.setLossesDropped(sum.getLossesDropped() + one.getLossesDropped());
   sum.setMembersCommitted(sum.getMembersCommitted() && one.getMembersCommitted());
   sum.setDiskFull(sum.getDiskFull() || one.getDiskFull());
+  sum.setOthersFull(sum.getOthersFull() || one.getOthersFull());
   if (is_led_by(one, node)) sum.setLed(sum.getLed() + 1);
   if (one.getLeader().size() > 0) sum.setLeaderless(sum.getLeaderless() - 1);
   if (!sum.hasWhy() && one.getWhy().size() > 0) sum.setWhy(one.getWhy());

@@ -30,11 +30,13 @@ void detail::call_state::end(const us::outcome& how) {
 struct simulated_client::connection {
   std::shared_ptr<partitioned_client> client;  ///< null once the actor has ended
   std::unordered_map<std::uint64_t, std::shared_ptr<detail::call_state>> open;
-  std::shared_ptr<detail::call_state> submitting;
+  bool submits = false;
+  /// While they were submitted, before their sequences were known here.
+  std::vector<std::pair<request_sequence, us::outcome>> refused;
 
   void end(request_sequence sequence, const us::outcome& how) {
     if (auto call = open.extract(sequence.value)) return call.mapped()->end(how);
-    if (submitting) submitting->end(how);  // refused before its sequence was known here
+    if (submits) refused.emplace_back(sequence, how);
   }
   void lost() {
     client.reset();
@@ -113,29 +115,34 @@ void simulated_client::connect() {
   });
 }
 
-std::shared_ptr<detail::call_state> simulated_client::submit(const fill& f,
-                                                             const submit_options& what) {
-  auto call = std::make_shared<detail::call_state>();
-  if (!at_.running()) {
-    call->end({outcome_kind::rejected, message::Reason::NONE, at_.name() + " is down", {}});
-    return call;
+std::vector<std::shared_ptr<detail::call_state>> simulated_client::submit(
+    std::span<const fill> all, const submit_options& what) {
+  std::vector<std::shared_ptr<detail::call_state>> calls(all.size());
+  for (auto& each : calls) {
+    each = std::make_shared<detail::call_state>();
+    if (!at_.running())
+      each->end({outcome_kind::rejected, message::Reason::NONE, at_.name() + " is down", {}});
   }
+  if (!at_.running() || all.empty()) return calls;
   connect();
   at_.call([&] {
-    connection_->submitting = call;
-    const auto sequence = connection_->client->submit(
-        1, [&f](std::size_t, message::Request::Builder to) { f(to); },
-        [&](std::size_t) {
+    connection_->submits = true;
+    const auto first = connection_->client->submit(
+        all.size(), [&](std::size_t i, message::Request::Builder to) { all[i](to); },
+        [&](std::size_t i) {
           capnp::MallocMessageBuilder memory;
           auto request = memory.initRoot<message::Request>();
-          f(request);
+          all[i](request);
           return partitions_.place(request.getType(), request.asReader().getBody());
         },
         128, what);
-    connection_->submitting.reset();
-    if (!call->outcome) connection_->open.emplace(sequence.value, call);
+    connection_->submits = false;
+    for (std::size_t i = 0; i < calls.size(); ++i)
+      connection_->open.emplace(first.value + i, calls[i]);
+    for (const auto& [sequence, how] : std::exchange(connection_->refused, {}))
+      connection_->end(sequence, how);
   });
-  return call;
+  return calls;
 }
 
 }  // namespace us

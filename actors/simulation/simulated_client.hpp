@@ -19,8 +19,10 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <stdexcept>
 #include <string>
+#include <vector>
 
 namespace us {
 
@@ -108,7 +110,15 @@ class simulated_client {
   /// A request of a type that is known only now: `f` sets type and body.
   template <class Reply = capnp::AnyPointer>
   simulated_call<Reply> call_any(const fill& f, const submit_options& what = {}) {
-    return simulated_call<Reply>{submit(f, what)};
+    return simulated_call<Reply>{submit({&f, 1}, what).front()};
+  }
+  /// Several in one batch, as a Redis client's pipeline: those of one partition are executed in
+  /// this order. Returns a call for each.
+  template <class Reply = capnp::AnyPointer>
+  std::vector<simulated_call<Reply>> pipeline(const std::vector<fill>& all,
+                                              const submit_options& what = {}) {
+    const auto calls = submit(all, what);
+    return std::vector<simulated_call<Reply>>(calls.begin(), calls.end());
   }
 
   /// How many calls have no outcome yet.
@@ -117,7 +127,8 @@ class simulated_client {
  private:
   struct connection;
 
-  std::shared_ptr<detail::call_state> submit(const fill& f, const submit_options& what);
+  std::vector<std::shared_ptr<detail::call_state>> submit(std::span<const fill> all,
+                                                          const submit_options& what);
   void connect();
 
   sim::node& at_;

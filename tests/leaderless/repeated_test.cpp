@@ -26,6 +26,57 @@ TEST(LeaderlessRepeated, AWriteThatChangedNothingIsNotExecutedAgain) {
   });
 }
 
+/// a executes the pipeline, its answers to d are lost, and it dies: d asks b.
+template <class Reply>
+auto asked_again(simulated_cluster& cluster, const std::vector<simulated_client::fill>& pipeline) {
+  cluster.network().cut("a", "d");
+  const auto calls = cluster.client_at("d").pipeline<Reply>(pipeline);
+  cluster.advance(30ms);
+  cluster.node("a").kill();
+  const auto ended = [&] { return std::ranges::all_of(calls, &simulated_call<Reply>::ended); };
+  EXPECT_TRUE(cluster.advance_until(ended, 10s));
+  return calls;
+}
+
+TEST(LeaderlessRepeated, AReadDoesNotShowALaterWriteOfItsPipeline) {
+  simulated_cluster cluster{owners(4, test_seed()), kv::make_service};
+  ASSERT_TRUE(owners_begin(cluster));
+  ASSERT_EQ(run_command(cluster, "d", {"SET", "k", "old"}), "OK");
+  cluster.advance(500ms);
+  const auto calls = asked_again<kv::Answer>(
+      cluster, {command_of({"GET", "k"}, true), command_of({"SET", "k", "new"})});
+  EXPECT_EQ(reply_of(calls[0]), "old");
+  EXPECT_EQ(reply_of(calls[1]), "OK");
+}
+
+// a refuses to take from an empty counter, and then adds to it. b must not take what was added.
+TEST(LeaderlessRepeated, ARequestThatItsPipelineHasPassedIsUnknown) {
+  const auto stock = [] {
+    us::service s{"stock"};
+    s.on<counter::Add, counter::Total>(
+        [](counter::Add::Reader add) { return add.getName(); },
+        [](record<counter::Total>& total, counter::Add::Reader add, counter::Total::Builder) {
+          if (add.getAmount() < 0 && total.read().getValue() == 0)
+            throw std::runtime_error{"empty"};
+          total.edit().setValue(total.read().getValue() + add.getAmount());
+        });
+    return s;
+  };
+  const auto adding = [](std::int64_t amount) -> simulated_client::fill {
+    return [amount](message::Request::Builder to) {
+      to.setType(capnp::typeId<counter::Add>());
+      to.getBody().initAs<counter::Add>().setAmount(amount);
+    };
+  };
+  simulated_cluster cluster{owners(4, test_seed()), std::function<service()>{stock}};
+  ASSERT_TRUE(owners_begin(cluster));
+  add_now(cluster, "d", "up");
+  cluster.advance(500ms);
+  const auto calls = asked_again<counter::Total>(cluster, {adding(-1), adding(1)});
+  EXPECT_EQ(calls[0].outcome(), outcome_kind::unknown);
+  EXPECT_TRUE(calls[1].done());
+}
+
 // b starts, and reaches c before it reaches a. Only a executes what b's clients ask meanwhile.
 TEST(LeaderlessRepeated, ANodeThatStartsWaitsForTheFirstOwner) {
   for_each_seed(1, 10, [](std::uint64_t seed) {

@@ -28,6 +28,28 @@ TEST(LeaderlessSlowOwners, ADiskThatHangsDelaysOneWrite) {
   }
 }
 
+// The disks of b and c are a majority, also while a has not written what it has just caught up
+// with.
+TEST(LeaderlessSlowOwners, TheExecutingOwnerAnswersWhileItsOwnDiskHangs) {
+  for_each_seed(1, 20, [](std::uint64_t seed) {
+    simulated_cluster cluster{owners(3, seed), counter_service};
+    ASSERT_TRUE(owners_begin(cluster));
+    add_now(cluster, "c", "x");
+    cluster.node("a").kill();
+    add_at_last(cluster, "c", "x");
+    cluster.node("a").start();
+    ASSERT_TRUE(owners_begin(cluster));
+    cluster.advance((seed - 1) * (seed - 1) * 1ms);
+    cluster.node("a").disk().hang();
+    for (int i = 0; i < 20; ++i) {
+      auto write = add(cluster, "c", "x");
+      ASSERT_TRUE(cluster.advance_until([&] { return write.done(); }, 50ms)) << i;
+    }
+    cluster.node("a").disk().unhang();
+    EXPECT_TRUE(agree(cluster));
+  });
+}
+
 TEST(LeaderlessSlowOwners, OneThatHangsDelaysOneRequest) {
   for (const auto* slow : {"b", "c"}) {
     simulated_cluster cluster{owners(3, test_seed()), counter_service};

@@ -1,6 +1,7 @@
 // Many seeds and all kinds of faults. After every event owners that have applied the same entries
 // are compared (cluster_checks).
 #include "tests/leaderless/owners.hpp"
+#include "tests/simulated_cluster/simulated_kv.hpp"
 
 namespace us {
 namespace {
@@ -40,6 +41,44 @@ TEST(LeaderlessSweep, ReadsSeeWhatWasAcknowledgedBefore) {
 // A disk is lost, or put back from an older copy, only while the other owners have everything.
 TEST(LeaderlessSweep, AlsoWhenDisksAreLostOrGoBack) {
   sweep(under(3, {}), 40, expect_reads_to_see_writes);
+}
+
+/// Each node sends DEL k, EXISTS k, SET k 1 as one pipeline, each time for a new key. An owner may
+/// get it when another one has executed some or all of it.
+void expect_pipelines_in_order(const cluster_options& how) {
+  simulated_cluster cluster{how, kv::make_service};
+  std::map<std::string, std::vector<simulated_call<kv::Answer>>> sent;
+  bool over = false;
+  cluster.every(20ms, [&] {
+    for (const auto& node : cluster.nodes()) {
+      const auto key = std::to_string(sent.size());
+      if (!over && cluster.node(node).running())
+        sent[key] = cluster.client_at(node).pipeline<kv::Answer>({command_of({"DEL", key}),
+                                                                  command_of({"EXISTS", key}, true),
+                                                                  command_of({"SET", key, "1"})});
+    }
+    return !over;
+  });
+  cluster.safety_phase();
+  over = true;
+  cluster.liveness_phase();
+  cluster.advance(6s);
+  std::vector<std::string> written{"EXISTS"};
+  for (const auto& [key, calls] : sent) {
+    for (const auto& each : {calls[0], calls[1]})
+      if (each.done() && reply_of(each) != "0")
+        cluster.world().fail("a command saw the later SET of its pipeline: key " + key);
+    if (calls[2].done()) written.push_back(key);
+  }
+  if (written.size() < 100) cluster.world().fail("hardly anything was written");
+  const auto found = run_command(cluster, "a", written);
+  if (found != std::to_string(written.size() - 1))
+    cluster.world().fail(std::to_string(written.size() - 1) + " keys were set, found: " + found);
+}
+
+TEST(LeaderlessSweep, PipelinesKeepTheirOrder) {
+  for (const std::size_t nodes : {3u, 5u})
+    sweep(under(nodes, disks_stay), 20, expect_pipelines_in_order);
 }
 
 }  // namespace

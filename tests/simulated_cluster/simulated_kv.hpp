@@ -11,26 +11,38 @@
 
 namespace us {
 
-inline simulated_call<kv::Answer> begin_command(simulated_cluster& cluster, const std::string& node,
-                                                const std::vector<std::string>& words) {
-  return cluster.client_at(node).call<kv::Command, kv::Answer>([&](auto command) {
-    auto list = command.initArguments(static_cast<unsigned>(words.size()));
+/// `remember`: see Request.remember.
+inline simulated_client::fill command_of(std::vector<std::string> words, bool remember = false) {
+  return [words = std::move(words), remember](message::Request::Builder to) {
+    to.setType(capnp::typeId<kv::Command>());
+    to.setRemember(remember);
+    auto list =
+        to.getBody().initAs<kv::Command>().initArguments(static_cast<unsigned>(words.size()));
     for (unsigned i = 0; i < list.size(); ++i)
       list.set(i, {reinterpret_cast<const kj::byte*>(words[i].data()), words[i].size()});
-  });
+  };
+}
+
+inline simulated_call<kv::Answer> begin_command(simulated_cluster& cluster, const std::string& node,
+                                                const std::vector<std::string>& words) {
+  return cluster.client_at(node).call_any<kv::Answer>(command_of(words));
 }
 
 /// The reply; or why there is none.
-inline std::string run_command(simulated_cluster& cluster, const std::string& node,
-                               const std::vector<std::string>& words) {
-  auto call = begin_command(cluster, node, words);
-  (void)cluster.advance_until([&] { return call.ended(); }, std::chrono::seconds{10});
+inline std::string reply_of(const simulated_call<kv::Answer>& call) {
   if (!call.done()) return call.text();
   const auto reply = call.reply();
   if (reply.isOk()) return "OK";
   if (reply.isInteger()) return std::to_string(reply.getInteger());
   if (!reply.isBulk()) return "nil";
   return {reinterpret_cast<const char*>(reply.getBulk().begin()), reply.getBulk().size()};
+}
+
+inline std::string run_command(simulated_cluster& cluster, const std::string& node,
+                               const std::vector<std::string>& words) {
+  auto call = begin_command(cluster, node, words);
+  (void)cluster.advance_until([&] { return call.ended(); }, std::chrono::seconds{10});
+  return reply_of(call);
 }
 
 }  // namespace us

@@ -6,7 +6,8 @@
 //   gaps   how long clients of the other nodes wait when the node that executes their requests is
 //          killed, or stopped (SIGSTOP): a client at each other node writes without pause; told is
 //          the longest time between two successes of any of them. Also where clients send to all
-//          owners; beside leader-follower and etcd.
+//          owners; beside leader-follower and etcd. "from" says when the worst gap began: one that
+//          began long before or after the fault has another cause, such as the nodes' common disk.
 //   rates  SETs and GETs, each answered by a majority and its synced disks. Beside leader-follower,
 //          and for SETs three independent Redis servers whose client writes to all and goes on
 //          after two. Medians of rounds, each with new processes.
@@ -61,9 +62,15 @@ std::unique_ptr<process_cluster> start_kv(const std::string& replication) {
 // -- gaps
 
 struct seen {
-  double gap_ms = 0;  ///< the longest
+  double gap_ms = 0;             ///< the longest
+  clock_type::time_point began;  ///< that one
+  double began_ms = 0;           ///< the same, after the fault; negative: before it
   int failed = 0;
 };
+
+double in_ms(clock_type::duration length) {
+  return std::chrono::duration<double, std::milli>(length).count();
+}
 
 /// Makes one write; whether it succeeded.
 using writer = std::function<bool()>;
@@ -73,8 +80,10 @@ seen write_on(const writer& write, const std::atomic<bool>& stop) {
   for (auto last = clock_type::now(); !stop;) {
     const bool good = write();
     const auto now = clock_type::now();
-    all.gap_ms =
-        std::max(all.gap_ms, std::chrono::duration<double, std::milli>(now - last).count());
+    if (in_ms(now - last) > all.gap_ms) {
+      all.gap_ms = in_ms(now - last);
+      all.began = last;
+    }
     all.failed += good ? 0 : 1;
     if (good) last = now;
   }
@@ -86,20 +95,21 @@ seen worst_of(const std::vector<writer>& clients, const std::function<void()>& f
               std::chrono::milliseconds after) {
   std::atomic<bool> stop{false};
   std::vector<seen> all(clients.size());
+  clock_type::time_point struck;
   {
     std::vector<std::jthread> threads;
     for (std::size_t i = 0; i < all.size(); ++i)
       threads.emplace_back([&, i] { all[i] = write_on(clients[i], stop); });
     std::this_thread::sleep_for(500ms);
+    struck = clock_type::now();
     fault();
     std::this_thread::sleep_for(after);
     stop = true;
   }
-  seen worst;
-  for (const auto& each : all) {
-    worst.gap_ms = std::max(worst.gap_ms, each.gap_ms);
-    worst.failed += each.failed;
-  }
+  auto worst = std::ranges::max(all, {}, &seen::gap_ms);
+  worst.began_ms = in_ms(worst.began - struck);
+  worst.failed = 0;
+  for (const auto& each : all) worst.failed += each.failed;
   return worst;
 }
 
@@ -111,9 +121,12 @@ void print_gaps(const std::string& name, int signal, const std::vector<seen>& al
     failed += each.failed;
   }
   if (gaps.empty()) return (void)std::printf("%s: nobody executes\n", name.c_str());
-  std::printf("%-15s %-8s gap: median %6.1f ms, worst %6.1f ms of %zu; %d requests failed\n",
-              name.c_str(), signal == SIGKILL ? "kill -9" : "SIGSTOP", median(gaps),
-              std::ranges::max(gaps), gaps.size(), failed);
+  const auto worst = std::ranges::max(all, {}, &seen::gap_ms);
+  std::printf(
+      "%-15s %-8s gap: median %6.1f ms, worst %6.1f ms of %zu (from %+.0f ms); %d requests "
+      "failed\n",
+      name.c_str(), signal == SIGKILL ? "kill -9" : "SIGSTOP", median(gaps), worst.gap_ms,
+      gaps.size(), worst.began_ms, failed);
   std::fflush(stdout);
 }
 

@@ -102,6 +102,22 @@ places erasers_in(const std::vector<contender>& all, const std::vector<bool>& li
   return found;
 }
 
+/// The last one of the line that had not seen that write. Where the line has branches, some one.
+std::optional<std::size_t> last_unaware(const std::vector<contender>& all, const places& line,
+                                        const contender& lost) {
+  std::optional<std::size_t> found;
+  for (std::size_t low = 0, high = line.size(); low < high;) {
+    const auto middle = (low + high) / 2;
+    if (all[line[middle]].saw(lost)) {
+      high = middle;
+    } else {
+      found = line[middle];
+      low = middle + 1;
+    }
+  }
+  return found;
+}
+
 }  // namespace
 
 void sort_by_time(std::vector<contender>& all) {
@@ -141,14 +157,19 @@ contest_outcome decide(const std::vector<contender>& all, std::size_t count) {
     });
   const auto in_line = line_of(all, count, before, shown);
   const auto erasers = erasers_in(all, in_line);
-  contest_outcome found{shown, {}};
+  contest_outcome found{shown, {}, {}};
+  places line;
+  for (std::size_t i = 0; i < count; ++i)
+    if (in_line[i]) line.push_back(i);
   for (std::size_t i = 0; i < count; ++i) {
     const auto& one = all[i];
     const bool counts =
         one.kind != versions::change_kind::clear && (one.shows() || all[shown].shows());
     const bool erased =
         std::ranges::any_of(erasers, [&](std::size_t each) { return all[each].saw(one); });
-    if (!in_line[i] && counts && !erased) found.lost.push_back(i);
+    if (in_line[i] || !counts || erased) continue;
+    found.lost.push_back(i);
+    found.by.push_back(last_unaware(all, line, one).value_or(shown));
   }
   return found;
 }
@@ -159,7 +180,8 @@ std::vector<lost_write> lost_of(const std::vector<contender>& all, std::size_t c
   std::vector<lost_write> lost;
   if (parts.size() == 1) {
     const auto outcome = decide(all, count);
-    for (const auto which : outcome.lost) lost.push_back({which, outcome.shown});
+    for (std::size_t i = 0; i < outcome.lost.size(); ++i)
+      lost.push_back({outcome.lost[i], outcome.by[i]});
     return lost;
   }
   std::set<versions::dot> told;
@@ -172,9 +194,9 @@ std::vector<lost_write> lost_of(const std::vector<contender>& all, std::size_t c
       places_of_some.push_back(i);
     }
     const auto outcome = decide(some, some.size());
-    for (const auto which : outcome.lost)
-      if (some[which].part == part && told.insert(some[which].id).second)
-        lost.push_back({places_of_some[which], places_of_some[outcome.shown]});
+    for (std::size_t i = 0; i < outcome.lost.size(); ++i)
+      if (const auto& one = some[outcome.lost[i]]; one.part == part && told.insert(one.id).second)
+        lost.push_back({places_of_some[outcome.lost[i]], places_of_some[outcome.by[i]]});
   }
   return lost;
 }

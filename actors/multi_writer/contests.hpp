@@ -52,6 +52,8 @@ std::size_t decided(const std::vector<contender>& all, const versions::vector& e
 struct contest_outcome {
   std::size_t shown = 0;          ///< what the record shows after them, or what removed it
   std::vector<std::size_t> lost;  ///< places in `all`
+  std::vector<std::size_t>
+      by;  ///< for each of these: the last write that counts and had not seen it
 };
 /// Of the first `count`, at least one, all of the same part. What somebody has seen and erased is
 /// not lost, and a clear never is: it took all else that it had seen.
@@ -59,7 +61,7 @@ contest_outcome decide(const std::vector<contender>& all, std::size_t count);
 
 struct lost_write {
   std::size_t which;
-  std::size_t by;  ///< what is shown instead
+  std::size_t by;  ///< see contest_outcome
 };
 /// Of the first `count`, part by part. One that is lost in several parts is told once.
 std::vector<lost_write> lost_of(const std::vector<contender>& all, std::size_t count);

@@ -32,6 +32,14 @@ TEST(Contests, TheOlderOfTwoIsLost) {
   EXPECT_EQ(decide(all, 2).lost, places{0});
 }
 
+// a1 beside b1, and then a builds on b1. `losses` names b: a had seen its own write.
+TEST(Contests, AWriteIsLostToOneThatHadNotSeenIt) {
+  const std::vector all{write({a, 1}, 5, {}, {}), write({b, 1}, 7, {}, {}),
+                        write({a, 2}, 9, {b, 1}, {{a, 1}, {b, 1}})};
+  EXPECT_EQ(decide(all, 3).lost, places{0});
+  EXPECT_EQ(decide(all, 3).by, places{1});
+}
+
 // a1 - a2 - a3 beside b1: all three are gone, not only the last.
 TEST(Contests, WhatTheLoserWasBuiltOnIsLostToo) {
   const std::vector all{write({a, 1}, 1, {}, {}), write({a, 2}, 2, {a, 1}, {{a, 1}}),
@@ -150,7 +158,8 @@ class by_the_rule {
       bool erased = false;
       for (std::size_t j = 0; j < all_.size(); ++j)
         erased = erased || (line[j] && !all_[j].shows() && all_[j].saw(all_[i]));
-      const bool counts = all_[i].kind != change_kind::clear && (all_[i].shows() || all_[last].shows());
+      const bool counts =
+          all_[i].kind != change_kind::clear && (all_[i].shows() || all_[last].shows());
       if (!line[i] && !erased && counts) lost.push_back(i);
     }
     return lost;
@@ -169,7 +178,9 @@ class by_the_rule {
   places living_among(F counts) const {
     places living;
     for (std::size_t i = 0; i < all_.size(); ++i) {
-      const auto replaces = [&](const contender& other) { return counts(other) && other.saw(all_[i]); };
+      const auto replaces = [&](const contender& other) {
+        return counts(other) && other.saw(all_[i]);
+      };
       if (counts(all_[i]) && std::ranges::none_of(all_, replaces)) living.push_back(i);
     }
     return living;

@@ -23,7 +23,8 @@ TEST_F(AdminApi, TellsTheStatusAsTheDesignHasIt) {
       "\"snapshot_index\":0,"
       "\"losses\":0,\"losses_unacknowledged\":0,\"losses_dropped\":0,"
       "\"members\":[],\"members_committed\":false,\"sync_interval_ms\":0,\"partition\":0,"
-      "\"partitions\":1,\"led\":0,\"leaderless\":0,\"disk_full\":false}],\"version\":\"" +
+      "\"partitions\":1,\"led\":0,\"leaderless\":0,\"disk_full\":false,\"others_full\":false}],"
+      "\"version\":\"" +
           std::string{us::version()} + "\"");
 }
 

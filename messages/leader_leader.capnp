@@ -23,7 +23,7 @@ struct ReplicaHas {          # at every beat while something is new, and at once
   serves @14 :Bool;          # it takes requests
   asks @15 :Bool;            # something is new here: say at the next beat that it has come
   origin @16 :UInt64;        # of the entries that are made here now; 0: none were yet
-  table @17 :UInt64;         # leaderless: as in OwnerState; 0: the sender does not say
+  table @17 :UInt64;         # leaderless: as in OwnerState; leader-leader: 0
   stays @18 :Bool;           # leaderless: the sender takes back none of its own entries any more
   rests @19 :Bool;           # nothing is new anywhere: its next beats come late
   noReserve @20 :Bool;       # leaderless: its disk has no space even for what frees some

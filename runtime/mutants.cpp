@@ -52,6 +52,7 @@ constexpr std::string_view names =
     "owner_lease_ignored "
     "idle_write_without_entry passed_request_executed pipelined_read_forgotten "
     "stops_before_all_have starting_owner_passed_over leaving_node_executed_for "
+    "executes_right_after_records "
     "first_disk_is_enough disks_of_two_entries_added "
     "past_not_awaited echo_applied tie_by_arrival stamp_of_wall_clock origin_kept "
     "piece_for_all_slots taken_sum_forgotten ";

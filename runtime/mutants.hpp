@@ -141,6 +141,7 @@ enum class bug : unsigned char {
   stops_before_all_have,
   starting_owner_passed_over,
   leaving_node_executed_for,
+  executes_right_after_records,
   // clients that count the disks of owners
   first_disk_is_enough,
   disks_of_two_entries_added,

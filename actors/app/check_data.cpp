@@ -23,10 +23,11 @@ status check_service_data(const service_config& service, disk& data) {
     const auto partitions = partitions_in(data, other.directory(service.name));
     if (!partitions) return partitions.error();
     if (*partitions == 0) continue;
-    return failure{errc::invalid_config,
-                   "the data directory holds " + service.name + " of replication = \"" +
-                       std::string{other.name} +
-                       "\": set that again, or begin with empty data directories on all nodes"};
+    return failure{
+        errc::invalid_config,
+        "the data directory holds " + service.name + " of replication = \"" +
+            std::string{other.name} +
+            "\": set that again. If a wrong file made only this directory, empty only this one"};
   }
   if (!traits_of(service.replication).files) return done{};
   return claim_partitions(data, service.name, service.partitions,

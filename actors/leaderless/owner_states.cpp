@@ -10,6 +10,7 @@ namespace us::leaderless {
 namespace {
 
 constexpr duration ask_again_after = std::chrono::seconds{1};
+constexpr duration seek_again_after = std::chrono::milliseconds{100};
 
 }  // namespace
 
@@ -28,6 +29,29 @@ bool owner_states::complete() const {
   return std::ranges::none_of(owners_, [](const owner& each) { return each.lives && each.asked; });
 }
 
+/// Owners need not be counted where they are a majority: they hear each other only if they agree.
+bool owner_states::table_agreed() const {
+  const auto others = std::ranges::count_if(agrees_, [](const auto& each) { return each.second; });
+  const auto nodes = std::ssize(self_.node().members);
+  return 2 * std::max(others + 1, std::ssize(owners_)) > nodes;
+}
+
+node_id owner_states::of_another_table() const {
+  const auto at = std::ranges::find_if(agrees_, [](const auto& each) { return !each.second; });
+  return at == agrees_.end() ? node_id{} : at->first;
+}
+
+void owner_states::seek_agreement() {
+  if (table_agreed() || self_.now() - sought_ < seek_again_after) return;
+  sought_ = self_.now();
+  for (const auto& each : self_.node().members) {
+    const auto said = agrees_.find(each.id);
+    if (each.id != self_.node().id && (said == agrees_.end() || !said->second))
+      (void)self_.send_frame<message::WatchOwner>(
+          {each.id, self_.key()}, {}, [](auto) {}, 4);
+  }
+}
+
 void owner_states::heard(const member_changed& change) {
   auto* of = find(change.node);
   if (of == nullptr) return;
@@ -40,6 +64,8 @@ void owner_states::heard(const member_changed& change) {
 }
 
 void owner_states::heard(message::OwnerState::Reader state, const sender& from) {
+  if (from.node != self_.node().id && self_.node().is_member(from.node))
+    agrees_[from.node] = state.getTable() == table_;
   auto* of = find(from.node);
   if (of == nullptr || of->gone) return;  // its first heartbeat may come later
   of->met = true;

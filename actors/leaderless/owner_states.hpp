@@ -14,6 +14,7 @@
 #include "runtime/node/node_actor.hpp"
 
 #include <functional>
+#include <map>
 #include <vector>
 
 namespace us::leaderless {
@@ -36,6 +37,14 @@ class owner_states {
   bool former_lives() const { return former_lives_; }
   /// Every owner that lives has said what it can do.
   bool complete() const;
+
+  /// A majority of all nodes, owners or not, goes by this table. Otherwise a node with a wrong file
+  /// might be the only owner by its own table, and found a second store.
+  bool table_agreed() const;
+  /// A node that has said that it goes by another one; none: no node has.
+  node_id of_another_table() const;
+  /// Asks the nodes that have not agreed, a few times a second.
+  void seek_agreement();
 
   // -- what the seat hears
   void heard(const member_changed& change);
@@ -71,6 +80,8 @@ class owner_states {
   node_id executor_;
   bool former_lives_ = true;
   time_point asked_{};
+  std::map<node_id, bool> agrees_;  ///< with the table, as each other node has said last
+  time_point sought_{};
   bool waits_ = false;  ///< start_patience has begun
   bool used_ = false;
   bool other_table_told_ = false;

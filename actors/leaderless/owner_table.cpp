@@ -91,8 +91,8 @@ status claim_table(disk& where, const std::string& directory, const owner_table&
   return failure{errc::invalid_config,
                  "the records of " + directory.substr(0, directory.find('/')) + " are on " +
                      shown(**stored) + ", and now " + shown(configured) +
-                     " are to have them: copies do not move. Set nodes and replicas as they were, "
-                     "or begin with empty data directories on all nodes"};
+                     " are to have them: copies do not move. Set nodes and replicas as they were. "
+                     "If a wrong file made only this directory, empty only this one"};
 }
 
 }  // namespace us::leaderless

@@ -18,6 +18,8 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr duration passing_beat = 1s;
+/// By then the requests that were under way have their answers, unless another fault strikes.
+constexpr duration yields_for = 1s;
 constexpr const char* no_owner = "no owner of it takes requests now";
 
 /// Early: when the next owner goes on by mistake, each still sees what the other one executes.
@@ -206,6 +208,7 @@ void owner_seat::look_at_answers() {
 /// then it can only say so.
 bool owner_seat::may_begin(const multi_writer::exchange::standing& known, duration waited) const {
   if (others().doubted() || !tail_settled_) return false;
+  if (!own().begun() && known.begun == 0 && !owner_states_.table_agreed()) return false;
   if (!own().begun())
     return known.every || known.serve >= of().majority() || mutant(bug::lost_disk_trusted);
   const bool patient = waited >= duration{node().timing.heartbeat_silence_max};
@@ -213,6 +216,17 @@ bool owner_seat::may_begin(const multi_writer::exchange::standing& known, durati
   const bool alone = !known.every && waited < 3 * duration{node().timing.heartbeat};
   if (others().judged()) return known.current && ((owner_states_.complete() && !alone) || patient);
   return others().heard() + 1 < of().majority() && patient;
+}
+
+std::string owner_seat::why_staying_out() const {
+  if (own().begun()) return {};
+  if (const auto other = owner_states_.of_another_table(); !other.none())
+    return "the configuration files of " + node().name + " and " + node().name_of(other) +
+           " name other nodes, replicas or partitions";
+  const auto known = others().judge();
+  if (!known.every || known.begun > 0 || owner_states_.table_agreed()) return {};
+  return "a new cluster begins once a majority of all nodes has the same nodes, replicas and "
+         "partitions in its configuration";
 }
 
 /// Where nobody takes requests, nobody has gone on. For others it waits as long as one that lives
@@ -246,7 +260,14 @@ void owner_seat::disk_has_more() {
   look_at_answers();
 }
 
+/// It cannot tell whether a request that is under way was executed, so that one would end unknown.
+void owner_seat::took_records() {
+  if (!mutant(bug::executes_right_after_records)) yields_until_ = now() + yields_for;
+  changed();
+}
+
 void owner_seat::beaten() {
+  if (!own().begun()) owner_states_.seek_agreement();
   look_at_tail();
   if (tail_settled_) others().give();
   owner_states_.beat();
@@ -267,7 +288,8 @@ owner_states::ability owner_seat::able() const {
   // It cannot take what it lacks, and without that it answers nothing: the next owner can.
   if (own().log().full() && others().behind()) return owner_states::ability::NONE;
   // While it lacks what the others had when it heard them again, the next owner is faster.
-  const bool current = own().records().applied().covers(others().had_apart());
+  const bool current =
+      own().records().applied().covers(others().had_apart()) && now() >= yields_until_;
   const bool can = current && others().serving() + 1 >= of().majority() && !own().log().full();
   return can ? owner_states::ability::EXECUTES : owner_states::ability::REFUSES;
 }
@@ -310,6 +332,8 @@ caf::behavior passing_seat::make_behavior() {
           {on_frame<message::SubmitBatch>(pass), on_frame<message::OpenSession>(pass),
            on<message::OwnerState>(
                [this](auto state, const us::sender& from) { owner_states_.heard(state, from); }),
+           on<message::WatchOwner>(
+               [this](auto, const us::sender& from) { owner_states_.tell(from.where()); }),
            on<message::WatchLeader>([this](auto, const us::sender& from) {
              owner_states_.used();  // a client that waits asks now and then
              watchers_.add(from, leading());

@@ -49,10 +49,12 @@ class owner_seat final : public multi_writer::seat {
   node_id leader() const override { return owner_states_.executor(); }
   std::vector<node_id> sent_by_clients() const override;
   bool may_begin(const multi_writer::exchange::standing& others, duration waited) const override;
+  std::string why_staying_out() const override;
   std::string why_refusing() const override;
   bool keeps_up() const override { return leader() == node().id; }
   void heard() override;
   void disk_has_more() override;
+  void took_records() override;
   void beaten() override;
   void changed() override;
   std::vector<typed_handler> more_frames() override;
@@ -79,7 +81,8 @@ class owner_seat final : public multi_writer::seat {
   std::unique_ptr<leaderless::asking> asking_every_;  ///< owner, for reads that want that
   bool executes_ = false;                             ///< this node is the one that all go to
   bool tail_settled_ = false;
-  time_point opened_{};  ///< its store was
+  time_point opened_{};        ///< its store was
+  time_point yields_until_{};  ///< other owners execute if they can
 };
 
 class passing_seat final : public node_actor {

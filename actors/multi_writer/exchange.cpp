@@ -135,7 +135,7 @@ void exchange::hear(message::ReplicaHas::Reader has, const sender& from) {
   auto bytes = text_of(has.getVector());
   const auto more = versions::vector::decode(bytes);
   if (peer == nullptr || !more || has.getRun() == 0) return;
-  if (has.getTable() != group_.table && has.getTable() != 0) return;
+  if (has.getTable() != group_.table) return;
   const auto before = progress_of(*peer);
   const bool again = !hears(*peer) || peer->run != has.getRun();
   if (peer->run != has.getRun()) begin_anew(*peer, has.getRun());
@@ -290,7 +290,8 @@ exchange::wish exchange::wants(const peer& to, const flow& f, log_index index) c
 }
 
 log_index exchange::end_of(const peer& to, const flow& f) const {
-  if (to.full) return let_through_;
+  // A delete is let through when it is executed, and joins the log only at the end of its turn.
+  if (to.full) return std::min(let_through_, store_.log().last_index());
   if (&f == &to.own) return store_.log().last_index();
   if (said_.size() < pass_on_after_beats) return to.wanted;
   return std::max(to.wanted, said_[said_.size() - pass_on_after_beats].end);

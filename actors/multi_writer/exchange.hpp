@@ -115,9 +115,9 @@ class exchange {
   /// How many of these take requests, and so can answer a question.
   std::size_t serving() const;
   /// No majority could write down what is executed here.
-  bool too_many_full() const;
+  bool too_many_full() const { return too_many(&peer::full); }
   /// Nor even that it takes records away.
-  bool too_many_without_reserve() const;
+  bool too_many_without_reserve() const { return too_many(&peer::no_reserve); }
   /// The log goes to full disks, too, up to this entry, which only takes records away.
   void let_through(log_index last) { let_through_ = last; }
   /// Leaderless: gives others what was in the log at its opening. Not before it is sure that all of
@@ -244,6 +244,7 @@ class exchange {
   };
   enum class wish : unsigned char { skip, send, wait };
 
+  bool too_many(bool peer::*are) const;
   bool calm() const;
   peer* find(node_id node);
   bool lately(time_point when) const;

@@ -72,16 +72,11 @@ std::size_t exchange::serving() const {
       peers_, [this](const peer& each) { return hears(each) && each.serves && !each.went_back; }));
 }
 
-bool exchange::too_many_full() const {
-  const auto full = static_cast<std::size_t>(
-      std::ranges::count_if(peers_, [this](const peer& each) { return each.full && hears(each); }));
-  return peers_.size() + 1 - full < group_.majority();
-}
-
-bool exchange::too_many_without_reserve() const {
-  const auto none = static_cast<std::size_t>(std::ranges::count_if(
-      peers_, [this](const peer& each) { return each.no_reserve && hears(each); }));
-  return peers_.size() + 1 - none < group_.majority();
+/// Some that are heard are so, and the others that are heard make no majority with this replica.
+bool exchange::too_many(bool peer::*are) const {
+  const auto so = static_cast<std::size_t>(
+      std::ranges::count_if(peers_, [&](const peer& each) { return each.*are && hears(each); }));
+  return so > 0 && heard() + 1 - so < group_.majority();
 }
 
 std::uint64_t exchange::ask(bool every) {
@@ -158,7 +153,7 @@ bool exchange::made_by_peer(versions::origin_id origin) const {
 void exchange::take_answer(peer& from, message::ReplicaHas::Reader has) {
   auto bytes = text_of(has.getReceived());
   from.received = versions::vector::decode(bytes).value_or(versions::vector{});
-  from.stays = has.getStays() || has.getTable() == 0;  // an older program does not say
+  from.stays = has.getStays() || !group_.strict;
   // What it had answered before it took requests counts only now that it has said it again.
   if (!std::exchange(from.serves, has.getServes()) && from.serves) from.replied = 0;
   const auto question = has.getHeardRun() == run_ ? has.getAnswers() : 0;

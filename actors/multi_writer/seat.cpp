@@ -200,9 +200,13 @@ void seat::begin_if_possible() {
 void seat::found(const exchange::standing& others) {
   const bool majority_new = group_.replicas.size() - others.begun >= group_.majority();
   if (store_->records().applied().empty()) {
-    const bool tells = group_.partition.index == 0 && group_.replicas.front() == node().id;
+    // One event for all partitions that have the same replicas.
+    const auto nodes = node().members.size();
+    const bool apart = group_.replicas.size() < nodes;
+    const bool tells =
+        group_.partition.index < (apart ? nodes : 1) && group_.replicas.front() == node().id;
     node().ports.log->write(tells ? severity::event : severity::info,
-                            begins_empty_text(group_.service.name()));
+                            begins_empty_text(apart ? name_ : group_.service.name()));
   } else if (group_.strict && others.begun > 0 && majority_new) {
     node().ports.log->write(severity::event,
                             node().name + ": a majority of the disks of " + name_ +
@@ -274,10 +278,9 @@ void seat::take_records(message::RecordsPart::Reader part, const us::sender& fro
   if (!transfer_->take(part, from)) return;
   requests_->end_turn();
   const auto bytes = transfer_->bytes();
-  if (!store_->log().has_room(bytes)) {  // what is not written would stay in memory
-    (void)transfer_->take_parts();
-    return exchange_->forget_offers();
-  }
+  exchange_->forget_offers();
+  // What is not written would stay in memory.
+  if (!store_->log().has_room(bytes)) return (void)transfer_->take_parts();
   const loop_work now{*node().ports.pulse, "taking all records"};
   const auto taken = store_->take_records(transfer_->take_parts());
   node().ports.log->write(
@@ -289,6 +292,7 @@ void seat::take_records(message::RecordsPart::Reader part, const us::sender& fro
                                  node().name_of(from.node) + ": " + taken.error().text));
   if (taken) losing_->took_records();
   for (const auto& key : store_->take_contested()) losing_->met(key);
+  if (taken) took_records();
   end_turn_soon();
   begin_if_possible();
 }

@@ -54,6 +54,8 @@ class seat : public node_actor, private inspected {
   virtual void heard() {}
   /// More of the log is on this replica's disk.
   virtual void disk_has_more() {}
+  /// It has merged all records of another replica, and does not know which requests made them.
+  virtual void took_records() {}
   /// Each leader_beat.
   virtual void beaten() {}
   /// takes_requests() is another.

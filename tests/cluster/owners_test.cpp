@@ -193,17 +193,18 @@ TEST_F(LeaderlessProcesses, AFullDiskOfTheExecutingOwnerStopsNobody) {
     ASSERT_EQ(run("a", {"STRLEN", std::to_string(i)}), std::to_string(value.size())) << i;
 }
 
-// a has space, and yet no majority has.
-TEST_F(LeaderlessProcesses, TheExecutingOwnerWarnsWhenTheOtherDisksAreFull) {
+// a has space, and yet no majority has. It warns, and each delete reaches the full disks.
+TEST_F(LeaderlessProcesses, DeletesGoOnWhenTheOtherDisksAreFull) {
   const small_disk b{cluster_.directory() + "/b", "40m"}, c{cluster_.directory() + "/c", "40m"};
   if (!b.mounted()) GTEST_SKIP() << "mounting a tmpfs needs root";
   start_all();
-  const std::string value(256 << 10, 'v');
+  const std::string value(64 << 10, 'v');
   int keys = 0;
   ASSERT_TRUE(eventually([&] {
     return run("a", {"SET", std::to_string(++keys), value}).starts_with("MISCONF");
   }));
   EXPECT_NE(cluster_.http_get("a", "/readyz").find("disk full: kv"), std::string::npos);
+  for (int i = 1; i < keys / 2; ++i) ASSERT_EQ(run("c", {"DEL", std::to_string(i)}), "1") << i;
 }
 
 TEST_F(LeaderlessProcesses, AllMayBeKilledAtOnce) {

@@ -132,19 +132,23 @@ TEST(Leaderless, RestsWhileNobodyAsks) {
   EXPECT_EQ(frames.size(), 2u);
 }
 
+/// That node is replaced by one with an empty disk and a file that says this.
+void replace(simulated_cluster& cluster, const std::string& node, const cluster_options& wrong) {
+  cluster.node(node).crash();
+  cluster.node(node).upgrade_to(make_program({.name = "counter", .services = {counter_service()}},
+                                             simulated_config("counter", wrong)));
+  cluster.node(node).upgrade();
+  cluster.node(node).restart_empty();
+  cluster.advance(2s);
+}
+
 // b was set up anew with a configuration that says two owners instead of three. It takes part in
 // nothing: one that counts to another majority than the others would break every promise.
 TEST(Leaderless, OwnersThatGoByAnotherTableDoNotCount) {
   simulated_cluster cluster{owners(4, test_seed()), counter_service};
   ASSERT_TRUE(owners_begin(cluster));
   add_now(cluster, "d", "x");
-  cluster.node("b").crash();
-  cluster.node("b").upgrade_to(
-      make_program({.name = "counter", .services = {counter_service()}},
-                   simulated_config("counter", owners(4, test_seed(), 2))));
-  cluster.node("b").upgrade();
-  cluster.node("b").restart_empty();
-  cluster.advance(2s);
+  replace(cluster, "b", owners(4, test_seed(), 2));
   add_now(cluster, "d", "x");
   EXPECT_FALSE(leads(cluster, "b"));
   cluster.node("c").crash();
@@ -152,6 +156,39 @@ TEST(Leaderless, OwnersThatGoByAnotherTableDoNotCount) {
   auto refused = add(cluster, "a", "x");
   ASSERT_TRUE(cluster.advance_until([&] { return refused.ended(); }, 5s));
   EXPECT_EQ(refused.text(), "2 of 3 owners needed, 1 reachable");
+}
+
+// By its own file a is the only owner. It must not answer from a second, empty store.
+TEST(Leaderless, ANodeWhoseFileMakesItTheOnlyOwnerFoundsNothing) {
+  simulated_cluster cluster{owners(3, test_seed()), counter_service};
+  ASSERT_TRUE(owners_begin(cluster));
+  add_now(cluster, "b", "x");
+  replace(cluster, "a", owners(3, test_seed(), 1));
+  auto refused = add(cluster, "a", "x");
+  ASSERT_TRUE(cluster.advance_until([&] { return refused.ended(); }, 10s));
+  EXPECT_FALSE(refused.done());
+  EXPECT_TRUE(told(cluster, "name other nodes, replicas or partitions"));
+  EXPECT_EQ(value_at(cluster, "b", "x"), 1);
+}
+
+TEST(Leaderless, FewOwnersBeginOnceAMajorityOfTheNodesAgrees) {
+  simulated_cluster cluster{owners(5, test_seed(), 1), counter_service};
+  for (const auto* node : {"c", "d", "e"}) cluster.node(node).kill();
+  cluster.advance(2s);
+  EXPECT_FALSE(leads(cluster, "a"));
+  cluster.node("e").start();
+  add_now(cluster, "b", "x");
+}
+
+// a speaks of its entries as owners do, and answers none of their questions.
+TEST(Leaderless, ANodeOfAnotherPatternHoldsNobodyUp) {
+  simulated_cluster cluster{owners(3, test_seed()), counter_service};
+  ASSERT_TRUE(owners_begin(cluster));
+  replace(cluster, "a", leaders(3, test_seed()));
+  cluster.node("b").kill();
+  cluster.node("b").start();
+  add_at_last(cluster, "c", "x");
+  EXPECT_FALSE(leads(cluster, "a"));
 }
 
 // Every clock is an hour ahead for a while. What is set to expire later must not wait for that

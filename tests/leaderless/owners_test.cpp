@@ -62,8 +62,8 @@ TEST_F(OwnerTable, IsRefusedWhenNodesOrReplicasHaveChanged) {
   EXPECT_EQ(
       refused(make_table({"a", "b", "c", "d"}, 3, 4)),
       "the records of kv are on 3 of the nodes a, b, c, and now 3 of the nodes a, b, c, d are "
-      "to have them: copies do not move. Set nodes and replicas as they were, or begin with "
-      "empty data directories on all nodes");
+      "to have them: copies do not move. Set nodes and replicas as they were. If a wrong file "
+      "made only this directory, empty only this one");
   EXPECT_NE(refused(make_table({"a", "b", "c"}, 2, 4)), "");
   EXPECT_NE(digest(first), digest(make_table({"a", "b", "c"}, 2, 4)));
 }

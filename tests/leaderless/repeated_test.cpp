@@ -77,6 +77,30 @@ TEST(LeaderlessRepeated, ARequestThatItsPipelineHasPassedIsUnknown) {
   EXPECT_TRUE(calls[1].done());
 }
 
+// a was away for longer than the logs reach back. The records that it gets do not say which
+// requests made them, so it leaves those that are under way to b.
+TEST(LeaderlessRepeated, AnOwnerThatTookAllRecordsLeavesNoRequestUnknown) {
+  for_each_seed(1, 3, [](std::uint64_t seed) {
+    simulated_cluster cluster{owners(4, seed), counter_service};
+    ASSERT_TRUE(owners_begin(cluster));
+    add_now(cluster, "d", "x");
+    cluster.node("a").kill();
+    for (int i = 0; i < 100; ++i) add_at_last(cluster, "d", std::string(20'000, 'n'));
+    std::vector<simulated_call<counter::Total>> calls;
+    const auto until = cluster.now() + 2500ms;
+    cluster.every(500us, [&] {
+      calls.push_back(add(cluster, "d", "x"));
+      return cluster.now() < until;
+    });
+    cluster.node("a").start();
+    ASSERT_TRUE(cluster.advance_until([&] { return leads(cluster, "a"); }, 1500ms));
+    EXPECT_TRUE(told(cluster, "a has taken all records"));
+    cluster.advance(3s);
+    for (const auto& each : calls) ASSERT_TRUE(each.done()) << each.text();
+    EXPECT_EQ(value_at(cluster, "d", "x"), 1 + std::ssize(calls));
+  });
+}
+
 // b starts, and reaches c before it reaches a. Only a executes what b's clients ask meanwhile.
 TEST(LeaderlessRepeated, ANodeThatStartsWaitsForTheFirstOwner) {
   for_each_seed(1, 10, [](std::uint64_t seed) {

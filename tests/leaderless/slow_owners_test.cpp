@@ -87,6 +87,19 @@ TEST(LeaderlessSlowOwners, WhatNotAllHaveIsUnknownToWhoWantsAll) {
   EXPECT_EQ(value_at(cluster, "b", "x"), 1);
 }
 
+// c is away, so a majority needs b's disk.
+TEST(LeaderlessSlowOwners, WritesAreRefusedWhenTheOnlyOtherDiskIsFull) {
+  simulated_cluster cluster{owners(3, test_seed()), kv::make_service};
+  ASSERT_TRUE(owners_begin(cluster));
+  cluster.node("b").disk().capacity(1);
+  for (int i = 0; i < 300; ++i)
+    (void)run_command(cluster, "a", {"SET", "k", std::string(2000, '.')});
+  cluster.node("c").kill();
+  cluster.advance(1s);
+  const auto answer = run_command(cluster, "a", {"SET", "k", "1"});
+  EXPECT_NE(answer.find("no space left"), std::string::npos) << answer;
+}
+
 // Deletes have a reserve on full disks. Once that is used up they are refused, too, and not left
 // without an outcome.
 TEST(LeaderlessSlowOwners, OnDisksWithoutAnySpaceDeletesAreRefused) {

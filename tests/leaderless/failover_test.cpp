@@ -157,6 +157,21 @@ TEST(LeaderlessFailover, AnOwnerThatStopsInOrderDelaysNobody) {
   });
 }
 
+// b has a's last entry, and c does not. If b died next, c would execute that request again.
+TEST(LeaderlessFailover, AnOwnerThatStopsInOrderWaitsUntilAllHaveItsEntries) {
+  simulated_cluster cluster{owners(3, test_seed()), counter_service};
+  ASSERT_TRUE(owners_begin(cluster));
+  add_now(cluster, "a", "x");
+  cluster.advance(500ms);
+  cluster.node("c").disk().hang();
+  add_now(cluster, "a", "x");
+  cluster.node("a").ask_to_stop();
+  const auto stopped = [&] { return !cluster.node("a").running(); };
+  EXPECT_FALSE(cluster.advance_until(stopped, 300ms));
+  cluster.node("c").disk().unhang();
+  EXPECT_TRUE(cluster.advance_until(stopped, 300ms));
+}
+
 // For clients of other nodes a dead owner, whose port refuses connections, costs a moment, and a
 // hung one a few heartbeats.
 TEST(LeaderlessFailover, TheNextOwnerGoesOnWithinAFewHeartbeats) {

@@ -86,6 +86,7 @@ TEST(LeaderlessRepeated, AnOwnerThatTookAllRecordsLeavesNoRequestUnknown) {
     add_now(cluster, "d", "x");
     cluster.node("a").kill();
     for (int i = 0; i < 100; ++i) add_at_last(cluster, "d", std::string(20'000, 'n'));
+    for (const auto* node : {"b", "c"}) cluster.node(node).disk().slow(100);
     std::vector<simulated_call<counter::Total>> calls;
     const auto until = cluster.now() + 2500ms;
     cluster.every(500us, [&] {

@@ -65,6 +65,7 @@ class AddressOwner : public ::testing::Test {
     auto made = address_worker::open({"e0", {v4_, v6_}, lifetime_s}, left_);
     EXPECT_TRUE(made) << made.error().text;
     (*made)->watch([this](const address_event& event) { events_.add(event); });
+    release(**made);  // commands run in order: only from here on no event is missed
     return std::move(*made);
   }
   bool assume(address_worker& owner, duration length = 1h) {

@@ -29,6 +29,7 @@ struct SubmitBatch {
   seen @10 :Data;            # several writers: the replica has all of this first (ReplyBatch.seen)
   executor @11 :UInt64;      # leaderless: the client sends this to every owner, and counts their disks. This one
                              # executes it, the others keep it (ExecuteCopy); 0: whoever gets it executes it or passes it on
+  last @12 :UInt64;          # sent again without what was answered: the last sequence that it had at first. Else 0
 }
 
 struct ExecuteCopy {         # to an owner that keeps a SubmitBatch: the owner that it names has fallen silent, execute it

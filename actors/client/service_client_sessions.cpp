@@ -2,6 +2,7 @@
 // answered.
 #include "actors/client/service_client.hpp"
 
+#include <algorithm>
 #include <functional>
 #include <vector>
 
@@ -17,8 +18,11 @@ frame with_session(const frame& built, session_id session, request_sequence firs
   opened_frame opened{built};
   auto from = opened.body<message::SubmitBatch>();
   std::vector<message::Request::Reader> left;
-  for (auto request : from.getRequests())
+  auto last = from.getLast();
+  for (auto request : from.getRequests()) {
+    last = std::max(last, request.getSequence());
     if (open({request.getSequence()})) left.push_back(request);
+  }
   return make_frame<message::SubmitBatch>(
       built.head(),
       [&](message::SubmitBatch::Builder to) {
@@ -30,6 +34,7 @@ frame with_session(const frame& built, session_id session, request_sequence firs
         if (from.hasSeen()) to.setSeen(from.getSeen());
         to.setBorn(session.value == from.getSession() ? from.getBorn() : now);
         to.setExecutor(executor.value);
+        to.setLast(last);
         auto requests = to.initRequests(static_cast<unsigned>(left.size()));
         for (unsigned i = 0; i < requests.size(); ++i) requests.setWithCaveats(i, left[i]);
       },

@@ -90,11 +90,15 @@ void expect_records(const group& of, const store& own, request_list requests, un
   own.records().expect(all);
 }
 
-/// The last of these requests that has an entry here; 0: none has.
-request_sequence last_executed(const store& own, session_id session, request_list requests) {
+/// The last request of that batch that has an entry here, also of those that were answered and are
+/// left out now; 0: none has.
+request_sequence last_executed(const store& own, message::SubmitBatch::Reader batch) {
+  const session_id session{batch.getSession()};
+  const auto requests = batch.getRequests();
   request_sequence last;
   if (requests.size() == 0) return last;
-  const request_sequence end{requests[requests.size() - 1].getSequence()};
+  const request_sequence end{
+      std::max(batch.getLast(), requests[requests.size() - 1].getSequence())};
   auto next = own.requests().executed_from(session, {requests[0].getSequence()});
   for (; next && *next > last && *next <= end;
        next = own.requests().executed_from(session, last.next()))
@@ -165,7 +169,7 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
   if (!all.instead && !store_.records().applied().covers(all.saw))
     all.instead = refusal{message::Reason::UNREACHABLE,
                           "no node that was reached has all that this client has seen"};
-  if (group_.strict && !reads) all.passed = last_executed(store_, session, asked);
+  if (group_.strict && !reads) all.passed = last_executed(store_, batch);
   for (unsigned i = 0; i < asked.size(); ++i) {
     if (i % expected_at_once == 0 && !how.entries_only) expect_records(group_, store_, asked, i);
     const auto request = asked[i];

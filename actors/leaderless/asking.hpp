@@ -17,9 +17,9 @@
 /// owner the same, however many requests wait for it, so those that come while others are on their
 /// way gather for the next one; on distant links for gathered_far, and then several
 /// questions are under way. Writes also gather while each look at the sockets brings more; the loop
-/// never sleeps for that. When too few owners are heard, the requests are refused
-/// before anything is executed. Source: research on quorum reads (ABD 1995), with one vector for
-/// the whole partition instead of one version for each record.
+/// never sleeps for that. When too few owners are heard, the requests are refused before anything
+/// is executed. Source: research on quorum reads (ABD 1995), with one vector for the whole
+/// partition instead of one version for each record.
 
 #include "actors/multi_writer/exchange.hpp"
 #include "runtime/service/execute.hpp"

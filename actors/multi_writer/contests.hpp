@@ -52,8 +52,8 @@ std::size_t decided(const std::vector<contender>& all, const versions::vector& e
 struct contest_outcome {
   std::size_t shown = 0;          ///< what the record shows after them, or what removed it
   std::vector<std::size_t> lost;  ///< places in `all`
-  std::vector<std::size_t>
-      by;  ///< for each of these: the last write that counts and had not seen it
+  /// For each of these: the last write that has an effect, and had not seen the lost one.
+  std::vector<std::size_t> by;
 };
 /// Of the first `count`, at least one, all of the same part. What somebody has seen and erased is
 /// not lost, and a clear never is: it took all else that it had seen.

@@ -3,7 +3,6 @@
 #include "apps/lab/check_command.hpp"
 #include "apps/lab/notes_service.hpp"
 #include "apps/lab/simulate_command.hpp"
-#include "apps/lab/vectors/command.hpp"
 
 #include <CLI/CLI.hpp>
 
@@ -28,7 +27,6 @@ int run(int argc, char** argv) {
       exit_code, notes);
   lab::add_simulate_command(line, exit_code);
   lab::add_check_command(line, exit_code);
-  lab::add_vectors_command(line, exit_code);
   try {
     line.parse(argc, argv);
   } catch (const CLI::ParseError& e) {

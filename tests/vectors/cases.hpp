@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-namespace lab {
+namespace us::test::vectors {
 
 struct recorded_case {
   std::string id;
@@ -27,4 +27,4 @@ struct recorded_case {
 /// `name` is what errors call the file.
 us::result<std::vector<recorded_case>> read_cases(std::istream& in, const std::string& name);
 
-}  // namespace lab
+}  // namespace us::test::vectors

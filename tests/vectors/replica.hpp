@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace lab {
+namespace us::test::vectors {
 
 constexpr std::int64_t second_ms = 1000;
 
@@ -41,4 +41,4 @@ class replica {
   std::vector<std::string> early_;  ///< that wait
 };
 
-}  // namespace lab
+}  // namespace us::test::vectors

@@ -1,6 +1,6 @@
-#include "apps/lab/vectors/timeline_types.hpp"
+#include "tests/vectors/timeline_types.hpp"
 
-#include "apps/lab/vectors/replica.hpp"
+#include "tests/vectors/replica.hpp"
 
 #include <capnp/dynamic.h>
 
@@ -10,9 +10,9 @@
 #include <optional>
 #include <stdexcept>
 
-#include "apps/lab/vectors/timeline.capnp.h"
+#include "tests/vectors/timeline.capnp.h"
 
-namespace lab {
+namespace us::test::vectors {
 namespace {
 
 using words = std::vector<std::string>;
@@ -320,4 +320,4 @@ std::optional<timeline_type> make_timeline_type(const std::string& name) {
   return at->second;
 }
 
-}  // namespace lab
+}  // namespace us::test::vectors

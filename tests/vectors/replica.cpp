@@ -1,8 +1,8 @@
-#include "apps/lab/vectors/replica.hpp"
+#include "tests/vectors/replica.hpp"
 
 #include <stdexcept>
 
-namespace lab {
+namespace us::test::vectors {
 namespace {
 
 namespace versions = us::versions;
@@ -61,4 +61,4 @@ versions::verdict replica::apply(const std::string& bundle) {
   return must(records_.apply(read));
 }
 
-}  // namespace lab
+}  // namespace us::test::vectors

@@ -1,6 +1,6 @@
-#include "apps/lab/vectors/suites.hpp"
+#include "tests/vectors/suites.hpp"
 
-#include "apps/lab/vectors/replica.hpp"
+#include "tests/vectors/replica.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -9,7 +9,7 @@
 #include <set>
 #include <stdexcept>
 
-namespace lab {
+namespace us::test::vectors {
 namespace {
 
 using nlohmann::json;
@@ -145,4 +145,4 @@ std::string run_suite(suite with, const std::string& input, const std::string& e
   }
 }
 
-}  // namespace lab
+}  // namespace us::test::vectors

@@ -1,12 +1,12 @@
-#include "apps/lab/vectors/cases.hpp"
+#include "tests/vectors/cases.hpp"
 
-#include "apps/lab/vectors/suites.hpp"
-#include "apps/lab/vectors/timeline.hpp"
-#include "apps/lab/vectors/words.hpp"
+#include "tests/vectors/suites.hpp"
+#include "tests/vectors/timeline.hpp"
+#include "tests/vectors/words.hpp"
 
 #include <istream>
 
-namespace lab {
+namespace us::test::vectors {
 namespace {
 
 using columns = std::vector<std::string>;
@@ -58,4 +58,4 @@ us::result<std::vector<recorded_case>> read_cases(std::istream& in, const std::s
   return all;
 }
 
-}  // namespace lab
+}  // namespace us::test::vectors

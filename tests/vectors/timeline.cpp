@@ -1,8 +1,8 @@
-#include "apps/lab/vectors/timeline.hpp"
+#include "tests/vectors/timeline.hpp"
 
-#include "apps/lab/vectors/replica.hpp"
-#include "apps/lab/vectors/timeline_types.hpp"
-#include "apps/lab/vectors/words.hpp"
+#include "tests/vectors/replica.hpp"
+#include "tests/vectors/timeline_types.hpp"
+#include "tests/vectors/words.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -10,7 +10,7 @@
 #include <map>
 #include <optional>
 
-namespace lab {
+namespace us::test::vectors {
 namespace {
 
 namespace versions = us::versions;
@@ -180,4 +180,4 @@ std::string run_timeline(const timeline& of) {
   }
 }
 
-}  // namespace lab
+}  // namespace us::test::vectors

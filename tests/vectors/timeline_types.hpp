@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-namespace lab {
+namespace us::test::vectors {
 
 struct timeline_type {
   /// `words`: the operation, the record's key, what else it names. False: there is no such one.
@@ -23,4 +23,4 @@ struct timeline_type {
 /// For one timeline. nullopt: there are no records of that type.
 std::optional<timeline_type> make_timeline_type(const std::string& name);
 
-}  // namespace lab
+}  // namespace us::test::vectors

@@ -1,7 +1,11 @@
 #include "actors/simulation/simulated_cluster.hpp"
 
+#include "actors/leader_follower/open_store.hpp"
+#include "actors/replica/partition_files.hpp"
 #include "actors/singleton/keys.hpp"
 #include "runtime/config/config.hpp"
+#include "runtime/log/change_log.hpp"
+#include "runtime/simulation/ports/sim_disk.hpp"
 
 #include <algorithm>
 #include <stdexcept>
@@ -10,7 +14,6 @@
 #include "messages/leader_follower.capnp.h"
 
 namespace us {
-
 namespace {
 
 using namespace std::chrono_literals;
@@ -40,7 +43,7 @@ app_maker shared_by_all(const app& application) {
 
 node_program made_at_each_start(const app_maker& make, const app& first,
                                 const cluster_config& config) {
-  (void)make_program(first, config);  // what is wrong with it is wrong here, not at a node's start
+  (void)make_program(first, config);  // report errors now, not when a node starts
   return [make, config](caf::actor_system& system, const node_ptr& node) {
     return make_program(make(), config)(system, node);
   };
@@ -134,7 +137,7 @@ simulated_cluster::simulated_cluster(cluster_options how, node_program program, 
         return checks_.look(at.name(), at.starts(), replica, sim_.now());
       });
   sim_.guard_disks([this](const std::string& name) { return may_lose_disk(name); });
-  // Between two leaders the former one is what a fault had better strike.
+  // While no node leads, faults target the most recent leader.
   sim_.aim([this] {
     auto now = leader();
     if (now.empty())
@@ -194,7 +197,7 @@ std::vector<std::pair<std::string, const inspected*>> simulated_cluster::replica
   return all;
 }
 
-/// It has priority 0, and leads or asks for votes all the same.
+/// Detects a replica that leads or campaigns although its priority is 0.
 bool simulated_cluster::stands_in_vain(const std::string& name, const inspected& replica) const {
   const auto at = priorities_.find(name);
   if (at == priorities_.end() || at->second > 0) return false;
@@ -333,8 +336,8 @@ void simulated_cluster::liveness_phase(duration limit) {
   sim_.heal_everything();
   const auto until = now() + limit;
   if (!elects_leader(limit)) sim_.fail("healed, and yet there is no leader");
-  // While requests come in, the replicas of a partition are at the same entry for moments only, and
-  // each partition at its own moment.
+  // Under load, the replicas of a partition agree only briefly, and at different times for each
+  // partition. Each partition therefore has to agree only once.
   std::vector<std::uint32_t> left;
   for (std::uint32_t i = 0; i < groups_.size(); ++i) left.push_back(i);
   while (true) {
@@ -344,6 +347,61 @@ void simulated_cluster::liveness_phase(duration limit) {
     sim_.run_for(10ms);
   }
   sim_.fail("healed, and yet the replicas do not agree: " + disagreement(left.front()));
+}
+
+// -- which disks a fault may destroy without losing an acknowledged write
+
+bool simulated_cluster::may_lose_disk(const std::string& name) const {
+  if (replication_ == replication_pattern::leader_leader)
+    return true;  // no quorum depends on the disk
+  for (std::uint32_t i = 0; i < groups_.size(); ++i) {
+    const bool may = replication_ == replication_pattern::leaderless ? others_have_all(name, i)
+                                                                     : may_lose_replica(name, i);
+    if (!may) return false;
+  }
+  return true;
+}
+
+/// Returns true if all other replicas hold the same entries. A quorum write is stored on at least
+/// one of these replicas, so then each of them has every acknowledged write.
+bool simulated_cluster::others_have_all(const std::string& name, std::uint32_t partition) const {
+  auto others = replicas(partition);
+  std::erase_if(others, [&](const auto& each) { return each.first == name; });
+  if (others.empty()) return false;
+  const auto first = others.front().second->view();
+  return others.size() + 1 >= first.members.size() &&
+         std::ranges::all_of(others, [&](const auto& each) {
+           const auto view = each.second->view();
+           return view.role == "leader" && view.entries == first.entries;
+         });
+}
+
+/// Returns true if the disks of a majority survive the loss of this replica. A replica that lost
+/// its disk earlier and has not caught up counts as lost. Checks every configuration that any
+/// replica has seen, because each of these configurations may be in force.
+bool simulated_cluster::may_lose_replica(const std::string& name, std::uint32_t partition) const {
+  if (replicas(partition).empty()) return false;
+  return std::ranges::all_of(checks_.voters_seen(groups_[partition]), [&](const auto& voters) {
+    std::size_t lost = 0;
+    for (const auto voter : voters)
+      for (const auto& other : sim_.nodes())
+        if (node_id_of(other) == voter && (other == name || !votes_on_disk(other, partition)))
+          ++lost;
+    // At least this many members of any majority keep records. One of their disks must survive.
+    const auto witnesses = std::min(witnesses_.size(), voters.size() / 2);
+    const auto copies = voters.size() / 2 + 1 - witnesses;
+    const bool keeps_none = std::ranges::find(witnesses_, name) != witnesses_.end();
+    const auto bearable = (voters.size() - 1) / 2;
+    return !voters.empty() && lost <= (keeps_none ? bearable : std::min(bearable, copies - 1));
+  });
+}
+
+bool simulated_cluster::votes_on_disk(const std::string& name, std::uint32_t partition) const {
+  auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim_.node(name).disk()));
+  const auto log = log_directory(service_, {partition, partitions_.count});
+  auto standing = load_standing(*disk, standing_file(log));
+  auto copied = log_is_copied(*disk, log);  // a restored copy that the node has not opened yet
+  return standing && standing->counts() && copied && !*copied;
 }
 
 }  // namespace us

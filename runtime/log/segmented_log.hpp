@@ -1,21 +1,23 @@
 #pragma once
-/// The change log as segment files: change_log on the disk and executor ports.
+/// A write-ahead log in segment files with group commit. Implements change_log on the disk and
+/// executor ports.
 ///
-/// Owns what it knows of its entries, the newest entries themselves, and the files through
-/// its jobs. One write is on its way at a time (lane::log); what is appended meanwhile forms
-/// the next group. The next segment is made (lane::bulk) as soon as one is begun, so that
-/// a full disk is noticed one segment ahead: full() turns true while the current
-/// segment still takes votes and what was already promised.
+/// The log owns the index of its entries, a cache of the newest entries, and the files. At most one
+/// write runs at a time (lane::log). Records that are appended during that write form the next
+/// group. The next segment is preallocated (lane::bulk) as soon as a segment is started, so a full
+/// disk is detected one segment ahead: full() becomes true while the current segment still has
+/// space for votes and accepted entries. Preallocation on a full disk is retried every 500 ms.
 ///
-/// Owners: whoever was attached last is called back. The answers of jobs that a former owner
-/// started are asked for again by the next one, because the executor sends them to an actor
-/// that may be gone.
-/// With a sync interval, a group of entries is written only, by a brief job; a timer has what is
-/// written synced (lane::sync), while later groups are written beside it. What is synced is always
-/// a prefix: a segment is, before the next one is written to. Time: a disk that is full is tried
-/// again every 500 ms of the clock port. Invariants: synced_ <= durable_ <= last; nothing counts as
-/// synced before a sync that began after its write returned; after a failure, of a sync too,
-/// nothing is written or told any more.
+/// Callbacks go to the actor that called attach() last. The executor reports a job's completion to
+/// the actor that started the job, so attach() requests the outstanding completions again.
+///
+/// With a sync interval, a group of entries is written without a sync. A timer starts the sync
+/// (lane::sync), and later groups are written concurrently. The synced records always form a prefix
+/// of the log, because a segment is synced before the next segment is written.
+///
+/// Invariants: synced_ <= durable_ <= last_index(). A record counts as synced only after a sync
+/// that began after the record's write returned. After any failed write or sync, the log writes
+/// nothing and reports no further progress.
 
 #include "runtime/log/change_log.hpp"
 #include "runtime/log/entry_cache.hpp"
@@ -36,7 +38,7 @@ class segmented_log final : public change_log {
   segmented_log(const segmented_log&) = delete;
   segmented_log& operator=(const segmented_log&) = delete;
 
-  /// Takes over what recovery found. Blocking; before attach().
+  /// Adopts the result of recovery. Blocks on the disk. Must be called before attach().
   status start(recovered_log found);
 
   void attach(caf::actor owner, callbacks calls) override;
@@ -59,13 +61,14 @@ class segmented_log final : public change_log {
   void compact(log_index up_to, const log_retention& keep) override;
   void begin_after(log_index last, us::epoch epoch) override;
   status replay(log_index first, log_index last,
-                const std::function<void(const log_entry&)>& each) const override;  // replay.cpp
+                const std::function<void(const log_entry&)>& each) const override;
   std::vector<log_entry> cached(log_index first, std::size_t bytes_max) const override;
   void read(log_index first, std::size_t bytes_max,
             std::function<void(result<std::vector<log_entry>>)> then) override;
 
  private:
-  /// One owner's connection: its tasks do nothing once another is attached or the log is gone.
+  /// The link to one owner. The owner's tasks do nothing after another owner is attached or the log
+  /// is destroyed.
   struct ownership {
     std::atomic<segmented_log*> log;
     caf::actor owner;
@@ -74,7 +77,7 @@ class segmented_log final : public change_log {
   struct used_segment {
     segment_name name;
     std::uint64_t bytes;
-    time_point filled;  ///< or found at start
+    time_point filled;  ///< when the segment became full, or when the log started
   };
   struct waiting_vote {
     std::uint64_t operation;
@@ -82,48 +85,47 @@ class segmented_log final : public change_log {
   };
   using read_result = result<std::vector<log_entry>>;
 
-  /// A task that runs f(log) if the owner is still the same.
+  /// Returns a task that calls f(log) unless the owner has changed by then.
   template <class F>
   task for_owner(F f) const {
-    return task{[mine = owner_, f = std::move(f)] {
-      if (auto* log = mine->log.load(std::memory_order_acquire)) f(*log);
+    return task{[attached = owner_, f = std::move(f)] {
+      if (auto* log = attached->log.load(std::memory_order_acquire)) f(*log);
     }};
   }
   void push(record_kind kind, std::uint64_t index, us::epoch epoch, log_index commit = {},
             entry_bytes bytes = {});
 
-  // segmented_log_write.cpp
   void write_next();
   bool fits(std::uint64_t bytes) const;
   void begin_segment();
-  void cut_group();
-  void cut_records();
+  void form_group();
+  void take_pending_records();
   bool must_sync() const;
   void sync_later();
   void sync_if_due();
-  void synced();
-  log_index kept_by_pending() const;
+  void on_sync_done();
+  log_index last_index_surviving_truncation() const;
   void place(const pending_record& record, std::uint64_t offset);
-  void written();
+  void on_write_done();
   void prepare_next();
   std::uint64_t next_segment_bytes() const;
-  void prepared();
+  void on_prepare_done();
   void retry_later();
-  void fail(const failure& why);
-  void tell_failed();
+  void fail(const failure& reason);
+  void notify_failure();
   void remove_oldest();
-  void removed();
-  read_result still_there(read_result read) const;
+  void on_remove_done();
+  read_result drop_truncated(read_result read) const;
 
   std::shared_ptr<log_files> files_;
   std::shared_ptr<executor> jobs_;
   std::shared_ptr<clock> time_;
   log_options options_;
   std::shared_ptr<ownership> owner_;  ///< null before the first attach()
-  task on_written_;                   ///< made once an owner, sent with every group
+  task on_written_;                   ///< created once per owner, reused for every group
 
-  entry_epochs epochs_;  ///< of everything appended
-  entry_places places_;  ///< of what is in a group that was cut
+  entry_epochs epochs_;  ///< of all appended entries
+  entry_places places_;  ///< of the entries that were assigned to a group
   entry_cache cache_;
   us::vote vote_{};
   log_index commit_;
@@ -136,31 +138,31 @@ class segmented_log final : public change_log {
   std::uint64_t older_bytes_ = 0;      ///< size of all but the current one
   std::optional<segment_file> current_;
   std::uint64_t current_end_ = 0;
-  std::optional<segment_file> next_;  ///< reserved, holds nothing yet
+  std::optional<segment_file> next_;  ///< preallocated and still empty
   bool preparing_ = false;
   bool retrying_ = false;
 
   std::deque<pending_record> pending_;
-  std::uint64_t operations_ = 0;       ///< asked for so far
-  std::uint64_t operations_cut_ = 0;   ///< newest of them in a group
-  std::uint64_t operations_done_ = 0;  ///< newest of them on the disk
-  std::uint64_t cut_back_ = 0;         ///< the newest that removed entries
+  std::uint64_t operations_ = 0;          ///< number of the last requested operation
+  std::uint64_t operations_grouped_ = 0;  ///< last operation that was assigned to a group
+  std::uint64_t operations_done_ = 0;     ///< last operation that was written
+  std::uint64_t last_truncation_ = 0;     ///< last operation that removed entries
   std::deque<waiting_vote> votes_;
-  us::vote cut_vote_{};  ///< newest vote and commit in a group: for the next segment's header
-  log_index cut_commit_;
-  us::epoch cut_epoch_;      ///< of the entry places_.last()
-  bool unsynced_ = false;    ///< something was written that no sync was begun for
-  bool sync_waits_ = false;  ///< for its time
-  bool sync_due_ = false;    ///< begins when nothing is on its way
+  us::vote grouped_vote_{};  ///< last grouped vote, for the next segment's header
+  log_index grouped_commit_;
+  us::epoch grouped_epoch_;  ///< of the entry places_.last()
+  bool unsynced_ = false;    ///< written records exist for which no sync has started
+  bool sync_timer_armed_ = false;
+  bool sync_due_ = false;  ///< the sync starts once no write or sync is running
   bool syncing_ = false;
-  log_index syncing_up_to_;  ///< synced when the sync that is on its way is
+  log_index syncing_up_to_;  ///< value of synced_ after the running sync
   bool writing_ = false;
-  log_index writing_durable_;  ///< durable when the group in flight is
+  log_index writing_durable_;  ///< value of durable_ after the running write
   std::shared_ptr<write_job> write_;
   std::shared_ptr<sync_job> sync_;
   std::shared_ptr<prepare_job> prepare_;
   std::shared_ptr<remove_job> remove_;
-  std::vector<segment_name> doomed_;  ///< out of use, to be deleted, oldest first
+  std::vector<segment_name> obsolete_;  ///< compacted segments to delete, oldest first
   bool removing_ = false;
 };
 

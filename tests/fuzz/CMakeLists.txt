@@ -79,6 +79,6 @@ fuzz_target(resp
 fuzz_target(versions
             SOURCES tests/fuzz/versions_fuzz.cpp LINK us_versions
             PRODUCT runtime/versions/cells.cpp runtime/versions/entry.cpp runtime/versions/living.cpp
-                    runtime/versions/pieces.cpp runtime/versions/records.cpp runtime/versions/vector.cpp
+                    runtime/versions/records.cpp runtime/versions/vector.cpp
                     runtime/state/memory_state.cpp runtime/state/slot_table.cpp
             LIBRARIES -lxxhash)

@@ -39,7 +39,7 @@ struct AppendRequest {
   quiet @5 :Bool;            # nothing is under way: agree, and there are no beats until something is
   witness @6 :Bool;          # the receiver is one: the entries are without what they write
   had @7 :List(DiskHad);     # in beats: who lacks it has lost what it acknowledged
-  timeMillis @8 :Int64;      # the group's time; 0: from an older program
+  timeMillis @8 :Int64;      # the group's time
 }
 
 struct AppendReply {
@@ -48,13 +48,13 @@ struct AppendReply {
   refused @2 :Bool;          # the previous entry was not there
   hint @3 :UInt64;           # refused: try from here
   full @4 :Bool;             # no space on this disk
-  disk @5 :UInt64;           # number of this replica's data directory; 0: from an older program
+  disk @5 :UInt64;           # number of this replica's data directory
   recovering @6 :Bool;       # it lost its former directory: counts for nothing
   asks @7 :Bool;             # recovering: wants to be admitted once it has caught up
   keepsVotes @8 :Bool;       # recovering: only the newest of its entries may be lost
   promiseMicros @9 :UInt32;  # by its clock, from when the request of `round` came: it votes for nobody else
   quiet @10 :Bool;           # it agrees, and relies on its node's heartbeat monitor
-  run @11 :UInt64;           # another number each time that the replica is opened; 0: an older program
+  run @11 :UInt64;           # another number each time that the replica is opened
   keepsNewestVote @12 :Bool; # though its directory has a new number: it set its log aside, and not its vote
 }
 
@@ -130,7 +130,7 @@ struct LogEntry {
   outcomes @3 :List(RequestOutcome);
   sessions @4 :List(SessionMark);
   wallMillis @5 :Int64;      # the group's time when the leader made the entry
-  leader @6 :UInt64;         # the node that made it; 0: an older program
+  leader @6 :UInt64;         # the node that made it
   early @7 :List(EarlyRequest);
   members @8 :List(GroupMember);  # the group's members from this entry on; empty: as before
   disks @9 :List(DiskMark);  # how far some of their disks have got

@@ -29,12 +29,10 @@ struct ReplicaHas {          # at every beat while something is new, and at once
   noReserve @20 :Bool;       # leaderless: its disk has no space even for what frees some
   # Leases (actors/multi_writer/leases.hpp), leaderless only:
   number @21 :UInt64;        # of this message, in the run: what an older one says of leases is over
-  heedsLeases @22 :Bool;     # the sender knows of them
-  wantsLease @23 :Bool;      # with the answer to `question`
-  leaseMicros @24 :UInt32;   # granted to the receiver with `answers`, from its question on
-  uncounted @25 :Bool;       # another owner holds a lease and lacks some of that: what is new in `vector` counts for no
+  wantsLease @22 :Bool;      # with the answer to `question`
+  leaseMicros @23 :UInt32;   # granted to the receiver with `answers`, from its question on
+  uncounted @24 :Bool;       # another owner holds a lease and lacks some of that: what is new in `vector` counts for no
                              # majority yet
-  readsDifferences @26 :Bool;  # the sender reads bundles whose notes are differences (versions::notes_form)
 }
 
 struct EntryBundles {        # what the receiver lacks

@@ -10,8 +10,8 @@ struct Hello {               # the first frame on a connection, both ways
   node @2 :Text;             # who speaks
   expects @3 :Text;          # whom the dialling side wants to reach; empty from the accepting side
   incarnation @4 :UInt64;    # new at each start of the node
-  clusterId @5 :UInt64;      # tells clusters of the same name apart; 0: not known yet, or an older program
-  address @6 :Text;          # of who speaks, as its configuration file has it; empty: an older program
+  clusterId @5 :UInt64;      # tells clusters of the same name apart; 0: not known yet
+  address @6 :Text;          # the sender's address in the sender's configuration file; required
 }
 
 struct Refused {             # the last frame before the other side closes
@@ -31,7 +31,7 @@ struct ClusterReply {
 struct Heartbeat {
   sequence @0 :UInt64;
   incarnation @1 :UInt64;
-  wallMillis @2 :Int64;      # what the sender's wall clock shows; 0: from an older program
+  wallMillis @2 :Int64;      # what the sender's wall clock shows
 }
 
 struct Pulse {               # a datagram, past the loops; see runtime/live/live_pulse.hpp

@@ -51,7 +51,7 @@ void append_bytes(std::vector<char>& stream, std::span<const std::byte> bytes) {
 
 std::array<std::byte, wire_header_bytes> wire_header(const frame& f) {
   if (f.in_one_piece()) return wire_header(f.payload());
-  // For a peer of an older program only.
+  // The frame shares segments with other frames, so the checksum is computed incrementally.
   const std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> sum{XXH3_createState(),
                                                                      &XXH3_freeState};
   XXH3_64bits_reset(sum.get());
@@ -67,9 +67,9 @@ std::array<std::byte, wire_header_bytes> wire_header(std::span<const std::byte> 
   return std::bit_cast<std::array<std::byte, wire_header_bytes>>(made);
 }
 
-void append_part(std::vector<char>& stream, const frame& f, std::size_t from, std::size_t to) {
-  if (from == 0) append_bytes(stream, wire_header(f));
-  f.each_piece(from, to, [&stream](auto piece) { append_bytes(stream, piece); });
+void append_frame(std::vector<char>& stream, const frame& f) {
+  append_bytes(stream, wire_header(f));
+  f.each_piece(0, f.size(), [&stream](auto piece) { append_bytes(stream, piece); });
 }
 
 std::size_t append_piece(std::vector<char>& stream, const frame& f, std::size_t at,

@@ -3,9 +3,9 @@
 /// little endian), then the payload. Used by links, and by the fuzzer.
 ///
 /// A large frame may go in pieces, with other frames between them, so that nobody waits for all of
-/// it. A piece has the lowest bit of its size set, which is not counted; its payload begins with two
-/// u32: how long the frame's payload is, and where in it this piece belongs. The pieces of one frame
-/// come in order, and before those of the next one.
+/// it. A piece has the lowest bit of its size set, which is not counted; its payload begins with
+/// two u32: how long the frame's payload is, and where in it this piece belongs. The pieces of one
+/// frame come in order, and before those of the next one.
 ///
 /// Errors: a bad frame (frame_error::malformed) is skipped, the stream goes on; a bad
 /// header (oversized, or a size that is no multiple of 8) or checksum ends the stream:
@@ -27,8 +27,8 @@ std::array<std::byte, wire_header_bytes> wire_header(const frame& f);
 /// The same for any bytes: what a test or a damaged link puts on a stream.
 std::array<std::byte, wire_header_bytes> wire_header(std::span<const std::byte> payload);
 
-/// Appends the bytes [from, to) of a frame that goes in one; the header is in front of the first.
-void append_part(std::vector<char>& stream, const frame& f, std::size_t from, std::size_t to);
+/// Appends the header and the whole payload of `f` to `stream`.
+void append_frame(std::vector<char>& stream, const frame& f);
 /// Appends a piece of f's payload, from byte `at` on, with its header; `bytes` of it at most, a
 /// multiple of 8. Returns where the next one begins: f.size() after the last.
 std::size_t append_piece(std::vector<char>& stream, const frame& f, std::size_t at,

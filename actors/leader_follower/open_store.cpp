@@ -227,7 +227,8 @@ class first_look {
     return store;
   }
 
-  /// No standing yet: a directory that was never used, or one of a program that knew none.
+  /// Creates the standing file of a directory that has none. The directory is new if `empty` is
+  /// true; otherwise only the standing file was lost.
   result<std::unique_ptr<replica_store>> begin(std::unique_ptr<replica_store> store, bool empty) {
     us::standing first{.kind = empty ? standing_kind::fresh : standing_kind::member,
                        .disk = new_number(),

@@ -96,9 +96,6 @@ bool exchange::rests() const {
 
 void exchange::beat() {
   say();
-  store_.write_notes_as(std::ranges::all_of(peers_, &peer::reads_differences)
-                            ? versions::notes_form::difference
-                            : versions::notes_form::whole);
   if (const bool now = calm(); std::exchange(resting_, now) != now) {
     changed_ = beat_;
     woke_ = self_.now();
@@ -147,7 +144,6 @@ void exchange::hear(message::ReplicaHas::Reader has, const sender& from) {
   peer->begun = has.getBegun();
   peer->full = has.getFull();
   peer->no_reserve = has.getNoReserve();
-  peer->reads_differences = has.getReadsDifferences();
   peer->rests = has.getRests();
   const bool waits_for_less = resting_ && !peer->rests;
   peer->asks = peer->asks || has.getAsks() || waits_for_less;

@@ -189,8 +189,7 @@ class exchange {
     bool stays = false;         ///< what it has: it takes nothing back any more
     bool may_have_cut = false;  ///< the end of its log, when it was opened anew
     bool full = false;
-    bool no_reserve = false;         ///< not even for what frees some
-    bool reads_differences = false;  ///< its program does: see versions::notes_form
+    bool no_reserve = false;  ///< not even for what frees some
     bool rests = false;
     bool asks = false;           ///< to be told that its newest has come
     bool doubted = false;        ///< it may be dead
@@ -213,7 +212,6 @@ class exchange {
     std::uint64_t served = 0;    ///< and it took requests then.
     time_point leased_until{};   ///< its newest lease for this replica
     std::uint64_t number = 0;    ///< of its newest message
-    bool heeds_leases = false;   ///< its program knows of them
     bool granted = false;        ///< it gets a lease with the answer to its question
     versions::vector counted;    ///< leaderless: of `has`, what counts for a majority
     bool uncounted = false;      ///< it was told what does not count for it yet

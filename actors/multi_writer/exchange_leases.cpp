@@ -6,16 +6,12 @@
 
 namespace us::multi_writer {
 
-/// An old program would count disks that do not count.
 bool exchange::grants(const peer& to, message::ReplicaHas::Reader has) {
-  if (!group_.strict || !has.getWantsLease()) return false;
-  const auto heeds = [this](const peer& each) { return each.heeds_leases || !hears(each); };
-  return std::ranges::all_of(peers_, heeds) && leases_.grant(to.id, self_.now());
+  return group_.strict && has.getWantsLease() && leases_.grant(to.id, self_.now());
 }
 
 /// `of.has` has grown by this message.
 void exchange::heed_lease(peer& of, message::ReplicaHas::Reader has) {
-  of.heeds_leases = has.getHeedsLeases();
   if (has.getNumber() < of.number) return;
   of.number = has.getNumber();
   if (!has.getUncounted() || mutant(bug::owner_lease_ignored)) of.counted = of.has;

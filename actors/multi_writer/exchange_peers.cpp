@@ -223,10 +223,7 @@ bool exchange::doubted() const {
 
 void exchange::tell(peer& to) {
   to.uncounted = !counts_for(to);
-  if (to.uncounted) {
-    count_again_later();
-    if (to.run != 0 && !to.heeds_leases) return;  // an old program would count this disk
-  }
+  if (to.uncounted) count_again_later();
   const auto lease = to.granted ? leases_.length() : duration{0};
   const bool asks = !to.known || to.confirmed < changed_ || to.echoed < question_;
   to.told = self_.now();
@@ -263,8 +260,6 @@ void exchange::tell(peer& to) {
         has.setNoReserve(!store_.has_room(reserve_bytes));
         has.setRests(resting_);
         has.setNumber(++number_);
-        has.setReadsDifferences(true);
-        has.setHeedsLeases(true);
         has.setWantsLease(leases_.wanted(question_));
         has.setLeaseMicros(static_cast<std::uint32_t>(lease / 1us));
         has.setUncounted(to.uncounted);

@@ -64,8 +64,10 @@ std::optional<request_notes> read(std::string_view notes, shortened_request* req
     answered.first_open = {read->sequence.value - head / 2};
     answered.reply = in.text();
     answered.alone = head % 2 != 0;
-    if (!in.done()) answered.name = in.fixed();
-    if (!in.done()) answered.mark = in.fixed();
+    if (!in.done()) {
+      answered.name = in.fixed();
+      answered.mark = in.fixed();
+    }
     if (!in.done() && request != nullptr) *request = {in.fixed(), in.text(), in.number()};
   }
   if (!in.sound()) read.reset();

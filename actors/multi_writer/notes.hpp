@@ -2,8 +2,8 @@
 /// What an entry says of the request that made it (entry::notes): enough to submit the request
 /// again, should its effect be lost, and to answer it again, whichever replica its client asks.
 ///
-/// The notes lie on disks and travel between nodes, so what older programs wrote is read, too.
-/// Those noted no answers. Errors: what is malformed says nothing.
+/// Notes are stored in the log and sent to peers. The reply is optional. Malformed notes are read
+/// as absent notes.
 
 #include "messages/ids.hpp"
 #include "runtime/versions/entry.hpp"

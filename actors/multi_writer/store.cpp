@@ -147,7 +147,7 @@ void store::write_entry(const request_notes* notes) {
   if (!turn_) {
     turn_ = std::make_shared<std::string>();
     turn_->reserve(turn_bytes_);
-    writer_.emplace(*turn_, notes_form_);
+    writer_.emplace(*turn_);
     turn_range_ = {origin_, entry_.id.number, 0};
   }
   writer_->add(entry_);

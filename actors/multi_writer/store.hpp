@@ -116,8 +116,6 @@ class store {
   versions::dot write(const versions::request_view& what, const request_notes* notes);
   /// Appends the turn's bundle to the log; true: there was one.
   bool end_turn();
-  /// Of the next bundles. Every replica has to be able to read them.
-  void write_notes_as(versions::notes_form form) { notes_form_ = form; }
   /// The next entry is stamped later than that.
   void heard(versions::stamp of) { clock_.heard(of); }
   versions::stamp latest_stamp() const { return clock_.last(); }
@@ -232,13 +230,12 @@ class store {
 
   versions::origin_id origin_;
   // Their memory is used again.
-  versions::entry entry_;               ///< that is being made
-  std::vector<versions::entry> read_;   ///< of a bundle
-  std::vector<std::uint64_t> hashes_;   ///< of the keys that these change
+  versions::entry entry_;              ///< that is being made
+  std::vector<versions::entry> read_;  ///< of a bundle
+  std::vector<std::uint64_t> hashes_;  ///< of the keys that these change
   std::shared_ptr<std::string> turn_;
   std::size_t turn_bytes_ = 0;  ///< of the next one, as it seems
   std::optional<versions::bundle_writer> writer_;
-  versions::notes_form notes_form_ = versions::notes_form::whole;
   bundle_range turn_range_;
   /// By a part of the keys each: where the newest change of any of them lies in the log.
   std::array<log_index, cells> changed_at_{};

@@ -23,8 +23,7 @@ std::string shown(std::uint32_t count) {
   return count == 1 ? "1 partition" : std::to_string(count) + " partitions";
 }
 
-/// Before version 2 the file held the number alone.
-constexpr std::uint32_t partitions_format_version = 2;
+constexpr std::uint32_t partitions_format_version = 1;
 constexpr std::string_view format_word = "understudy partitions, format ";
 
 failure damaged(const std::string& path) {
@@ -42,13 +41,12 @@ std::optional<std::uint32_t> take_line(std::string_view& text) {
 }
 
 result<std::uint32_t> decode_count(std::string_view text, const std::string& path) {
-  if (text.starts_with(format_word)) {
-    text.remove_prefix(format_word.size());
-    const auto version = take_line(text);
-    if (!version || *version < 2) return damaged(path);
-    if (*version > partitions_format_version)
-      return newer_format(path, "written in format", *version, partitions_format_version);
-  }
+  if (!text.starts_with(format_word)) return damaged(path);
+  text.remove_prefix(format_word.size());
+  const auto version = take_line(text);
+  if (!version || *version == 0) return damaged(path);
+  if (*version > partitions_format_version)
+    return newer_format(path, "written in format", *version, partitions_format_version);
   const auto count = take_line(text);
   if (!count || !text.empty() || *count < 2 || *count > partitions_max) return damaged(path);
   return *count;

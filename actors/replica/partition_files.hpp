@@ -2,7 +2,7 @@
 /// Where a partition's replica keeps its files, and how many partitions a data directory was made
 /// for, which never changes.
 ///
-/// A service with one partition has its files in "kv/", as a service without partitions always had.
+/// A service with one partition has its files directly in "kv/".
 /// One with more has "kv/partitions/count", two lines, its format and how many, and a directory for
 /// each beside it. Errors: invalid_config when the directory was made for another number;
 /// corrupted; newer_format; what the disk reports.

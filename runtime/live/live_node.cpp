@@ -28,11 +28,9 @@ std::vector<peer> members_of(const cluster_config& cluster) {
   return members;
 }
 
-// Never repeats. Nodes of an older program want it to grow from start to start, so it does as far
-// as the machine's clock does.
+/// Returns a random, nonzero id for this start of the node.
 std::uint64_t new_incarnation(const ports& with) {
-  auto since_1970 = static_cast<std::uint64_t>(with.clock->wall_ms());
-  return (since_1970 << 20) | (with.random->next() & 0xfffff) | 1;
+  return with.random->next() | 1;
 }
 
 struct owned_ports {

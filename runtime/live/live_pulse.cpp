@@ -187,7 +187,7 @@ void live_pulse::beat() {
     node_->ports.log->write(severity::warning, "pulse_not_heard",
                             {{"peer", node_->name_of(node)},
                              {"hint",
-                              "its UDP datagrams do not arrive, or its version sends none: long "
+                              "its UDP datagrams do not arrive: long "
                               "work there will look like its failure"}});
 }
 

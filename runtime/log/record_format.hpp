@@ -32,10 +32,8 @@
 
 namespace us {
 
-/// 2: records of kind begin. 3: entries whose requests leave out what their changes repeat. Records
-/// are never added to a segment of a former version, so that a program which knows only that one
-/// refuses what it would misread.
-constexpr std::uint32_t log_format_version = 3;
+/// Covers the layout of the records and the encoding of the entries in their payloads.
+constexpr std::uint32_t log_format_version = 1;
 constexpr std::size_t record_header_bytes = 48;
 
 enum class record_kind : std::uint8_t { entry = 1, vote = 2, truncate = 3, segment = 4, begin = 5 };

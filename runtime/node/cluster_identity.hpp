@@ -7,7 +7,6 @@
 /// id is made once, when all nodes are there and none has one; a node without an id learns it from
 /// the others (id_keeper.hpp). Until both sides have one a node is let in if it is where the
 /// configuration file has it: a new node of a test system would otherwise learn production's id.
-/// Older programs send neither id nor address. They are let in by their name alone.
 ///
 /// cluster_identity is thread-safe; the functions on files block.
 
@@ -59,7 +58,7 @@ namespace rules {
 struct introduction {
   std::string name;
   cluster_id id;
-  std::string address;  ///< as its configuration file has it; empty: a program of before
+  std::string address;  ///< from the node's own configuration; empty: already verified
 };
 
 /// Why `other` is taken for a node of another cluster named `cluster`; empty: it is not.

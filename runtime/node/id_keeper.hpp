@@ -5,7 +5,7 @@
 /// answers theirs. Takes the id of whoever has one. When every node of the configuration has
 /// answered one and the same round, and none has an id, the first by name makes it. So there is
 /// never more than one: it is told to others only once it lies on that node's disk, and a node that
-/// lost its disk asks the others first. As long as one node is missing or runs a program of before,
+/// lost its disk asks the others first. While any node is missing,
 /// there is no id, and clusters of the same name are told apart by addresses only.
 /// Tells the links when the id is known (cluster_id_known).
 

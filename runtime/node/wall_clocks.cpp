@@ -24,7 +24,7 @@ middle_clocks middle_of(std::vector<std::int64_t> shown) {
 }
 
 void wall_clocks::heard(node_id node, std::int64_t wall_ms, time_point now) {
-  if (wall_ms <= 0 || wall_ms > wall_ms_max) return;  // an older program says nothing
+  if (wall_ms <= 0 || wall_ms > wall_ms_max) return;  // ignore an implausible clock
   const auto distance = wall_ms - ms_of(now);
   std::lock_guard lock{mutex_};
   auto& known = others_.try_emplace(node, reading{distance, distance, now}).first->second;

@@ -120,7 +120,8 @@ bool names_store(disk& where, const std::string& path) {
   auto opened = where.open(path, open_mode::read);
   std::string head(snapshot_head_bytes, '\0');
   if (!opened || !read_fully(**opened, 0, std::as_writable_bytes(std::span{head}))) return false;
-  return decode_snapshot_head(head, path) && get_u32(head.data() + 8) > snapshot_format_whole;
+  return decode_snapshot_head(head, path) &&
+         snapshot_records_of(head) == snapshot_records::external;
 }
 
 struct snapshot_reading::progress {

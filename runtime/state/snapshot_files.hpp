@@ -52,9 +52,9 @@ struct snapshot_visitor {
   std::function<bool(std::string_view payload)> sessions;
   /// A part of the records, as what puts them.
   std::function<void(std::span<const state_change> records)> records;
-  /// The payload of the block of epochs, which snapshots of format 1 do not have.
+  /// Receives the payload of the epochs block. Returns false if the payload is malformed.
   std::function<bool(std::string_view payload)> epochs = [](std::string_view) { return true; };
-  /// The payload of the block of members, which snapshots before format 3 do not have.
+  /// Receives the payload of the members block. Returns false if the payload is malformed.
   std::function<bool(std::string_view payload)> members = [](std::string_view) { return true; };
 };
 

@@ -29,11 +29,11 @@ std::uint64_t check_of(const snapshot_id& id, snapshot_block kind, std::string_v
 
 }  // namespace
 
-void encode_snapshot_head(const snapshot_id& id, std::string& to, std::uint32_t version) {
+void encode_snapshot_head(const snapshot_id& id, std::string& to, snapshot_records records) {
   const auto begun = to.size();
   put_u64(to, snapshot_magic);
-  put_u32(to, version);
-  put_u32(to, 0);
+  put_u32(to, snapshot_format_version);
+  put_u32(to, static_cast<std::uint32_t>(records));
   put_u64(to, id.index.value);
   put_u64(to, id.epoch.value);
   put_u64(to, id.salt);
@@ -51,6 +51,10 @@ result<snapshot_id> decode_snapshot_head(std::string_view bytes, const std::stri
     return failure{errc::corrupted, path + ": offset 0: the head is damaged"};
   return snapshot_id{
       {get_u64(bytes.data() + 16)}, {get_u64(bytes.data() + 24)}, get_u64(bytes.data() + 32)};
+}
+
+snapshot_records snapshot_records_of(std::string_view head) {
+  return static_cast<snapshot_records>(get_u32(head.data() + 12));
 }
 
 std::size_t begin_block(std::string& to) {

@@ -1,10 +1,10 @@
 #pragma once
 /// How a snapshot lies on disk and goes over the wire. Pure: bytes in, values out.
 ///
-/// A head of 64 bytes: magic u64, version u32, zero u32, index u64, epoch u64, salt u64, check u64
-/// (XXH3 of the 40 bytes before), zeros. Then blocks: length u32, kind u32, check u64 (XXH3 of the
-/// payload, seeded by salt, offset, length and kind), payload. The last block is the only one of
-/// kind end. Numbers are little endian.
+/// A head of 64 bytes: magic u64, version u32, snapshot_records u32, index u64, epoch u64, salt
+/// u64, check u64 (XXH3 of the 40 bytes before), zeros. Then blocks: length u32, kind u32, check
+/// u64 (XXH3 of the payload, seeded by salt, offset, length and kind), payload. The last block is
+/// the only one of kind end. Numbers are little endian.
 ///
 /// A snapshot is fuzzy: its sessions, epochs and members are those at `index`, its records are each
 /// as they were at some entry in [index, complete]. Since entries hold whole records, applying
@@ -31,9 +31,7 @@
 
 namespace us {
 
-constexpr std::uint32_t snapshot_format_version = 4;  // 2: epochs, 3: members, 4: store
-/// Of a snapshot that has its records: what programs that know no store can read.
-constexpr std::uint32_t snapshot_format_whole = 3;
+constexpr std::uint32_t snapshot_format_version = 1;
 constexpr std::size_t snapshot_head_bytes = 64;
 constexpr std::size_t snapshot_block_head_bytes = 16;
 
@@ -54,15 +52,23 @@ enum class snapshot_block : std::uint32_t {
   store = 6
 };
 
+/// Says where the records of a snapshot are stored.
+enum class snapshot_records : std::uint32_t {
+  embedded = 0,  ///< in the snapshot's own `records` blocks
+  external = 1   ///< in the database that the snapshot's `store` block names
+};
+
 struct snapshot_end {
   log_index complete;
   std::uint64_t records = 0;
 };
 
 void encode_snapshot_head(const snapshot_id& id, std::string& to,
-                          std::uint32_t version = snapshot_format_whole);
+                          snapshot_records records = snapshot_records::embedded);
 /// `path` is named in the error: corrupted or newer_format.
 result<snapshot_id> decode_snapshot_head(std::string_view bytes, const std::string& path);
+/// Returns where the records are stored. decode_snapshot_head() must have accepted `head`.
+snapshot_records snapshot_records_of(std::string_view head);
 
 /// Leaves room for a block's head; what is then added to `to` is its payload.
 std::size_t begin_block(std::string& to);

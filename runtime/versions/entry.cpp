@@ -6,24 +6,26 @@
 #include <algorithm>
 #include <bit>
 
-// A bundle: format (1 byte), then entries. An origin is told by its place among those that the
-// bundle has named so far, from 1; 0: a new one, whose 8 bytes follow. An entry:
-//   origin; of its first one in the bundle the node's name, and in the second format whether what
-//   it had seen goes by a landmark (1 byte), and that one's origin and number; number - the one
-//   before it in the bundle - 1; stamp - the one before it in the bundle (zigzag); how many origins
-//   it has seen more of than the entry before it of the same origin, or than the landmark covers;
-//   of each the origin, and how many entries more; its own origin is left out; how many changes; of
-//   each a byte (kind, what base it has, whether it settles), key, value, base; notes.
-// The third format is the second with other notes: their length; a bit for each of their words
-// (8 bytes) that differs from the word that notes had there last, or from 0; these words. Notes of
-// more than 512 bytes follow their length as they are.
+// Encoding of a bundle: the format version (1 byte), then the entries. An origin is encoded as its
+// position, from 1, among the origins that the bundle has named so far. Position 0 introduces a new
+// origin, whose 8 bytes follow. Each entry consists of:
+//
+// - The origin. The origin's first entry in the bundle adds the node name and 1 byte that says
+//   whether `seen` is relative to a landmark. If so, the landmark's origin and number follow.
+// - The number, minus the number of the origin's previous entry in the bundle, minus 1.
+// - The stamp, minus the stamp of the previous entry in the bundle (zigzag encoding).
+// - `seen`, as a delta to the origin's previous entry or to the landmark: a count, then pairs of an
+//   origin and an increment. The entry's own origin is omitted.
+// - The count of changes. Each change has 1 byte (kind, form of the base, `settles`), then the key,
+//   the value and the base.
+// - The notes, delta-encoded: their length, a bit mask of the 8-byte words that differ from the
+//   previous notes (initially zeros), then those words. Notes over 512 bytes follow their length
+//   verbatim.
 
 namespace us::versions {
 namespace {
 
-constexpr unsigned char plain_format = 1;
-constexpr unsigned char landmark_format = 2;
-constexpr unsigned char difference_format = 3;
+constexpr unsigned char bundle_format_version = 1;
 
 constexpr std::size_t words_of(std::size_t bytes) {
   return (bytes + sizeof(std::uint64_t) - 1) / sizeof(std::uint64_t);
@@ -71,15 +73,14 @@ std::size_t bundle_writer::put_origin(origin_id origin) {
 [[gnu::flatten]] void bundle_writer::add(const entry& next) {
   ensure(next.id.number > 0 && next.id.number <= number_max, next.id.number);
   ensure(next.seen[next.id.origin] == next.id.number - 1, next.id.number);
-  if (format_ == 0)
-    out_.byte(format_ = notes_form_ == notes_form::difference ? difference_format
-                        : next.seen.base() != nullptr         ? landmark_format
-                                                              : plain_format);
+  if (origins_.empty()) out_.byte(bundle_format_version);
   const auto writer = put_origin(next.id.origin);
   const auto before = origins_[writer].number;
   ensure(before < next.id.number, before, next.id.number);
-  if (before == 0) out_.text(next.node.substr(0, node_name_bytes_max));
-  if (before == 0 && format_ >= landmark_format) put_landmark(writer, next.seen.base());
+  if (before == 0) {
+    out_.text(next.node.substr(0, node_name_bytes_max));
+    put_landmark(writer, next.seen.base());
+  }
   out_.number(next.id.number - before - 1);
   out_.signed_number(static_cast<std::int64_t>(next.stamp.value - stamp_.value));
   stamp_ = next.stamp;
@@ -129,7 +130,7 @@ void bundle_writer::put_change(const change& next, const dot& of) {
 }
 
 void bundle_writer::put_notes(std::string_view next) {
-  if (format_ != difference_format || next.size() > sizeof notes_) return out_.text(next);
+  if (next.size() > sizeof notes_) return out_.text(next);
   const auto count = words_of(next.size());
   notes_words words;
   if (count > 0) words[count - 1] = 0;
@@ -152,7 +153,7 @@ class bundle_reader::parser {
     if (bundle_.origins_[writer].number == 0) {
       bundle_.origins_[writer].node = in_.text();
       in_.insist(bundle_.origins_[writer].node.size() <= node_name_bytes_max);
-      if (bundle_.format_ >= landmark_format) read_landmark(writer);
+      read_landmark(writer);
     }
     if (!in_.sound()) return false;
     into.id = {bundle_.origins_[writer].origin,
@@ -217,7 +218,7 @@ class bundle_reader::parser {
   std::string_view notes() {
     auto& words = bundle_.notes_;
     const auto size = in_.number();
-    if (bundle_.format_ != difference_format || size > sizeof words) return in_.bytes(size);
+    if (size > sizeof words) return in_.bytes(size);
     const auto differ = in_.number();
     in_.insist(static_cast<std::size_t>(std::bit_width(differ)) <= words_of(size));
     each_bit(differ, [&](std::size_t i) { words[i] = in_.fixed(); });
@@ -260,14 +261,15 @@ const landmarks& bundle_reader::no_landmarks() {
 }
 
 result<bool> bundle_reader::next(entry& into) {
-  if (format_ == 0) {
+  if (!format_checked_) {
     if (left_.empty()) return failure{errc::corrupted, "a bundle of entries has no head"};
-    format_ = static_cast<unsigned char>(left_.front());
-    if (format_ < plain_format || format_ > difference_format)
+    const auto format = static_cast<unsigned char>(left_.front());
+    if (format != bundle_format_version)
       return failure{errc::newer_format, "a bundle of entries has format " +
-                                             std::to_string(static_cast<int>(format_)) +
+                                             std::to_string(format) +
                                              ", which this program does not know"};
     left_.remove_prefix(1);
+    format_checked_ = true;
   }
   if (left_.empty()) return false;
   if (parser{*this}.read(into)) return true;

@@ -20,8 +20,8 @@
 namespace us::versions {
 
 /// `clear`: every record; it has neither key nor value. `merge`: of a record whose parts merge by
-/// themselves; the value is a cells_change. `landmark`: no record; others tell from now on what they
-/// had seen by their difference to this entry.
+/// themselves; the value is a cells_change. `landmark`: no record; others tell from now on what
+/// they had seen by their difference to this entry.
 enum class change_kind : unsigned char { put, erase, clear, merge, landmark };
 
 struct change {
@@ -56,20 +56,13 @@ struct entry {
 
 constexpr std::size_t node_name_bytes_max = 255;
 
-/// How a bundle has the notes of its entries.
-enum class notes_form : unsigned char {
-  whole,      ///< every program reads this
-  difference  ///< only what differs from the notes before; older programs refuse such a bundle
-};
-
 /// What the next notes are compared with. Longer notes are always written whole.
 using notes_words = std::array<std::uint64_t, 64>;
 
 class bundle_writer {
  public:
   /// A bundle that begins at the end of `to`, which stays as it is but for what add() appends.
-  explicit bundle_writer(std::string& to, notes_form notes = notes_form::whole)
-      : out_(to), notes_form_(notes) {}
+  explicit bundle_writer(std::string& to) : out_(to) {}
   /// Entries of one origin in their order; those of several may be mixed.
   void add(const entry& next);
 
@@ -86,8 +79,6 @@ class bundle_writer {
   void put_notes(std::string_view next);
 
   number_writer out_;
-  notes_form notes_form_;
-  unsigned char format_ = 0;  ///< 0: nothing is written yet
   std::vector<origin_state> origins_;
   versions::stamp stamp_;
   notes_words notes_{};
@@ -115,7 +106,7 @@ class bundle_reader {
 
   std::string_view left_;
   const landmarks& known_;
-  unsigned char format_ = 0;  ///< 0: nothing is read yet
+  bool format_checked_ = false;
   std::vector<origin_state> origins_;
   versions::stamp stamp_;
   notes_words notes_{};

@@ -52,7 +52,7 @@ TEST_F(Answers, OfAnotherClusterOfTheSameNameAreLeftOut) {
 
 TEST_F(Answers, OfOneClusterAreBelieved) {
   EXPECT_THAT(strangers({"1", "1", "1"}), IsEmpty());
-  EXPECT_THAT(strangers({"1", "", "1"}), IsEmpty()) << "b is new, or of an older program";
+  EXPECT_THAT(strangers({"1", "", "1"}), IsEmpty()) << "b is new";
 }
 
 }  // namespace

@@ -185,7 +185,7 @@ void Losses::replays_copies_and_uncertain_ones_when_asked(const std::string& nod
   }
   EXPECT_THAT(losses({data}).output, HasSubstr("from gone at a (copy)"));
   const auto before = value(node);
-  // An older program has noted nothing of the records, so that nobody knows who wrote them since.
+  // These losses carry no digest of their records, so a replay needs --overwrite.
   const auto replay = [&](std::vector<std::string> flags) {
     flags.insert(flags.begin(), {data, "--replay", "--overwrite", "--config", file_});
     return losses(flags).output;

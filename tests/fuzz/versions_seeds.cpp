@@ -9,7 +9,7 @@ namespace {
 
 using namespace us::versions;
 
-std::string bundle(notes_form notes = notes_form::whole) {
+std::string bundle() {
   const dot seen{{1}, 1};
   vector saw;
   saw.cover(seen);
@@ -17,7 +17,7 @@ std::string bundle(notes_form notes = notes_form::whole) {
   std::string parts;
   made.encode(parts);
   std::string bytes;
-  bundle_writer to{bytes, notes};
+  bundle_writer to{bytes};
   to.add({{{3}, 1},
           {3},
           "c",
@@ -56,8 +56,6 @@ int main(int argc, char** argv) {
   const auto entries = '\0' + bundle();
   const auto records = '\1' + piece(bundle());
   seeds.write("bundle", std::as_bytes(std::span{entries}));
-  const auto differences = '\0' + bundle(notes_form::difference);
-  seeds.write("differences", std::as_bytes(std::span{differences}));
   seeds.write("piece", std::as_bytes(std::span{records}));
   return seeds.complete() ? 0 : 1;
 }

@@ -11,7 +11,7 @@ understudy_benchmark(simulated_cluster_bench
                      LINK understudy::simulation test_leader_follower_schemas)
 understudy_test(leader_follower_rocks_test LABEL unit SOURCES rocks_store_test.cpp
                 LINK understudy::actors understudy::live understudy::rocks)
-understudy_test(former_formats_test LABEL unit SOURCES former_formats_test.cpp
+understudy_test(golden_files_test LABEL unit SOURCES golden_files_test.cpp
                 LINK understudy::actors understudy::live
                 ENVIRONMENT "UNDERSTUDY_SOURCE_DIR=${PROJECT_SOURCE_DIR}")
 understudy_benchmark(restart_bench SOURCES restart_bench.cpp LINK understudy::actors understudy::live understudy::rocks)

@@ -60,10 +60,8 @@ TEST_F(GroupTime, GoesOnFromTheLatestThatAVoterKnows) {
   EXPECT_EQ(ahead(), -3);
 }
 
-// A leader of an older program says 0.
 TEST_F(GroupTime, IsThatOfTheClocksWhereNoLeaderTellsIt) {
   time.found(own.right_ms() - 15'000);
-  time.told(0, own.now());
   pass(2s);
   EXPECT_EQ(ahead(), 0);
 }

@@ -25,11 +25,11 @@ class PartitionFiles : public testing::Test {
   std::shared_ptr<disk> disk_ = sim::make_disk_port(std::make_shared<sim::disk_access>(image_));
 };
 
-TEST_F(PartitionFiles, LieWhereTheyAlwaysDidWithOnePartition) {
+TEST_F(PartitionFiles, LieInTheServiceDirectoryWithOnePartition) {
   EXPECT_EQ(log_directory("kv", {}), "kv/log");
   EXPECT_EQ(log_directory("kv", {5, 8}), "kv/partitions/5/log");
   EXPECT_EQ(refused(1), "");
-  EXPECT_TRUE(disk_->list("kv")->empty()) << "nothing is written that older programs do not know";
+  EXPECT_TRUE(disk_->list("kv")->empty()) << "one partition needs no count file";
   EXPECT_TRUE(loss_directories(*disk_, "kv")->empty()) << "it has nothing of the service";
   ASSERT_TRUE(disk_->make_directory("kv"));
   write("kv/standing", "x");
@@ -61,30 +61,31 @@ TEST_F(PartitionFiles, AreNotMadeBesideDataOfOnePartition) {
 
 TEST_F(PartitionFiles, SayWhenTheirNumberIsDamaged) {
   ASSERT_EQ(refused(8), "");
-  for (const auto* text :
-       {"", "8", "x\n", "1\n", "99999\n", "8\n8\n", "understudy partitions, format 2\n",
-        "understudy partitions, format 1\n8\n", "understudy partitions, format x\n8\n"}) {
+  const std::string head = "understudy partitions, format ";
+  for (const auto& text : std::vector<std::string>{
+           "", "8\n", head + "1\n", head + "1\n8", head + "1\nx\n", head + "1\n1\n",
+           head + "1\n99999\n", head + "1\n8\n8\n", head + "0\n8\n", head + "x\n8\n"}) {
     write("kv/partitions/count", text);
     EXPECT_NE(refused(8).find("kv/partitions/count: is damaged"), std::string::npos) << text;
   }
 }
 
-TEST_F(PartitionFiles, AreReadAsFormerProgramsWroteThem) {
+TEST_F(PartitionFiles, AreReadInFormat1) {
   ASSERT_TRUE(disk_->make_directory("kv"));
   ASSERT_TRUE(disk_->make_directory("kv/partitions"));
-  write("kv/partitions/count", "8\n");
+  write("kv/partitions/count", "understudy partitions, format 1\n8\n");
   EXPECT_EQ(refused(8), "");
   EXPECT_NE(refused(16).find("holds kv in 8 partitions"), std::string::npos) << refused(16);
 }
 
 TEST_F(PartitionFiles, OfANewerFormatAreRefused) {
   ASSERT_EQ(refused(8), "");
-  write("kv/partitions/count", "understudy partitions, format 3\nwhatever that holds\n");
+  write("kv/partitions/count", "understudy partitions, format 2\nwhatever that holds\n");
   auto claimed = claim_partitions(*disk_, "kv", 8);
   ASSERT_FALSE(claimed);
   EXPECT_EQ(claimed.error().code, errc::newer_format);
   EXPECT_EQ(claimed.error().text,
-            "kv/partitions/count: written in format 3, this program knows up to 2; run the newer "
+            "kv/partitions/count: written in format 2, this program knows up to 1; run the newer "
             "program");
   EXPECT_EQ(loss_directories(*disk_, "kv").error().code, errc::newer_format);
 }

@@ -34,12 +34,12 @@ TEST_F(StandingFile, ComesBackAsItWasStored) {
 
 TEST_F(StandingFile, OfANewerFormatIsRefused) {
   ASSERT_TRUE(store_standing(*disk_, "standing", own_));
-  write(8, std::string_view{"\4\0\0\0", 4});
+  write(8, std::string_view{"\2\0\0\0", 4});
   auto found = load_standing(*disk_, "standing");
   ASSERT_FALSE(found);
   EXPECT_EQ(found.error().code, errc::newer_format);
   EXPECT_EQ(found.error().text,
-            "standing: written in format 4, this program knows up to 3; run the newer program");
+            "standing: written in format 2, this program knows up to 1; run the newer program");
 }
 
 TEST_F(StandingFile, ShowsThatItIsACopy) {

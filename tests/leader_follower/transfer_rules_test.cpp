@@ -86,39 +86,22 @@ TEST(Chunk, WaitsForTheDisk) {
   EXPECT_EQ(judge(now, part(0, "x", {{11}, {2}, 77})), chunk_verdict::ignored);
 }
 
-// Not in version 3 unless it has to: an older program opens what is before.
 TEST(Standing, IsWhatWasStored) {
   sim::disk_image image{sim::random_stream{1}};
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(image));
-  const auto version_of = [&](const standing& what) {
-    EXPECT_TRUE(store_standing(*disk, "standing", what));
+  const auto round_trips = [&](const standing& stored) {
+    EXPECT_TRUE(store_standing(*disk, "standing", stored));
     auto found = load_standing(*disk, "standing");
-    EXPECT_TRUE(found);
-    EXPECT_TRUE(found && found->kind == what.kind && found->disk == what.disk &&
-                found->founders == what.founders && found->keeps_votes == what.keeps_votes &&
-                found->boot == what.boot && found->witness == what.witness);
-    std::byte version{};
-    auto file = disk->open("standing", open_mode::read);
-    EXPECT_EQ(*(*file)->read_at(8, {&version, 1}), 1u);
-    return static_cast<int>(version);
+    return found && found->kind == stored.kind && found->disk == stored.disk &&
+           found->founders == stored.founders && found->keeps_votes == stored.keeps_votes &&
+           found->boot == stored.boot && found->witness == stored.witness;
   };
-  EXPECT_EQ(version_of({.kind = standing_kind::member, .disk = 7, .founders = {{a, 7}, {b, 8}}}),
-            2);
-  EXPECT_EQ(version_of({.kind = standing_kind::member, .disk = 7, .founders = {{a, 7}}, .boot = 9}),
-            2);
-  EXPECT_EQ(
-      version_of(
-          {.kind = standing_kind::recovering, .disk = 3, .founders = {}, .keeps_votes = true}),
-      2);
-  EXPECT_EQ(version_of({.kind = standing_kind::member, .disk = 3, .founders = {}, .witness = true}),
-            3);
-  EXPECT_EQ(version_of({.kind = standing_kind::recovering,
-                        .disk = 3,
-                        .founders = {},
-                        .keeps_votes = true,
-                        .boot = 5,
-                        .witness = true}),
-            3);
+  const auto member = standing_kind::member;
+  const auto recovering = standing_kind::recovering;
+  EXPECT_TRUE(round_trips({.kind = member, .disk = 7, .founders = {{a, 7}, {b, 8}}}));
+  EXPECT_TRUE(round_trips({.kind = member, .disk = 7, .founders = {{a, 7}}, .boot = 9}));
+  EXPECT_TRUE(round_trips({.kind = member, .disk = 3, .founders = {}, .witness = true}));
+  EXPECT_TRUE(round_trips({.kind = recovering, .disk = 3, .founders = {}, .keeps_votes = true}));
 }
 
 const standing fresh{standing_kind::fresh, 10, {}};

@@ -50,7 +50,6 @@ using numbers = std::vector<std::uint64_t>;
 
 TEST(FrameStager, LetsSmallFramesPassALargeOne) {
   frame_stager stage;
-  stage.split(true);
   stage.add(append(1, 1'000'000, "x"));
   stage.add(append(2, 10, "y"));
   stage.add_first(append(3, 10, "z"));
@@ -59,7 +58,6 @@ TEST(FrameStager, LetsSmallFramesPassALargeOne) {
 
 TEST(FrameStager, LetsASmallFramePassALargeOneThatHasBegun) {
   frame_stager stage;
-  stage.split(true);
   stage.add(append(1, 1'000'000, "x"));
   std::vector<char> begun;
   stage.fill(begun, write_bytes);
@@ -76,7 +74,6 @@ TEST(FrameStager, LetsASmallFramePassALargeOneThatHasBegun) {
 // The second would be refused before the first, and both sent once more.
 TEST(FrameStager, KeepsTheOrderOfWhatGoesToOneActor) {
   frame_stager stage;
-  stage.split(true);
   stage.add(append(1, 1'000'000, "x"));
   stage.add(append(2, 10, "x"));
   stage.add(append(3, 10, "x", true));
@@ -87,7 +84,6 @@ TEST(FrameStager, KeepsTheOrderOfWhatGoesToOneActor) {
 // refused, and all sent once more.
 TEST(FrameStager, KeepsALargeFrameBehindWhatWasThereBeforeIt) {
   frame_stager stage;
-  stage.split(true);
   numbers expected;
   for (std::uint64_t each = 1; each <= 10; ++each) {
     stage.add(append(each, 20'000, "x"));
@@ -100,7 +96,6 @@ TEST(FrameStager, KeepsALargeFrameBehindWhatWasThereBeforeIt) {
 
 TEST(FrameStager, GoesOnWithALargeFrameHoweverMuchIsSmall) {
   frame_stager stage;
-  stage.split(true);
   stage.add(append(0, 200'000, "x"));
   std::uint64_t number = 0;
   std::vector<char> written;
@@ -115,22 +110,6 @@ TEST(FrameStager, GoesOnWithALargeFrameHoweverMuchIsSmall) {
   const auto large =
       std::ranges::count_if(result.frames, [](auto& f) { return f.size() > 200'000; });
   EXPECT_EQ(large, 1);
-}
-
-TEST(FrameStager, SendsAPeerOfAnOlderProgramNoPieces) {
-  frame_stager stage;
-  stage.add(append(1, 1'000'000, "x"));
-  std::vector<char> written;
-  stage.fill(written, write_bytes);
-  stage.add(append(2, 10, "y"));
-  stage.add_first(append(3, 10, "z"));
-  const auto rest = rest_of(stage);
-  written.insert(written.end(), rest.begin(), rest.end());
-  const auto first = append(1, 1'000'000, "x");
-  const auto as_before = stream_of({first});
-  EXPECT_TRUE(
-      std::ranges::equal(as_before, std::as_bytes(std::span{written}).first(as_before.size())));
-  EXPECT_EQ(read_all(std::as_bytes(std::span{written})).frames.size(), 3u);
 }
 
 }  // namespace

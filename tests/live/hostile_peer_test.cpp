@@ -26,7 +26,8 @@ struct HostilePeer : testing::Test {
   std::uint16_t port() const { return cluster.nodes[1].address.port; }
   raw_peer linked() {
     raw_peer a{port()};
-    a.send(test::make_hello({.node = "a", .expects = "b"}));
+    a.send(test::make_hello(
+        {.node = "a", .expects = "b", .address = to_string(cluster.nodes[0].address)}));
     EXPECT_TRUE(a.receive());
     EXPECT_TRUE(b.log->wait_for("link_up peer=a"));
     return a;
@@ -94,9 +95,12 @@ TEST_F(HostilePeer, ThatIsNewAndWhereItShouldBeIsLinked) {
   EXPECT_TRUE(b.log->wait_for("link_up peer=a"));
 }
 
-TEST_F(HostilePeer, OfAProgramOfBeforeIsLinked) {
+TEST_F(HostilePeer, WithoutAnAddressIsNotLinked) {
   start_b_with({1});
-  linked();
+  raw_peer a{port()};
+  a.send(test::make_hello({.node = "a", .expects = "b", .address = ""}));
+  const auto reply = a.receive();
+  EXPECT_FALSE(reply && read_hello(*reply));
 }
 
 TEST_F(HostilePeer, ThatHasMovedIsLinked) {

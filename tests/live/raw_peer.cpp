@@ -67,15 +67,21 @@ bool raw_peer::read_exactly(std::span<std::byte> into) {
 }
 
 std::optional<frame> raw_peer::receive() {
-  std::array<std::byte, wire_header_bytes> header;
-  if (!read_exactly(header)) return std::nullopt;
-  std::uint32_t size = 0;
-  std::memcpy(&size, header.data(), sizeof size);
-  std::vector<std::byte> payload(size);
-  frame f;
-  if (!read_exactly(payload) || frame::decode(payload, {}, f) != frame_error::none)
-    return std::nullopt;
-  return f;
+  // Reads one frame or fragment per iteration, so that no byte of the next frame is consumed.
+  std::optional<frame> received;
+  bool malformed = false;
+  while (!received) {
+    std::vector<std::byte> bytes(wire_header_bytes);
+    if (!read_exactly(bytes)) return std::nullopt;
+    std::uint32_t size = 0;
+    std::memcpy(&size, bytes.data(), sizeof size);
+    bytes.resize(wire_header_bytes + (size & ~std::uint32_t{1}));  // bit 0 marks a fragment
+    if (!read_exactly(std::span{bytes}.subspan(wire_header_bytes))) return std::nullopt;
+    const auto error = reader_.consume(
+        bytes, [&](frame f) { received = std::move(f); }, [&](frame_error) { malformed = true; });
+    if (error != frame_error::none || malformed) return std::nullopt;
+  }
+  return received;
 }
 
 void raw_peer::await_close() {

@@ -1,7 +1,7 @@
 #pragma once
 /// A socket that speaks to a node byte by byte, as a hostile or broken peer would.
 
-#include "messages/frame.hpp"
+#include "messages/wire.hpp"
 
 #include <optional>
 #include <span>
@@ -33,6 +33,7 @@ class raw_peer {
   bool read_exactly(std::span<std::byte> into);
 
   int descriptor_;
+  wire_reader reader_;
 };
 
 struct hello_words {
@@ -42,7 +43,7 @@ struct hello_words {
   std::uint32_t version = 1;
   std::uint64_t incarnation = 77;
   std::uint64_t cluster_id = 0;
-  std::string address = {};
+  std::string address = "127.0.0.1:1";
 };
 frame make_hello(const hello_words& words);
 

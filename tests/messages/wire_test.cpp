@@ -53,7 +53,8 @@ TEST(WireReader, ReadsTheSameByteByByte) {
   wire_reader reader;
   reading result;
   const auto stream = stream_of(some_frames());
-  for (std::size_t i = 0; i < stream.size(); ++i) feed(reader, std::span{stream}.subspan(i, 1), result);
+  for (std::size_t i = 0; i < stream.size(); ++i)
+    feed(reader, std::span{stream}.subspan(i, 1), result);
   expect_equal(result.frames, some_frames());
 }
 
@@ -95,7 +96,7 @@ TEST(WireReader, ReadsAFrameThatRefersToOtherMemory) {
   const auto entry = std::make_shared<const std::string>(8000, 'e');
   const auto f = referring_frame(entry);
   std::vector<char> whole;
-  append_part(whole, f, 0, f.size());
+  append_frame(whole, f);
   const auto in_one = read_all(std::as_bytes(std::span{whole}));
   const auto in_several = read_all(in_pieces(f, 400, hello_frame("a")));
   ASSERT_EQ(in_one.frames.size(), 1u);
@@ -135,7 +136,8 @@ TEST(WireReader, FramesOutliveTheReaderAndItsBytes) {
   {
     auto stream = stream_of({hello_frame("a")});
     wire_reader reader;
-    reader.consume(stream, [&](frame f) { kept = std::move(f); }, [](frame_error) {});
+    reader.consume(
+        stream, [&](frame f) { kept = std::move(f); }, [](frame_error) {});
     std::ranges::fill(stream, std::byte{0xee});
   }
   opened_frame opened{kept};

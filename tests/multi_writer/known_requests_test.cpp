@@ -2,10 +2,10 @@
 #include "actors/multi_writer/known_requests.hpp"
 #include "actors/multi_writer/notes.hpp"
 
+#include <gtest/gtest.h>
+
 #include <map>
 #include <random>
-
-#include <gtest/gtest.h>
 
 namespace us::multi_writer {
 namespace {
@@ -32,9 +32,9 @@ void note(known_requests& all, const executed& what, versions::stamp at = now) {
        request_notes::answer{what.first_open, what.reply, false, what.name, what.mark}});
 }
 
-TEST(RequestNotes, OfOlderProgramsAreRead) {
-  const auto before = encode({here, {3}, 7, "body"});
-  const auto read = read_notes(before);
+TEST(RequestNotes, WithoutAReplyAreRead) {
+  const auto notes = encode({here, {3}, 7, "body"});
+  const auto read = read_notes(notes);
   ASSERT_TRUE(read);
   EXPECT_EQ(read->session, here);
   EXPECT_EQ(read->sequence, request_sequence{3});
@@ -42,7 +42,7 @@ TEST(RequestNotes, OfOlderProgramsAreRead) {
   EXPECT_EQ(read->body, "body");
   EXPECT_FALSE(read->answered);
   EXPECT_FALSE(read_notes("")) << "an upkeep notes nothing";
-  EXPECT_FALSE(read_notes(std::string_view{before}.substr(0, 12)));
+  EXPECT_FALSE(read_notes(std::string_view{notes}.substr(0, 12)));
 }
 
 TEST(RequestNotes, SayHowTheRequestWasAnswered) {
@@ -140,7 +140,8 @@ TEST(KnownRequests, AreKnownAsIfEachWereKeptByItself) {
       else
         all.note({{{1}, entries}, now, "a", {}, {}, {}},
                  {here, {sequence}, 7, "", request_notes::answer{{1}, reply}});
-      if (each[sequence].second == 0) each[sequence] = {refused ? "" : reply, refused ? 0 : entries};
+      if (each[sequence].second == 0)
+        each[sequence] = {refused ? "" : reply, refused ? 0 : entries};
       if (chance() % 10 == 0) all.advance(here, {first_open += chance() % 12});
       each.erase(each.begin(), each.lower_bound(first_open));
       std::optional<request_sequence> executed;

@@ -110,18 +110,15 @@ TEST_F(Snapshot, OfANewerFormatIsRefused) {
                         ", this program knows up to " + std::to_string(snapshot_format_version)));
 }
 
-// Such a snapshot stays in format 3, so that older programs can read it.
-TEST_F(Snapshot, WithItsRecordsIsOfTheFormatBeforeStores) {
-  const auto bytes = content();
-  EXPECT_EQ(get_u32(bytes.data() + 8), 3u);
-  write(bytes);
+TEST_F(Snapshot, WithItsRecordsNamesNoStore) {
+  write(content());
   EXPECT_FALSE(names_store(*disk_, path_));
   EXPECT_TRUE(read()->whole());
 }
 
 TEST_F(Snapshot, WithoutRecordsNamesWhoHasThem) {
   std::string bytes;
-  encode_snapshot_head(id, bytes, snapshot_format_version);
+  encode_snapshot_head(id, bytes, snapshot_records::external);
   auto at = begin_block(bytes);
   encode_store({"rocksdb", 42}, bytes);
   end_block(id, snapshot_block::store, bytes, at, at);

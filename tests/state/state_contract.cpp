@@ -183,7 +183,7 @@ TEST_P(State, GoesOnAtOnceAfterItWasClearedOfManyRecords) {
 }
 
 // A key never changes its slot: partitions on disk and on the wire rely on it.
-TEST_P(State, KeepsTheSlotsOfEarlierVersions) {
+TEST_P(State, MapsKeysToFixedSlots) {
   EXPECT_EQ(us::state::slot_of(""), 5314u);
   EXPECT_EQ(us::state::slot_of("x"), 3345u);
 }

@@ -33,9 +33,9 @@ std::vector<entry> some_entries() {
       entry_of({{1}, 6}, seen_b, {})};
 }
 
-std::string bundle_of(const std::vector<entry>& entries, notes_form notes = notes_form::whole) {
+std::string bundle_of(const std::vector<entry>& entries) {
   std::string bytes;
-  bundle_writer to{bytes, notes};
+  bundle_writer to{bytes};
   for (const auto& each : entries) to.add(each);
   return bytes;
 }
@@ -55,8 +55,8 @@ void expect_same(const entry& read, const entry& written) {
   }
 }
 
-void expect_back(const std::vector<entry>& entries, notes_form notes) {
-  const auto bytes = bundle_of(entries, notes);
+void expect_back(const std::vector<entry>& entries) {
+  const auto bytes = bundle_of(entries);
   bundle_reader from{bytes};
   entry read;
   for (const auto& each : entries) {
@@ -69,8 +69,7 @@ void expect_back(const std::vector<entry>& entries, notes_form notes) {
 }
 
 TEST(Bundle, GivesBackItsEntries) {
-  for (const auto notes : {notes_form::whole, notes_form::difference})
-    expect_back(some_entries(), notes);
+  expect_back(some_entries());
 }
 
 TEST(Bundle, GivesBackNotesOfAnyLengthByTheirDifferences) {
@@ -82,8 +81,10 @@ TEST(Bundle, GivesBackNotesOfAnyLengthByTheirDifferences) {
     entries.push_back(entry_of({{1}, number}, {}, {}));
     entries.back().notes = text.substr(0, random() % text.size());
   }
-  expect_back(entries, notes_form::difference);
-  EXPECT_LT(bundle_of(entries, notes_form::difference).size(), bundle_of(entries).size() / 2);
+  expect_back(entries);
+  std::size_t notes_bytes = 0;
+  for (const auto& each : entries) notes_bytes += each.notes.size();
+  EXPECT_LT(bundle_of(entries).size(), notes_bytes / 2);
 }
 
 TEST(Bundle, SaysInAFewBytesWhatGoesOn) {
@@ -127,13 +128,12 @@ void read_damaged(const std::string& bytes) {
 }
 
 TEST(Bundle, RefusesWhatIsMalformed) {
-  for (const auto notes : {notes_form::whole, notes_form::difference})
-    read_damaged(bundle_of(some_entries(), notes));
+  read_damaged(bundle_of(some_entries()));
 }
 
 TEST(Bundle, OfANewerFormatSaysSo) {
   entry read;
-  const auto found = bundle_reader{"\x04"}.next(read);
+  const auto found = bundle_reader{"\x02"}.next(read);
   ASSERT_FALSE(found);
   EXPECT_EQ(found.error().code, errc::newer_format);
   EXPECT_EQ(bundle_reader{""}.next(read).error().code, errc::corrupted);

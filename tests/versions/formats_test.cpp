@@ -1,5 +1,5 @@
-// What lies on disks and travels between nodes, byte for byte: what these say was written by former
-// programs and is read for ever. A new form gets a new format number and a case of its own.
+// Golden samples of the current encodings, byte for byte. Bundles and snapshot chunks are stored on
+// disk and sent between nodes, so a change of these bytes needs a new format version.
 #include "runtime/versions/records.hpp"
 
 #include <gtest/gtest.h>
@@ -25,15 +25,15 @@ std::string unhex(std::string_view text) {
 }
 
 /// Two leaders; x has two versions, y was erased, n is a counter that one of them took.
-constexpr std::string_view bundle_1 =
-    "01000a00000000000000016100d00f00030001780131000179013203016e070001016e040a0a056e6f74657300"
-    "0b00000000000000016200040101010360017801330101210179010103016e180101016e03010a000000000000"
-    "000a08382062797465732e00010001000210017801340103016e070001016e04040e00";
-constexpr std::string_view piece_1 =
+constexpr std::string_view plain_bundle =
+    "01000a0000000000000001610000d00f00030001780131000179013203016e070001016e040a0a05016e6f7465"
+    "73000000000b0000000000000001620000040101010360017801330101210179010103016e180101016e03010a"
+    "000000000000000a08382062797465732e0000010001000210017801340103016e070001016e04040e0000";
+constexpr std::string_view plain_piece =
     "0100808001020a00000000000000020b0000000000000001ea03000000000000020a0000000000000001610b00"
     "000000000000016202016e002901016e01ea03000000000000010000000000010008382062797465732e010200"
     "0000000000000e010a0178020101ea0300000000000001330002e903000000000000013401016e0b0000000000"
-    "000001016e0a00000000000000010a";
+    "000001016e0a00000000000000010a00";
 
 std::string bundle_of_all_kinds() {
   const dot a1{{0xa}, 1};
@@ -106,24 +106,23 @@ void expect_them(const records& all) {
   EXPECT_EQ(n.all()[0].shares.at(0).counts(), 2);
 }
 
-TEST(Formats, ABundleIsWrittenAndReadAsEver) {
-  EXPECT_EQ(hex(bundle_of_all_kinds()), bundle_1);
-  expect_them(records_of(unhex(bundle_1)));
+TEST(Formats, ABundleMatchesItsGoldenSample) {
+  EXPECT_EQ(hex(bundle_of_all_kinds()), plain_bundle);
+  expect_them(records_of(unhex(plain_bundle)));
 }
 
-TEST(Formats, APieceOfASnapshotIsWrittenAndReadAsEver) {
-  EXPECT_EQ(hex(piece_of(records_of(unhex(bundle_1)))), piece_1);
+TEST(Formats, APieceOfASnapshotMatchesItsGoldenSample) {
+  EXPECT_EQ(hex(piece_of(records_of(unhex(plain_bundle)))), plain_piece);
   records fresh;
-  ASSERT_TRUE(fresh.merge(unhex(piece_1)));
+  ASSERT_TRUE(fresh.merge(unhex(plain_piece)));
   ASSERT_TRUE(fresh.settled());
   expect_them(fresh);
 }
 
 /// The same records, after a landmark and one more entry that goes by it.
-constexpr std::string_view bundle_2 =
-    "02000b00000000000000016201010202d60f000101017900";
-constexpr std::string_view piece_2 =
-    "0200808001020a00000000000000020b0000000000000002ea03000000000000020a0000000000000001610b00"
+constexpr std::string_view landmark_bundle = "01000b00000000000000016201010202d60f00010101790000";
+constexpr std::string_view landmark_piece =
+    "0100808001020a00000000000000020b0000000000000002ea03000000000000020a0000000000000001610b00"
     "000000000000016202016e002901016e01ea03000000000000010000000000010008382062797465732e010200"
     "0000000000000e010a0178020101ea0300000000000001330002e903000000000000013401016e0b0000000000"
     "000001016e0a00000000000000010a010b000000000000000201020a00000000000000020b0000000000000002";
@@ -133,14 +132,14 @@ entry after(const records& all, std::uint64_t number, change made) {
 }
 
 records with_landmark() {
-  auto all = records_of(unhex(bundle_1));
+  auto all = records_of(unhex(plain_bundle));
   EXPECT_TRUE(all.apply(after(all, 2, {change_kind::landmark, {}, {}, {}})));
   return all;
 }
 
-TEST(Formats, NotesAsDifferencesAreWrittenAsEver) {
+TEST(Formats, NotesAsDifferencesMatchTheirGoldenSample) {
   std::string bundle;
-  bundle_writer to{bundle, notes_form::difference};
+  bundle_writer to{bundle};
   entry next{{{0xa}, 1}, {1}, "a", {}, {}, "the same1"};
   to.add(next);
   next.seen.cover(next.id);
@@ -148,21 +147,21 @@ TEST(Formats, NotesAsDifferencesAreWrittenAsEver) {
   next.notes = "the same2";
   to.add(next);
   EXPECT_EQ(hex(bundle),
-            "03000a000000000000000161000002000009037468652073616d653100000000000000"
+            "01000a000000000000000161000002000009037468652073616d653100000000000000"
             "010000000009023200000000000000");
 }
 
-TEST(Formats, EntriesThatGoByALandmarkAreWrittenAndReadAsEver) {
+TEST(Formats, EntriesThatGoByALandmarkMatchTheirGoldenSample) {
   auto all = with_landmark();
   const auto next = after(all, 3, {change_kind::erase, "y", {}, {}});
   std::string bundle;
   bundle_writer{bundle}.add(next);
-  EXPECT_EQ(hex(bundle), bundle_2);
-  EXPECT_EQ(hex(piece_of(with_landmark())), piece_2);
+  EXPECT_EQ(hex(bundle), landmark_bundle);
+  EXPECT_EQ(hex(piece_of(with_landmark())), landmark_piece);
   records fresh;
-  ASSERT_TRUE(fresh.merge(unhex(piece_2)));
+  ASSERT_TRUE(fresh.merge(unhex(landmark_piece)));
   expect_them(fresh);
-  const auto bytes = unhex(bundle_2);
+  const auto bytes = unhex(landmark_bundle);
   entry read;
   ASSERT_TRUE(*bundle_reader{bytes}.next(read));
   EXPECT_EQ(*records{}.apply(read), verdict::early) << "its landmark is not known";

@@ -42,7 +42,7 @@ std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
   common.kind = loss_kind::UNACKNOWLEDGED;
   common.service = service;
   common.partition = partition;
-  common.from = content.getLeader() == 0 ? "" : node.name_of({content.getLeader()});
+  common.from = node.name_of({content.getLeader()});
   common.node = node.name;
   common.why = why;
   common.made_ms = content.getWallMillis();

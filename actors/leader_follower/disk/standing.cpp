@@ -16,27 +16,23 @@ namespace us {
 namespace {
 
 constexpr std::uint64_t magic = 0x474e4453444e5553;
-// Version 2 has the boot and flags behind the founders. It is written only where they say
-// something, so that a program of before opens what it can be right about. Version 3 is that of a
-// witness, or of a disk that went back in time: the last field is of flags. A program that does not
-// know the flag of the latter takes the disk for a lost one.
-constexpr std::uint32_t standing_format_version = 3;
+// File layout: magic u64, version u32, kind u32, disk u64, founder count u32, the founders (node
+// u64, disk u64), boot u64, flags u32, XXH3 of all preceding bytes u64.
+constexpr std::uint32_t standing_format_version = 1;
 constexpr std::uint32_t keeps_votes_flag = 1;
 constexpr std::uint32_t witness_flag = 2;
 constexpr std::uint32_t went_back_flag = 4;
 constexpr std::uint32_t overruled_flag = 8;
 constexpr std::uint32_t made_bits = ~std::uint32_t{15};  // of made_of(), which shows copies
 constexpr std::size_t fixed_bytes = 28;
-constexpr std::size_t second_version_bytes = 12;
+constexpr std::size_t boot_and_flags_bytes = 12;
 constexpr std::size_t founder_bytes = 16;
 constexpr std::size_t founders_max = 4096;
 
 std::string encode(const standing& what, std::uint32_t made) {
   std::string bytes;
   put_u64(bytes, magic);
-  const bool third = what.witness || what.went_back || what.overruled;
-  const bool second = third || what.boot != 0 || what.keeps_votes || made != 0;
-  put_u32(bytes, third ? 3 : second ? 2 : 1);
+  put_u32(bytes, standing_format_version);
   put_u32(bytes, static_cast<std::uint32_t>(what.kind));
   put_u64(bytes, what.disk);
   put_u32(bytes, static_cast<std::uint32_t>(what.founders.size()));
@@ -44,12 +40,10 @@ std::string encode(const standing& what, std::uint32_t made) {
     put_u64(bytes, f.node.value);
     put_u64(bytes, f.disk);
   }
-  if (second) {
-    put_u64(bytes, what.boot);
-    put_u32(bytes, (what.keeps_votes ? keeps_votes_flag : 0) | (what.witness ? witness_flag : 0) |
-                       (what.went_back ? went_back_flag : 0) |
-                       (what.overruled ? overruled_flag : 0) | made);
-  }
+  put_u64(bytes, what.boot);
+  put_u32(bytes, (what.keeps_votes ? keeps_votes_flag : 0) | (what.witness ? witness_flag : 0) |
+                     (what.went_back ? went_back_flag : 0) | (what.overruled ? overruled_flag : 0) |
+                     made);
   put_u64(bytes, XXH3_64bits(bytes.data(), bytes.size()));
   return bytes;
 }
@@ -63,8 +57,8 @@ result<standing> decode(std::string_view bytes, std::uint32_t made, const std::s
     return newer_format(path, "written in format", version, standing_format_version);
   const std::size_t count = get_u32(bytes.data() + 24);
   const auto kind = get_u32(bytes.data() + 12);
-  const auto first_version = fixed_bytes + count * founder_bytes;
-  const auto length = first_version + (version >= 2 ? second_version_bytes : 0);
+  const auto founders_end = fixed_bytes + count * founder_bytes;
+  const auto length = founders_end + boot_and_flags_bytes;
   if (count > founders_max || bytes.size() != length + 8 || kind < 1 || kind > 3 ||
       XXH3_64bits(bytes.data(), length) != get_u64(bytes.data() + length))
     return damaged;
@@ -73,15 +67,13 @@ result<standing> decode(std::string_view bytes, std::uint32_t made, const std::s
     const auto* at = bytes.data() + fixed_bytes + i * founder_bytes;
     found.founders.push_back({{get_u64(at)}, get_u64(at + 8)});
   }
-  if (version >= 2) {
-    const auto flags = get_u32(bytes.data() + first_version + 8);
-    found.boot = get_u64(bytes.data() + first_version);
-    found.keeps_votes = (flags & keeps_votes_flag) != 0;
-    found.witness = (flags & witness_flag) != 0;
-    found.went_back = (flags & went_back_flag) != 0;
-    found.overruled = (flags & overruled_flag) != 0;
-    found.copied = made != 0 && (flags & made_bits) != 0 && (flags & made_bits) != made;
-  }
+  const auto flags = get_u32(bytes.data() + founders_end + 8);
+  found.boot = get_u64(bytes.data() + founders_end);
+  found.keeps_votes = (flags & keeps_votes_flag) != 0;
+  found.witness = (flags & witness_flag) != 0;
+  found.went_back = (flags & went_back_flag) != 0;
+  found.overruled = (flags & overruled_flag) != 0;
+  found.copied = made != 0 && (flags & made_bits) != 0 && (flags & made_bits) != made;
   return found;
 }
 
@@ -90,7 +82,7 @@ result<standing> decode(std::string_view bytes, std::uint32_t made, const std::s
 result<standing> load_standing(disk& where, const std::string& path) {
   auto opened = where.open(path, open_mode::read);
   if (!opened) return opened.error();
-  std::string bytes(fixed_bytes + founders_max * founder_bytes + second_version_bytes + 9, '\0');
+  std::string bytes(fixed_bytes + founders_max * founder_bytes + boot_and_flags_bytes + 9, '\0');
   auto got = (*opened)->read_at(0, std::as_writable_bytes(std::span{bytes}));
   if (!got) return got.error();
   return decode(std::string_view{bytes}.substr(0, *got), made_of(**opened) & made_bits, path);

@@ -167,7 +167,7 @@ void membership::committed(log_index index) {
 }
 
 void membership::restore(configuration from_snapshot) {
-  if (from_snapshot.index().none()) {  // of a program that knew only the founders
+  if (from_snapshot.index().none()) {  // no log entry names members: use the initial members
     (void)cut_after({});
     return;
   }

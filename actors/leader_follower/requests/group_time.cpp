@@ -58,7 +58,7 @@ void group_time::lead(std::int64_t newest_ms, const clock& own, const wall_clock
 
 std::int64_t group_time::now_ms(const clock& own, const wall_clocks& all) {
   go_on(own.now());
-  // An older program leads, which tells no time: as it does, by the clocks.
+  // A follower that has not heard from a leader since its start uses the median wall clock.
   if (!known_ && !leads_) return std::max(ms_, middle_of(all.shown(own)).low_ms);
   if (!leads_ || uncorrected_ < correction_each) return ms_;
   const auto middle = middle_of(all.shown(own));

@@ -25,7 +25,7 @@ class group_time {
  public:
   /// An entry on this disk was made at `ms`. How long ago that was is not known.
   void found(std::int64_t ms) { ms_ = std::max(ms_, ms); }
-  /// The leader says that it is `ms`; 0: it says nothing (an older program).
+  /// Adopts the time `ms` that the leader sent. Ignores a value that is not positive.
   void told(std::int64_t ms, time_point now);
   /// Another replica knows that it is at least `ms`; 0: it does not know.
   void reach(std::int64_t ms, time_point now);

@@ -19,7 +19,8 @@ void add_block(const snapshot_info& of, snapshot_block kind, std::string& to, Fi
 std::string encode_snapshot_begin(const snapshot_info& of, const session_table& sessions,
                                   const epoch_history& epochs, const configuration& members) {
   std::string bytes;
-  encode_snapshot_head(of.id, bytes, of.whole() ? snapshot_format_whole : snapshot_format_version);
+  encode_snapshot_head(of.id, bytes,
+                       of.whole() ? snapshot_records::embedded : snapshot_records::external);
   add_block(of, snapshot_block::sessions, bytes, [&](std::string& to) { sessions.save(to); });
   add_block(of, snapshot_block::epochs, bytes, [&](std::string& to) { epochs.save(to); });
   if (!mutant(bug::members_not_in_snapshot))

@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::uint32_t side_by_side = 4;  // partitions; one node may lead them all
 constexpr std::size_t part_bytes = 256u << 10;
-// As many as a leader looks at in one go anyway; leaders of earlier versions have no such bound.
+// Equals the number of keys that a leader examines in one step of a scan.
 constexpr std::string_view keys_at_once = "4096";
 constexpr char unreadable[] = "ERR the keys that were found cannot be read";
 

@@ -25,10 +25,8 @@ void frame_stager::clear() {
 }
 
 void frame_stager::fill(std::vector<char>& into, std::size_t bytes_max) {
-  const auto only_large = [this] { return small_.empty() || (!splits_ && at_ > 0); };
-  while (!only_large() && into.size() < bytes_max) {
-    const auto& next = small_.front().what;
-    append_part(into, next, 0, next.size());
+  while (!small_.empty() && into.size() < bytes_max) {
+    append_frame(into, small_.front().what);
     small_.pop_front();
   }
   if (large_.empty()) return;
@@ -36,18 +34,17 @@ void frame_stager::fill(std::vector<char>& into, std::size_t bytes_max) {
   const bool older_first = !small_.empty() && small_.front().number < large_.front().number;
   if (at_ == 0 && older_first) return;
   do append_large(into);
-  while (!large_.empty() && only_large() && into.size() < bytes_max);
+  while (!large_.empty() && small_.empty() && into.size() < bytes_max);
 }
 
 void frame_stager::append_large(std::vector<char>& into) {
   const auto& first = large_.front().what;
-  if (splits_ && first.size() > piece_bytes) {
+  if (first.size() > piece_bytes) {
     at_ = append_piece(into, first, at_, piece_bytes);
+    if (at_ < first.size()) return;
   } else {
-    const auto end = std::min(at_ + piece_bytes, first.size());
-    append_part(into, first, std::exchange(at_, end), end);
+    append_frame(into, first);
   }
-  if (at_ < first.size()) return;
   large_.pop_front();
   at_ = 0;
 }

@@ -3,8 +3,7 @@
 ///
 /// A large frame goes out in pieces (messages/wire.hpp), and all that is small goes between them: a
 /// value of megabytes costs its own client the time that the link takes for it, and nobody else.
-/// Frames to one actor keep their order, unless the later one may overtake. A peer of an
-/// older program knows no pieces: it gets a large frame whole once that has begun.
+/// Frames to one actor keep their order, unless the later one may overtake.
 /// Copies (a memcpy costs less than a vector of many small pieces for the kernel), so that a frame
 /// of any size takes a bounded buffer.
 
@@ -19,9 +18,6 @@ class frame_stager {
  public:
   /// A longer frame is large.
   static constexpr std::size_t piece_bytes = 64u << 10;
-
-  /// Whether the peer takes large frames in pieces. To be called before anything is added.
-  void split(bool peer_knows_pieces) { splits_ = peer_knows_pieces; }
 
   void add(frame next);
   /// In front of all that has not begun.
@@ -45,7 +41,6 @@ class frame_stager {
   std::deque<staged> large_;  ///< and what may not overtake them
   std::uint64_t added_ = 0;
   std::size_t at_ = 0;  ///< bytes of the first large one that are out
-  bool splits_ = false;
 };
 
 }  // namespace us

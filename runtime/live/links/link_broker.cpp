@@ -288,7 +288,6 @@ void link_broker::establish(const connection_ptr& c, link_peer& with, const hell
     drop(old);
   }
   with.greeting_of = h;
-  with.stage.split(h.version >= link_version_pieces);
   with.up_since = node_->ports.clock->now();
   with.blocked = with.works = false;
   with.refusal_told = false;

@@ -41,6 +41,7 @@ std::optional<hello> read_hello(const frame& f) {
   try {
     opened_frame opened{f};
     auto body = opened.body<message::Hello>();
+    if (body.getAddress().size() == 0) return std::nullopt;
     return hello{.version = body.getVersion(),
                  .cluster = short_text(body.getCluster()),
                  .node = short_text(body.getNode()),
@@ -67,7 +68,7 @@ std::optional<refused_link> read_refused(const frame& f) {
 
 refused_link refusal(const node_context& self, const hello& h, std::string_view dialled,
                      const endpoint* known_at) {
-  if (h.version < link_version_min)
+  if (h.version < link_version)
     return {"protocol version " + std::to_string(h.version) + " is too old"};
   if (h.cluster != self.cluster)
     return {"this is cluster '" + self.cluster + "', not '" + h.cluster + "'"};

@@ -14,11 +14,8 @@
 
 namespace us {
 
-/// Raised when frames change so that older nodes cannot read them; both sides accept every
-/// version from link_version_min on. 2: takes large frames in pieces.
-constexpr std::uint32_t link_version = 2;
-constexpr std::uint32_t link_version_pieces = 2;
-constexpr std::uint32_t link_version_min = 1;
+/// The version of the link protocol. A node rejects a peer that has a lower version.
+constexpr std::uint32_t link_version = 1;
 
 /// A Hello or Refused is never larger.
 constexpr std::size_t hello_bytes_max = 4096;
@@ -30,7 +27,9 @@ struct hello {
   std::string expects;
   std::uint64_t incarnation = 0;
   cluster_id id;
-  std::string address;  ///< of the node that speaks, by its own configuration file
+  /// The sender's address in the sender's configuration file. A caller that has verified the
+  /// sender's location by other means clears the address before it calls refusal().
+  std::string address;
 };
 
 /// Why a connection does not become a link; no text: it does.
@@ -44,7 +43,7 @@ struct refused_link {
 frame make_hello(const node_context& self, const endpoint& address, std::string_view expects);
 frame make_refused(const node_context& self, const refused_link& reason);
 
-/// nullopt: it is no Hello.
+/// Returns nullopt if the frame is not a Hello, is malformed or lacks the sender's address.
 std::optional<hello> read_hello(const frame& f);
 /// The reason, when the frame is Refused.
 std::optional<refused_link> read_refused(const frame& f);

@@ -358,7 +358,7 @@ void fabric::arrive(std::size_t from, std::size_t to, frame f, bool damaged) {
 
 void fabric::deliver_damaged(link& l, node& receiver, const frame& f) {
   std::vector<char> stream;
-  append_part(stream, f, 0, f.size());
+  append_frame(stream, f);
   const auto bytes = std::as_writable_bytes(std::span{stream});
   damage(bytes, l.chance);
   ++l.counts.corrupted;

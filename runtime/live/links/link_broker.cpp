@@ -3,9 +3,6 @@
 #include "runtime/health/member.hpp"
 #include "runtime/node/node_actor.hpp"
 
-#include <algorithm>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/socket.h>
 
 namespace us {
@@ -15,383 +12,380 @@ namespace {
 using caf::io::connection_handle;
 
 constexpr std::size_t read_bytes_max = 64u << 10;
-constexpr std::size_t strangers_beyond_members = 16;
-constexpr std::size_t told_of_peers_max = 64;
-constexpr std::chrono::milliseconds hello_deadline{2000};
+/// The limit of unauthenticated connections is the number of nodes plus this number.
+constexpr std::size_t extra_unauthenticated_max = 16;
+constexpr std::chrono::milliseconds handshake_timeout{2000};
 
-// The kernel ends a connection whose peer took nothing for so long: a cut or stopped peer is
-// dialled anew and not waited for until TCP's own timers, which back off to minutes, look again.
-// A node at long work takes nothing either: see look_for_workers().
-void limit_silence(int descriptor, std::chrono::milliseconds silence_max) {
-  auto ms = static_cast<unsigned>(std::max<std::int64_t>(1000, silence_max.count() * 5 / 2));
-  (void)::setsockopt(descriptor, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
-}
-
-// What the kernel has not sent yet is before any heartbeat, and megabytes take a slow link long.
-void limit_unsent(int descriptor) {
-  const unsigned bytes = 256u << 10;
-  (void)::setsockopt(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
-}
-
-// For the few frames that come before any other: the socket is empty and takes them.
-bool write_now(int descriptor, const frame& f) {
-  frame_stager one;
-  one.add(f);
+/// Sends a handshake frame directly. The socket's buffer is still empty, so the frame fits.
+/// Returns false if the connection is broken.
+bool send_handshake_frame(int descriptor, const frame& handshake) {
+  frame_stager stager;
+  stager.add(handshake);
   std::vector<char> bytes;
-  one.fill(bytes, 2 * hello_bytes_max);
-  auto sent = ::send(descriptor, bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+  stager.fill(bytes, 2 * hello_bytes_max);
+  const auto sent = ::send(descriptor, bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
   return sent == static_cast<ssize_t>(bytes.size());
+}
+
+/// Returns the name of the dialed peer, or an empty name for an inbound connection.
+std::string_view dialed_name(const link_connection& connection) {
+  return connection.dialed != nullptr ? connection.dialed->name() : std::string_view{};
 }
 
 }  // namespace
 
 link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> setup)
-    : broker(config), node_(setup->node), setup_(std::move(setup)) {
+    : broker(config),
+      node_(setup->node),
+      setup_(std::move(setup)),
+      admission_(std::in_place, node_, setup_->known_at) {
   limits_.bytes_max = setup_->limits.max_frame;
-  refusals_ = node_->metrics->make_counter("understudy_links_refused_total",
-                                           "Connections that did not become links");
   for (const auto& member : node_->members)
-    if (member.id != node_->id) add(member);
-}
-
-link_peer& link_broker::add(const peer& who) {
-  auto p = std::make_unique<link_peer>();
-  p->who = who;
-  p->dials = dials(node_->name, who.name);
-  p->out = setup_->network->add(who.id);
-  const metrics::labels labels{{"peer", who.name}};
-  p->up = node_->metrics->make_gauge("understudy_link_up", "1 while connected", labels);
-  p->bytes_sent = node_->metrics->make_counter("understudy_link_sent_bytes_total",
-                                               "Bytes handed to the kernel", labels);
-  peers_.push_back(std::move(p));
-  return *peers_.back();
-}
-
-/// An address is checked where it is given; one that is none all the same is reported.
-void link_broker::learnt(const node_learnt& who) {
-  if (who.node == node_->id || std::exchange(learnt_[who.node], who.address) == who.address) return;
-  const auto where = parse_endpoint(who.address);
-  if (!where)
-    return node_->ports.log->write(severity::error, "address_unusable",
-                                   {{"node", who.name}, {"error", where.error().text}});
-  auto* p = find(who.node);
-  if (p == nullptr) p = &add({who.node, who.name});
-  setup_->move(who.node, *where);
-  setup_->known_at[who.node] = *where;
-  p->backoff = backoff_min;
-  dial(*p);
+    if (member.id != node_->id) add_peer(member);
 }
 
 link_broker::~link_broker() = default;
 
 caf::behavior link_broker::make_behavior() {
-  // Not in this turn, which may be the first: CAF leaks a listener that is added and closed in
-  // the same one.
-  set_exit_handler([this](const caf::exit_msg& end) {
-    after(std::chrono::milliseconds{1}, [this, why = end.reason] { quit(why); });
+  // The exit is delayed because CAF leaks a listener that is added and closed in one iteration of
+  // the event loop.
+  set_exit_handler([this](const caf::exit_msg& message) {
+    after(std::chrono::milliseconds{1}, [this, reason = message.reason] { quit(reason); });
   });
   setup_->network->attach(caf::actor_cast<caf::actor>(this));
   node_->directory->add(links_key(), caf::actor_cast<caf::actor>(this));
   add_doorman(setup_->listener.release());
-  for (auto& p : peers_) dial(*p);
-  look_for_workers();
-  const local_handlers others{[this](link_flush) { flush_all(); },
-                              [this](const dial_ended& m) {
-                                if (auto* p = find(m.peer)) dialled(*p, *m.outcome);
-                              },
-                              [this](const node_learnt& m) { learnt(m); },
-                              [this](cluster_id_known) { drop_strangers(); }};
-  return {[this](const caf::io::new_data_msg& m) { data(m); },
-          others,
-          [this](const caf::io::data_transferred_msg& m) { transferred(m); },
+  for (auto& other : peers_) dial(*other);
+  poll_busy_peers();
+  const local_handlers local{[this](link_flush) { flush_all(); },
+                             [this](const dial_ended& m) {
+                               if (auto* other = find_peer(m.peer))
+                                 on_dial_ended(*other, *m.outcome);
+                             },
+                             [this](const node_learnt& m) { on_node_learnt(m); },
+                             [this](cluster_id_known) { disconnect_foreign_peers(); }};
+  return {[this](const caf::io::new_data_msg& m) { on_data(m); },
+          local,
+          [this](const caf::io::data_transferred_msg& m) { on_transferred(m); },
           [this](const task& work) { work(); },
-          [this](const caf::io::new_connection_msg& m) { accepted(m.handle); },
+          [this](const caf::io::new_connection_msg& m) { on_accepted(m.handle); },
           [this](const caf::io::connection_closed_msg& m) {
-            auto at = connections_.find(m.handle.id());
-            if (at != connections_.end()) forget(connection_ptr{at->second});
+            if (const auto connection = find_connection(m.handle)) on_closed(connection);
           },
           [this](const frame& f) { report_dropped(*node_, f, "no_actor"); },
           [](const caf::io::acceptor_closed_msg&) {}};
 }
 
-// What was said before the end (a goodbye) goes out as far as the sockets take it.
+/// Sends the queued frames, such as the node's leave message, as far as the sockets accept them.
+/// Then closes all connections.
 void link_broker::on_exit() {
   if (node_) node_->directory->remove(links_key(), caf::actor_cast<caf::actor>(this));
   flush_all();
-  for (auto& p : peers_) p->out->close();
+  for (auto& other : peers_) other->writer().close();
   while (!connections_.empty()) {
-    auto c = connections_.begin()->second;
-    ::shutdown(c->descriptor(), SHUT_RDWR);
-    close(c->handle);
-    c->closed = true;
+    const auto connection = connections_.begin()->second;
+    ::shutdown(connection->descriptor(), SHUT_RDWR);
+    close(connection->handle);
+    connection->closed = true;
     connections_.erase(connections_.begin());
   }
   peers_.clear();
+  admission_.reset();
   setup_.reset();
   node_.reset();
 }
 
-// -- connections
+template <class Message>
+void link_broker::notify_monitor(Message message) {
+  if (auto monitor = node_->directory->find(monitor_key())) post(monitor, std::move(message));
+}
 
-void link_broker::accepted(connection_handle handle) {
-  if (strangers_ >= node_->members.size() + strangers_beyond_members) {
-    refusals_.add();
+// -- Connections
+
+void link_broker::on_accepted(connection_handle handle) {
+  if (unauthenticated_count_ >= node_->members.size() + extra_unauthenticated_max) {
+    admission_->count_rejection();
     close(handle);
     return;
   }
-  ++strangers_;
-  open(handle, nullptr);
+  ++unauthenticated_count_;
+  add_connection(handle, nullptr);
 }
 
-link_broker::connection_ptr link_broker::open(connection_handle handle, link_peer* dialled) {
-  auto c = std::make_shared<link_connection>();
-  c->handle = handle;
-  c->serial = ++serials_;
-  c->dialled = dialled;
-  c->reader = wire_reader{limits_};
-  c->remote = peer_text(c->descriptor());
-  connections_[handle.id()] = c;
+void link_broker::add_connection(connection_handle handle, link_peer* dialed) {
+  auto connection = std::make_shared<link_connection>();
+  connection->handle = handle;
+  connection->serial = ++last_serial_;
+  connection->dialed = dialed;
+  connection->reader = wire_reader{limits_};
+  connection->remote_address = peer_text(connection->descriptor());
+  connections_[handle.id()] = connection;
   configure_read(handle, caf::io::receive_policy::at_most(read_bytes_max));
-  await_hello(c);
-  return c;
+  start_handshake_timer(*connection);
 }
 
-/// A node at long work answers when that is over: dialling it again later would leave it unheard.
-void link_broker::await_hello(const connection_ptr& c) {
-  after(hello_deadline, [this, id = c->handle.id(), serial = c->serial] {
-    auto at = connections_.find(id);
-    if (at == connections_.end() || at->second->serial != serial || at->second->peer) return;
-    const connection_ptr silent{at->second};
-    const auto* to = silent->dialled;
-    if (to != nullptr &&
-        node_->ports.clock->now() - setup_->pulse->at_work(to->who.id) < hello_deadline)
-      return await_hello(silent);
-    drop(silent);
-  });
+/// Returns an owning pointer, so that the connection outlives a disconnect() by the caller.
+link_connection_ptr link_broker::find_connection(connection_handle handle) const {
+  const auto entry = connections_.find(handle.id());
+  return entry == connections_.end() ? nullptr : entry->second;
 }
 
-void link_broker::data(const caf::io::new_data_msg& arrived) {
-  auto at = connections_.find(arrived.handle.id());
-  if (at == connections_.end()) return;
-  auto c = at->second;  // it may be dropped on the way
-  auto error = c->reader.consume(
-      std::as_bytes(std::span{arrived.buf.data(), arrived.buf.size()}),
-      [&](const frame& f) { received(c, f); }, [&](frame_error e) { bad_stream(c, e); });
-  if (error != frame_error::none)
-    bad_stream(c, error);
-  else if (c->peer == nullptr && c->reader.buffered() > hello_bytes_max)
-    bad_stream(c, frame_error::oversized);
+void link_broker::on_data(const caf::io::new_data_msg& message) {
+  const auto connection = find_connection(message.handle);
+  if (!connection) return;
+  const auto fatal_error = connection->reader.consume(
+      std::as_bytes(std::span{message.buf.data(), message.buf.size()}),
+      [&](const frame& received) { on_frame(connection, received); },
+      [&](frame_error error) { on_frame_error(connection, error); });
+  if (fatal_error != frame_error::none)
+    on_frame_error(connection, fatal_error);
+  else if (connection->peer == nullptr && connection->reader.buffered() > hello_bytes_max)
+    on_frame_error(connection, frame_error::oversized);
 }
 
-void link_broker::received(const connection_ptr& from, const frame& f) {
-  if (from->closed) return;
-  if (from->peer == nullptr) return greeted(from, f);
-  if (f.head().from.node != from->peer->who.id) return report_dropped(*node_, f, "forged_sender");
-  if (!node_->directory->deliver(f)) report_dropped(*node_, f, "no_actor");
+void link_broker::on_frame(const link_connection_ptr& connection, const frame& received) {
+  if (connection->closed) return;
+  if (connection->peer == nullptr) return on_handshake_frame(connection, received);
+  if (received.head().from.node != connection->peer->id())
+    return report_dropped(*node_, received, "forged_sender");
+  if (!node_->directory->deliver(received)) report_dropped(*node_, received, "no_actor");
 }
 
-// One malformed frame of a peer is counted; a stream that cannot be followed any more, and
-// whatever a stranger gets wrong, ends the connection.
-void link_broker::bad_stream(const connection_ptr& from, frame_error error) {
-  if (from->closed) return;
-  auto who = from->peer != nullptr ? from->peer->who.name : from->remote;
+/// Skips a single malformed frame from a peer. Closes the connection if the framing is lost, or
+/// if the connection is unauthenticated.
+void link_broker::on_frame_error(const link_connection_ptr& connection, frame_error error) {
+  if (connection->closed) return;
+  const auto* sender = connection->peer;
   node_->metrics
       ->make_counter("understudy_frames_refused_total", "Bytes that are no frame of ours",
                      {{"reason", to_string(error)}})
       .add();
-  if (from->peer != nullptr && error == frame_error::malformed) {
-    if (told_.size() < told_of_peers_max && told_.insert("malformed " + who).second)
-      node_->ports.log->write(severity::warning, "frame_malformed", {{"peer", who}});
-    return;
+  if (sender != nullptr && error == frame_error::malformed)
+    return admission_->report_malformed_frame(sender->name());
+  admission_->report_rejection(sender != nullptr ? sender->name() : connection->remote_address,
+                               dialed_name(*connection),
+                               {"it sends bytes that are no frame (" + to_string(error) + ")"});
+  disconnect(connection);
+}
+
+/// Takes the pointer by value, because the caller's pointer may be the one that the peer resets.
+void link_broker::disconnect(link_connection_ptr connection) {
+  if (connection->closed) return;
+  // CAF keeps a connection open until its buffer is written, which never happens if the peer does
+  // not read. After shutdown(), the remaining writes fail.
+  if (connection->peer != nullptr) ::shutdown(connection->descriptor(), SHUT_RDWR);
+  close(connection->handle);
+  on_closed(connection);
+}
+
+void link_broker::on_closed(const link_connection_ptr& connection) {
+  if (std::exchange(connection->closed, true)) return;
+  connections_.erase(connection->handle.id());
+  if (connection->peer != nullptr) {
+    if (connection->peer->connection() == connection) on_link_lost(*connection->peer);
+  } else if (connection->dialed != nullptr) {
+    connection->dialed->reconnect().end_handshake();
+    dial_after_backoff(*connection->dialed);
+  } else {
+    --unauthenticated_count_;
   }
-  refused(from, who, {"it sends bytes that are no frame (" + to_string(error) + ")"});
-  drop(from);
 }
 
-// CAF keeps a connection until its buffer is out, which for a peer that does not read is
-// never; shut down, the socket refuses the rest.
-void link_broker::drop(const connection_ptr& c) {
-  if (c->closed) return;
-  if (c->peer != nullptr) ::shutdown(c->descriptor(), SHUT_RDWR);
-  close(c->handle);
-  forget(c);
-}
+// -- Handshake
 
-void link_broker::forget(const connection_ptr& c) {
-  if (std::exchange(c->closed, true)) return;
-  connections_.erase(c->handle.id());
-  if (c->peer == nullptr && c->dialled == nullptr) --strangers_;
-  if (c->dialled != nullptr && c->peer == nullptr) {
-    c->dialled->greeting = false;
-    dial_later(*c->dialled);
-  }
-  if (c->peer != nullptr && c->peer->active == c) lost(*c->peer);
-}
-
-// -- the first frame
-
-void link_broker::greeted(const connection_ptr& c, const frame& f) {
-  if (auto reason = read_refused(f); reason && c->dialled != nullptr) {
-    const auto stranger = reason->stranger.none() ? node_id{} : c->dialled->who.id;
-    refused(c, c->dialled->who.name, {"it says: " + reason->why, stranger});
-    c->dialled->backoff = backoff_max;
-    return drop(c);
-  }
-  auto h = read_hello(f);
-  const auto reason = h ? judge(c, *h) : refused_link{"its first frame is no hello"};
-  if (!reason.why.empty()) {
-    refused(c, c->remote + (h ? " (node '" + h->node + "')" : ""), reason);
-    if (c->dialled == nullptr)
-      (void)write_now(c->descriptor(), make_refused(*node_, reason));
-    else
-      c->dialled->backoff = backoff_max;
-    return drop(c);
-  }
-  auto* peer = find(node_id_of(h->node));
-  if (peer == nullptr || (c->dialled != nullptr && !peer->dials)) return drop(c);
-  if (c->dialled != nullptr) return establish(c, *peer, *h);
-  if (peer->dials) return knocked(c, *peer, h->incarnation);
-  if (!write_now(c->descriptor(), make_hello(*node_, setup_->address, ""))) return drop(c);
-  establish(c, *peer, *h);
-}
-
-/// Whoever was linked before this node knew its cluster's id, and said another one.
-void link_broker::drop_strangers() {
-  const auto own = node_->identity->id();
-  for (auto& p : peers_)
-    if (p->active && !p->greeting_of.id.none() && p->greeting_of.id != own) {
-      drop(connection_ptr{p->active});
-      p->greeting_of = {};
-    }
-}
-
-// With the same incarnation it is an old knock, overtaken by the link: no reason to end that.
-void link_broker::knocked(const connection_ptr& c, link_peer& from, std::uint64_t incarnation) {
-  drop(c);
-  if (from.active && from.greeting_of.incarnation != incarnation)
-    return drop(connection_ptr{from.active});
-  from.backoff = backoff_min;
-  dial(from);
-}
-
-void link_broker::establish(const connection_ptr& c, link_peer& with, const hello& h) {
-  if (c->dialled == nullptr)
-    --strangers_;
-  else
-    setup_->pulse->linked(with.who.id, c->descriptor());
-  c->peer = &with;
-  with.greeting = false;
-  // The peer knows better that the old connection is dead: it made a new one.
-  if (auto old = std::exchange(with.active, c)) {
-    with.stage.clear();
-    with.out->close();
-    drop(old);
-  }
-  with.greeting_of = h;
-  with.up_since = node_->ports.clock->now();
-  with.blocked = with.works = false;
-  with.refusal_told = false;
-  with.backoff = backoff_min;
-  limit_silence(c->descriptor(), node_->timing.heartbeat_silence_max);
-  limit_unsent(c->descriptor());
-  ack_writes(c->handle, true);
-  with.up.set(1);
-  with.out->open();
-  node_->ports.log->write(severity::info, "link_up", {{"peer", with.who.name}});
-  tell_monitor(link_up{with.who.id});
-}
-
-void link_broker::refused(const connection_ptr& c, const std::string& who,
-                          const refused_link& reason) {
-  refusals_.add();
-  const auto& why = reason.why;
-  if (!reason.stranger.none())
-    node_->identity->met_stranger(reason.stranger, why, node_->ports.clock->now());
-  auto about = (c->dialled != nullptr ? c->dialled->who.name : std::string{}) + why;
-  if (told_.size() >= told_of_peers_max || !told_.insert(about).second) return;
-  if (!reason.stranger.none())
-    return node_->ports.log->write(severity::event,
-                                   node_->name + " is not linked with " + who + ": " + why);
-  node_->ports.log->write(severity::warning, "link_refused", {{"peer", who}, {"why", why}});
-}
-
-template <class Message>
-void link_broker::tell_monitor(Message m) {
-  if (auto monitor = node_->directory->find(monitor_key())) post(monitor, std::move(m));
-}
-
-// -- peers
-
-link_peer* link_broker::find(node_id node) {
-  for (auto& p : peers_)
-    if (p->who.id == node) return p.get();
-  return nullptr;
-}
-
-void link_broker::lost(link_peer& p) {
-  p.active.reset();
-  p.stage.clear();
-  p.blocked = false;
-  p.out->close();
-  p.up.set(0);
-  node_->ports.log->write(severity::info, "link_down", {{"peer", p.who.name}});
-  tell_monitor(link_down{p.who.id, false});
-  // At once: a refusal now says that the process is gone. But a link that breaks as soon as
-  // it stands must not be made without pause.
-  if (node_->ports.clock->now() - p.up_since > backoff_min)
-    dial(p);
-  else
-    dial_later(p);
-}
-
-/// The kernel would end the link to a node that is at work for longer than a second once its
-/// buffers are full, and what is on its way would be lost: requests whose clients then wait for a
-/// timeout.
-void link_broker::look_for_workers() {
-  constexpr std::chrono::milliseconds look_every{250};
-  const auto now = node_->ports.clock->now();
-  for (auto& p : peers_) {
-    if (!p->active) continue;
-    const bool works = now - setup_->pulse->at_work(p->who.id) < std::chrono::seconds{1};
-    if (works == std::exchange(p->works, works)) continue;
-    const auto& timing = node_->timing;
-    limit_silence(p->active->descriptor(), works ? timing.work_max : timing.heartbeat_silence_max);
-  }
-  after(look_every, [this] { look_for_workers(); });
-}
-
-void link_broker::dial(link_peer& p) {
-  if (p.active || p.dialling || p.greeting) return;
-  p.dialling = true;
-  setup_->dial(p.who.id, caf::actor_cast<caf::actor>(this));
-}
-
-void link_broker::dial_later(link_peer& p) {
-  if (p.waiting || p.active) return;
-  p.waiting = true;
-  auto most = static_cast<std::uint64_t>(p.backoff.count());
-  std::chrono::milliseconds delay{node_->ports.random->between(most / 2, most)};
-  p.backoff = std::min(p.backoff * 2, backoff_max);
-  after(delay, [this, &p] {
-    p.waiting = false;
-    dial(p);
+/// Closes the connection unless the handshake completes in time. The timer restarts while a dialed
+/// peer is busy in a long handler: that peer replies afterwards, and a new dial would take longer.
+void link_broker::start_handshake_timer(const link_connection& connection) {
+  after(handshake_timeout, [this, handle = connection.handle, serial = connection.serial] {
+    const auto pending = find_connection(handle);
+    if (!pending || pending->serial != serial || pending->peer != nullptr) return;
+    const auto* dialed = pending->dialed;
+    if (dialed != nullptr &&
+        node_->ports.clock->now() - setup_->pulse->at_work(dialed->id()) < handshake_timeout)
+      return start_handshake_timer(*pending);
+    disconnect(pending);
   });
 }
 
-void link_broker::dialled(link_peer& p, dial_outcome& outcome) {
-  p.dialling = false;
-  if (!outcome.socket) {
-    if (outcome.refused && !std::exchange(p.refusal_told, true))
-      tell_monitor(link_down{p.who.id, true});
-    return dial_later(p);
+void link_broker::on_handshake_frame(const link_connection_ptr& connection, const frame& received) {
+  auto* dialed = connection->dialed;
+  if (const auto rejection = read_refused(received); rejection && dialed != nullptr) {
+    const auto foreign_node = rejection->stranger.none() ? node_id{} : dialed->id();
+    admission_->report_rejection(dialed->name(), dialed->name(),
+                                 {"it says: " + rejection->why, foreign_node});
+    dialed->reconnect().maximize_backoff();
+    return disconnect(connection);
   }
-  if (p.active) return;
-  // Before CAF has the socket: one that is added and closed in the same turn would leak in it.
-  if (!write_now(outcome.socket.get(), make_hello(*node_, setup_->address, p.who.name)))
-    return dial_later(p);
-  open(add_scribe(outcome.socket.release()), &p);
-  p.greeting = true;
-  p.refusal_told = false;
+  const auto& remote = connection->remote_address;
+  const auto handshake = read_hello(received);
+  const auto reason = handshake ? admission_->check(*handshake, remote, dialed_name(*connection))
+                                : refused_link{"its first frame is no hello"};
+  if (reason.why.empty()) return on_valid_hello(connection, *handshake);
+  admission_->report_rejection(remote + (handshake ? " (node '" + handshake->node + "')" : ""),
+                               dialed_name(*connection), reason);
+  if (dialed == nullptr)
+    (void)send_handshake_frame(connection->descriptor(), make_refused(*node_, reason));
+  else
+    dialed->reconnect().maximize_backoff();
+  disconnect(connection);
+}
+
+void link_broker::on_valid_hello(const link_connection_ptr& connection, const hello& received) {
+  auto* sender = find_peer(node_id_of(received.node));
+  const bool outbound = connection->dialed != nullptr;
+  if (sender == nullptr || (outbound && !sender->is_dialed_by_self()))
+    return disconnect(connection);
+  if (outbound) return establish(connection, *sender, received);
+  if (sender->is_dialed_by_self()) {
+    disconnect(connection);
+    return on_reconnect_request(*sender, received.incarnation);
+  }
+  if (!send_handshake_frame(connection->descriptor(), make_hello(*node_, setup_->address, "")))
+    return disconnect(connection);
+  establish(connection, *sender, received);
+}
+
+/// A request from a new incarnation proves that the current link is dead. A request from the linked
+/// incarnation is stale and leaves the link up.
+void link_broker::on_reconnect_request(link_peer& sender, std::uint64_t incarnation) {
+  if (sender.connection() && admission_->incarnation_of(sender.id()) != incarnation)
+    return disconnect(sender.connection());
+  sender.reconnect().reset_backoff();
+  dial(sender);
+}
+
+void link_broker::establish(const link_connection_ptr& connection, link_peer& other,
+                            const hello& received) {
+  if (connection->dialed == nullptr)
+    --unauthenticated_count_;
+  else
+    setup_->pulse->linked(other.id(), connection->descriptor());
+  // A peer opens a new connection only if the previous connection is dead.
+  if (auto previous = other.attach(connection))
+    disconnect(std::move(previous));
+  admission_->on_link_up(other.id(), received, connection->remote_address);
+  ack_writes(connection->handle, true);
+  node_->ports.log->write(severity::info, "link_up", {{"peer", other.name()}});
+  notify_monitor(link_up{other.id()});
+}
+
+/// Closes the links to nodes of another cluster that were admitted before this node knew its own
+/// cluster id.
+void link_broker::disconnect_foreign_peers() {
+  for (auto& other : peers_)
+    if (other->connection() && admission_->revoke_if_foreign(other->id()))
+      disconnect(other->connection());
+}
+
+// -- Peers
+
+link_peer* link_broker::find_peer(node_id node) {
+  for (auto& other : peers_)
+    if (other->id() == node) return other.get();
+  return nullptr;
+}
+
+link_peer& link_broker::add_peer(const peer& identity) {
+  admission_->add_peer(identity.id);
+  auto* queue = setup_->network->add(identity.id);
+  return *peers_.emplace_back(std::make_unique<link_peer>(*node_, identity, *queue));
+}
+
+/// Adds a peer or changes the address of a peer. The sender has validated the address, so a parse
+/// error is only logged.
+void link_broker::on_node_learnt(const node_learnt& message) {
+  if (message.node == node_->id) return;
+  if (std::exchange(announced_addresses_[message.node], message.address) == message.address) return;
+  const auto address = parse_endpoint(message.address);
+  if (!address)
+    return node_->ports.log->write(severity::error, "address_unusable",
+                                   {{"node", message.name}, {"error", address.error().text}});
+  auto* other = find_peer(message.node);
+  if (other == nullptr) other = &add_peer({message.node, message.name});
+  setup_->move(message.node, *address);
+  admission_->set_address(message.node, *address);
+  other->reconnect().reset_backoff();
+  dial(*other);
+}
+
+void link_broker::on_link_lost(link_peer& other) {
+  const auto uptime = other.detach();
+  admission_->on_link_down(other.id());
+  node_->ports.log->write(severity::info, "link_down", {{"peer", other.name()}});
+  notify_monitor(link_down{other.id(), false});
+  // An immediate dial detects a dead process quickly, through "connection refused". A link that
+  // broke right after its handshake backs off, to avoid a busy loop.
+  if (uptime > reconnect_state::backoff_min)
+    dial(other);
+  else
+    dial_after_backoff(other);
+}
+
+/// Periodically marks each linked peer as busy if the peer has sent a busy heartbeat in the last
+/// second.
+void link_broker::poll_busy_peers() {
+  constexpr std::chrono::milliseconds interval{250};
+  const auto now = node_->ports.clock->now();
+  for (auto& other : peers_)
+    if (other->connection())
+      other->set_busy(now - setup_->pulse->at_work(other->id()) < std::chrono::seconds{1});
+  after(interval, [this] { poll_busy_peers(); });
+}
+
+void link_broker::dial(link_peer& other) {
+  if (other.connection() || !other.reconnect().begin_connect()) return;
+  setup_->dial(other.id(), caf::actor_cast<caf::actor>(this));
+}
+
+void link_broker::dial_after_backoff(link_peer& other) {
+  if (other.connection()) return;
+  const auto backoff = other.reconnect().start_timer();
+  if (!backoff) return;
+  const auto delay_ms_max = static_cast<std::uint64_t>(backoff->count());
+  const std::chrono::milliseconds delay{
+      node_->ports.random->between(delay_ms_max / 2, delay_ms_max)};
+  after(delay, [this, &other] {
+    other.reconnect().on_timer_expired();
+    dial(other);
+  });
+}
+
+void link_broker::on_dial_ended(link_peer& other, dial_outcome& outcome) {
+  other.reconnect().end_connect();
+  if (!outcome.socket) {
+    if (outcome.refused && other.reconnect().on_connection_refused())
+      notify_monitor(link_down{other.id(), true});
+    return dial_after_backoff(other);
+  }
+  if (other.connection()) return;
+  // The Hello is sent before CAF owns the socket, because CAF leaks a socket that is added and
+  // closed in one iteration of the event loop.
+  if (!send_handshake_frame(outcome.socket.get(),
+                            make_hello(*node_, setup_->address, other.name())))
+    return dial_after_backoff(other);
+  add_connection(add_scribe(outcome.socket.release()), &other);
+  other.reconnect().begin_handshake();
+}
+
+// -- Writing
+
+void link_broker::flush_all() {
+  if (!setup_) return;
+  setup_->network->flush_begins();
+  for (auto& other : peers_) flush_peer(*other);
+}
+
+void link_broker::flush_peer(link_peer& other) {
+  if (other.connection() && other.writer().write(*this, other.connection()->handle))
+    post(caf::actor_cast<caf::actor>(this), link_flush{});
+}
+
+void link_broker::on_transferred(const caf::io::data_transferred_msg& message) {
+  const auto connection = find_connection(message.handle);
+  if (!connection || connection->peer == nullptr) return;
+  auto& other = *connection->peer;
+  if (other.connection() != connection) return;
+  if (other.writer().on_transferred(message.written, message.remaining)) flush_peer(other);
 }
 
 }  // namespace us

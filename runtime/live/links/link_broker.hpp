@@ -1,25 +1,25 @@
 #pragma once
-/// The links of one node: one TCP connection per pair of nodes, owned by one CAF broker on the
-/// loop.
+/// The links of one node: a full mesh with one TCP connection per pair of nodes.
 ///
-/// Of each pair the node with the smaller name dials. The other one, while it has no
-/// connection, knocks: it dials too, says Hello and is hung up on, whereupon the first dials
-/// at once. So a node that comes back is linked without waiting for the other's backoff, and both
-/// learn when nothing listens at the other's address any more.
+/// The broker owns the sockets and runs the handshake. `peer_admission` decides which nodes may
+/// link, `link_peer` holds the state per node, and `link_writer` sends the queued frames.
 ///
-/// Receives: frames of the peers (delivered to the node's directory), link_flush from the port,
-/// dial_ended, timers; node_learnt: one more peer, or another address of one. Sends to the monitor:
-/// link_up, link_down. Bounds: strangers (connections without a valid Hello) in number, bytes and
-/// time; what a peer does not read (outbox). Writing: everything queued goes out in one send() on
-/// the socket itself; only what the socket does not take goes through CAF's buffer, which costs two
-/// more system calls. Errors: what a peer sends wrong is counted, logged once per kind, and at most
-/// costs it its connection. A node of another cluster that has the same name is refused, and that
-/// is told to people: see runtime/node/cluster_identity.hpp.
+/// In each pair, the node with the smaller name dials. While the link is down, the other node sends
+/// reconnect requests: that node connects, sends Hello and is disconnected, and the first node then
+/// dials immediately. A restarted node therefore does not wait for the backoff of its peers, and
+/// both nodes notice when no process listens at the other's address.
+///
+/// Receives: frames from peers (delivered through the node's directory), link_flush, dial_ended,
+/// node_learnt, cluster_id_known and timers. Sends: link_up and link_down to the heartbeat monitor.
+///
+/// Bounds: unauthenticated connections (without a valid Hello) are limited in number, bytes and
+/// time. Invalid input from a peer is counted and logged, and at worst closes the connection.
 
 #include "runtime/health/node_learnt.hpp"
-#include "runtime/live/links/link_hello.hpp"
+#include "runtime/live/links/dialer.hpp"
 #include "runtime/live/links/link_network.hpp"
 #include "runtime/live/links/link_peer.hpp"
+#include "runtime/live/links/peer_admission.hpp"
 #include "runtime/live/live_pulse.hpp"
 #include "runtime/node/id_keeper.hpp"
 
@@ -27,24 +27,31 @@
 
 #include <map>
 #include <memory>
-#include <set>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <vector>
 
 namespace us {
 
+/// The result of a TCP connect. A dialer's thread sends this message to the broker.
+struct dial_ended {
+  node_id peer;
+  std::shared_ptr<dial_outcome> outcome;
+};
+
 struct link_setup {
   node_ptr node;
   link_config limits;
   std::shared_ptr<link_network> network;
-  std::shared_ptr<live_pulse> pulse;  ///< is told where the others are
+  std::shared_ptr<live_pulse> pulse;  ///< Learns the addresses of the peers from the broker.
   owned_socket listener;
-  endpoint address;                           ///< this node's own
-  std::map<node_id, endpoint> known_at = {};  ///< where the others are
-  /// Dials a member; its dial_ended comes to the broker. Not called while one is under way.
+  endpoint address;                           ///< The address of this node.
+  std::map<node_id, endpoint> known_at = {};  ///< The configured addresses of the other nodes.
+  /// Starts a TCP connect, which ends with a dial_ended message to `broker`. The broker runs at
+  /// most one connect per node at a time.
   std::function<void(node_id, const caf::actor& broker)> dial;
-  /// Where to dial a node from now on.
+  /// Changes the address that later calls of `dial` use for a node.
   std::function<void(node_id, const endpoint&)> move;
 };
 
@@ -59,59 +66,55 @@ class link_broker final : public caf::io::broker {
   const char* name() const override { return "links"; }
 
  private:
-  using connection_ptr = std::shared_ptr<link_connection>;
+  // Connections.
+  void on_accepted(caf::io::connection_handle handle);
+  void add_connection(caf::io::connection_handle handle, link_peer* dialed);
+  link_connection_ptr find_connection(caf::io::connection_handle handle) const;
+  void on_data(const caf::io::new_data_msg& message);
+  void on_frame(const link_connection_ptr& connection, const frame& received);
+  void on_frame_error(const link_connection_ptr& connection, frame_error error);
+  void disconnect(link_connection_ptr connection);
+  void on_closed(const link_connection_ptr& connection);
 
-  // connections
-  void accepted(caf::io::connection_handle handle);
-  connection_ptr open(caf::io::connection_handle handle, link_peer* dialled);
-  void await_hello(const connection_ptr& c);
-  void data(const caf::io::new_data_msg& arrived);
-  void received(const connection_ptr& from, const frame& f);
-  void bad_stream(const connection_ptr& from, frame_error error);
-  void drop(const connection_ptr& c);
-  void forget(const connection_ptr& c);
+  // Handshake.
+  void start_handshake_timer(const link_connection& connection);
+  void on_handshake_frame(const link_connection_ptr& connection, const frame& received);
+  void on_valid_hello(const link_connection_ptr& connection, const hello& received);
+  void on_reconnect_request(link_peer& sender, std::uint64_t incarnation);
+  void establish(const link_connection_ptr& connection, link_peer& other, const hello& received);
+  void disconnect_foreign_peers();
 
-  // the first frame
-  void greeted(const connection_ptr& c, const frame& f);
-  void knocked(const connection_ptr& c, link_peer& from, std::uint64_t incarnation);
-  void establish(const connection_ptr& c, link_peer& with, const hello& h);
-  void refused(const connection_ptr& c, const std::string& who, const refused_link& reason);
-  refused_link judge(const connection_ptr& c, hello h);
-  static bool is_copy(const connection_ptr& c, const link_peer& linked, const hello& h,
-                      const endpoint& known_at);
-  bool may_be_elsewhere(link_peer& p, const hello& h);
-  void drop_strangers();
+  // Peers.
+  link_peer* find_peer(node_id node);
+  link_peer& add_peer(const peer& identity);
+  void on_node_learnt(const node_learnt& message);
+  void on_link_lost(link_peer& other);
+  void poll_busy_peers();
+  void dial(link_peer& other);
+  void dial_after_backoff(link_peer& other);
+  void on_dial_ended(link_peer& other, dial_outcome& outcome);
 
-  // peers
-  link_peer* find(node_id node);
-  link_peer& add(const peer& who);
-  void learnt(const node_learnt& who);
-  void lost(link_peer& p);
-  void dial(link_peer& p);
-  void dial_later(link_peer& p);
-  void dialled(link_peer& p, dial_outcome& outcome);
+  // Writing.
   void flush_all();
-  void pump(link_peer& p);
-  void look_for_workers();
-  void transferred(const caf::io::data_transferred_msg& progress);
+  void flush_peer(link_peer& other);
+  void on_transferred(const caf::io::data_transferred_msg& message);
 
   template <class F>
   void after(duration delay, F f) {
     node_->ports.clock->after(delay, caf::actor_cast<caf::actor>(this), task{std::move(f)});
   }
   template <class Message>
-  void tell_monitor(Message m);
+  void notify_monitor(Message message);
 
   node_ptr node_;
   std::shared_ptr<link_setup> setup_;
+  std::optional<peer_admission> admission_;  ///< Empty after on_exit().
   frame_limits limits_;
   std::vector<std::unique_ptr<link_peer>> peers_;
-  std::map<node_id, std::string> learnt_;                         ///< their addresses
-  std::unordered_map<std::int64_t, connection_ptr> connections_;  ///< by handle
-  std::size_t strangers_ = 0;
-  std::uint64_t serials_ = 0;
-  std::set<std::string> told_;  ///< refusals that were logged, so that each is once
-  metrics::counter refusals_;
+  std::map<node_id, std::string> announced_addresses_;                 ///< From node_learnt.
+  std::unordered_map<std::int64_t, link_connection_ptr> connections_;  ///< By handle id.
+  std::size_t unauthenticated_count_ = 0;  ///< Inbound connections without a valid Hello.
+  std::uint64_t last_serial_ = 0;
 };
 
 }  // namespace us

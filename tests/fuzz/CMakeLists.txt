@@ -73,7 +73,7 @@ fuzz_target(frames
             SCHEMAS messages/frame messages/link messages/request messages/leader_follower messages/status
             LIBRARIES -lcapnp -lkj -lxxhash)
 fuzz_target(resp
-            SOURCES tests/fuzz/resp_fuzz.cpp LINK us_kv_edge
+            SOURCES tests/fuzz/resp_fuzz.cpp LINK us_kv_frontend
             PRODUCT apps/kv/resp/resp_parser.cpp apps/kv/resp/inline_words.cpp apps/kv/commands/numbers.cpp
             LIBRARIES -lcapnp -lkj)
 fuzz_target(versions

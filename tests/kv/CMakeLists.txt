@@ -17,7 +17,7 @@ find_library(HIREDIS_LIBRARY hiredis REQUIRED)
 understudy_test(kv_redis_edge_test LABEL unit
   SOURCES edge_node.cpp fake_seat.cpp idle_clients.cpp raw_client.cpp redis_edge_load_test.cpp
           redis_edge_test.cpp redis_errors_test.cpp redis_pipelines_test.cpp
-  LINK understudy::kv_edge ${HIREDIS_LIBRARY})
+  LINK understudy::kv_frontend ${HIREDIS_LIBRARY})
 understudy_benchmark(kv_commands_bench SOURCES commands_bench.cpp
   LINK understudy::kv_service benchmark::benchmark)
 understudy_test(kv_expiry_sim_test LABEL sim SOURCES expiry_sim_test.cpp

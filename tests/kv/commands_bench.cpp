@@ -1,5 +1,5 @@
 // What one command costs where it is executed, and what the protocol around it costs.
-#include "apps/kv/edge/connection.hpp"
+#include "apps/kv/frontend/protocol/connection.hpp"
 #include "tests/kv/in_process_kv.hpp"
 #include "tests/kv/map_view.hpp"
 
@@ -70,21 +70,21 @@ void handler_set_expiring(benchmark::State& state) {
 
 // Parsing, looking up and answering, without the service.
 void connection_set(benchmark::State& state) {
-  connection talk{session{}};
-  edge_facts facts;
+  connection protocol{session{}};
+  server_info server;
   const auto bytes = in_process_kv::as_resp({"SET", "key:123456", std::string(128, 'v')});
   capnp::MallocMessageBuilder ok;
   ok.initRoot<Answer>().setOk();
   for (auto _ : state) {
-    talk.receive(bytes);
+    protocol.receive(bytes);
     std::uint32_t taken = 0;
-    talk.advance(facts, [&](std::uint32_t i, auto, auto) {
+    protocol.process_input(server, [&](std::uint32_t i, auto, auto) {
       taken = i;
       return nullptr;
     });
-    talk.settle();
-    talk.answer(taken, ok.getRoot<Answer>().asReader());
-    talk.output().clear();
+    protocol.release_input();
+    protocol.complete(taken, ok.getRoot<Answer>().asReader());
+    protocol.replies().output().clear();
   }
 }
 

@@ -1,4 +1,4 @@
-#include "apps/kv/edge/connection.hpp"
+#include "apps/kv/frontend/protocol/connection.hpp"
 
 #include <capnp/message.h>
 #include <gtest/gtest.h>
@@ -12,12 +12,12 @@ namespace {
 
 class conversation {
  public:
-  void hear(std::string_view bytes) { talk.receive({bytes.data(), bytes.size()}); }
+  void hear(std::string_view bytes) { protocol.receive({bytes.data(), bytes.size()}); }
   /// The commands handed out, as words.
   std::vector<std::string> advance() {
     std::vector<std::string> taken;
-    talk.advance(facts, [&](std::uint32_t i, std::span<const std::string_view> arguments,
-                            const transaction* all) {
+    protocol.process_input(server, [&](std::uint32_t i, std::span<const std::string_view> arguments,
+                                       const transaction* all) {
       EXPECT_GE(i, taken.size());
       std::string words;
       for (auto argument : arguments) words.append(words.empty() ? "" : " ").append(argument);
@@ -30,18 +30,18 @@ class conversation {
       }
       return nullptr;
     });
-    talk.settle();
+    protocol.release_input();
     return taken;
   }
   void answer(std::uint32_t i, std::int64_t number) {
     capnp::MallocMessageBuilder message;
     message.initRoot<Answer>().setInteger(number);
-    talk.answer(i, message.getRoot<Answer>().asReader());
+    protocol.complete(i, message.getRoot<Answer>().asReader());
   }
-  std::string said() { return std::exchange(talk.output(), {}); }
+  std::string said() { return std::exchange(protocol.replies().output(), {}); }
 
-  edge_facts facts;
-  connection talk{session{}};
+  server_info server;
+  connection protocol{session{}};
   std::vector<std::uint32_t> indexes;
   std::vector<Transaction::Reader> transactions;
   std::deque<capnp::MallocMessageBuilder> messages;
@@ -55,12 +55,12 @@ TEST(Connection, RepliesInTheOrderOfTheCommandsWhateverTheOrderOfTheOutcomes) {
   c.answer(c.indexes[2], 3);
   c.answer(c.indexes[1], 2);
   EXPECT_EQ(c.said(), "");
-  EXPECT_TRUE(c.talk.busy());
+  EXPECT_TRUE(c.protocol.busy());
   c.answer(c.indexes[0], 1);
   EXPECT_EQ(c.said(),
             ":1\r\n+PONG\r\n:2\r\n-ERR unknown command 'FOO', with args beginning with: \r\n:3\r\n"
             "$1\r\nx\r\n");
-  EXPECT_FALSE(c.talk.busy());
+  EXPECT_FALSE(c.protocol.busy());
 }
 
 TEST(Connection, HandsNothingOutWhileCommandsAreUnderWay) {
@@ -69,10 +69,10 @@ TEST(Connection, HandsNothingOutWhileCommandsAreUnderWay) {
   EXPECT_EQ(c.advance().size(), 1u);
   c.hear("GET b\r\nGET c\r\n");
   EXPECT_TRUE(c.advance().empty());
-  EXPECT_TRUE(c.talk.has_input());
+  EXPECT_TRUE(c.protocol.has_input());
   c.answer(0, 1);
   EXPECT_EQ(c.advance(), (std::vector<std::string>{"GET b", "GET c"}));
-  EXPECT_FALSE(c.talk.has_input());
+  EXPECT_FALSE(c.protocol.has_input());
 }
 
 TEST(Connection, AnswersInTheVersionThatWasInForceWhenTheCommandCame) {
@@ -81,7 +81,7 @@ TEST(Connection, AnswersInTheVersionThatWasInForceWhenTheCommandCame) {
   c.advance();
   capnp::MallocMessageBuilder nil;
   nil.initRoot<Answer>().setNil();
-  for (auto i : c.indexes) c.talk.answer(i, nil.getRoot<Answer>().asReader());
+  for (auto i : c.indexes) c.protocol.complete(i, nil.getRoot<Answer>().asReader());
   const auto said = c.said();
   EXPECT_TRUE(said.starts_with("$-1\r\n%7\r\n")) << said;
   EXPECT_TRUE(said.ends_with("_\r\n")) << said;
@@ -91,8 +91,8 @@ TEST(Connection, ClosesAfterQuitOnceEverythingIsSaid) {
   conversation c;
   c.hear("GET a\r\nQUIT\r\nGET b\r\n");
   EXPECT_EQ(c.advance().size(), 1u);
-  EXPECT_TRUE(c.talk.closing());
-  EXPECT_FALSE(c.talk.violated());
+  EXPECT_TRUE(c.protocol.closing());
+  EXPECT_FALSE(c.protocol.has_protocol_error());
   c.answer(0, 1);
   EXPECT_EQ(c.said(), ":1\r\n+OK\r\n");
   EXPECT_TRUE(c.advance().empty());
@@ -103,15 +103,15 @@ TEST(Connection, ClosesAfterAProtocolError) {
   c.hear("PING\r\n*1\r\n$629145600\r\n");
   c.advance();
   EXPECT_EQ(c.said(), "+PONG\r\n-ERR Protocol error: invalid bulk length\r\n");
-  EXPECT_TRUE(c.talk.closing());
-  EXPECT_TRUE(c.talk.violated());
+  EXPECT_TRUE(c.protocol.closing());
+  EXPECT_TRUE(c.protocol.has_protocol_error());
 }
 
 TEST(Connection, ClosesWithoutAWordOnABrowser) {
   conversation c;
   c.hear("POST / HTTP/1.1\r\nHost: x\r\n\r\nFLUSHALL\r\n");
   EXPECT_TRUE(c.advance().empty());
-  EXPECT_TRUE(c.talk.closing());
+  EXPECT_TRUE(c.protocol.closing());
   EXPECT_EQ(c.said(), "");
 }
 
@@ -120,13 +120,13 @@ TEST(Connection, TakesNoFurtherCommandWhileMuchOutputWaits) {
   const std::string echo = "ECHO " + std::string(60'000, 'x') + "\r\n";
   for (int i = 0; i < 40; ++i) c.hear(echo);
   c.advance();
-  EXPECT_LT(c.talk.output().size(), connection::output_pause_bytes + 70'000);
-  EXPECT_TRUE(c.talk.has_input());
+  EXPECT_LT(c.protocol.replies().output().size(), connection::output_pause_bytes + 70'000);
+  EXPECT_TRUE(c.protocol.has_input());
   c.said();
   c.advance();
   c.said();
   c.advance();
-  EXPECT_FALSE(c.talk.has_input());
+  EXPECT_FALSE(c.protocol.has_input());
 }
 
 TEST(Connection, SizesItsBatchesByTheRepliesBefore) {
@@ -136,7 +136,7 @@ TEST(Connection, SizesItsBatchesByTheRepliesBefore) {
   EXPECT_EQ(first, 64u);
   for (std::uint32_t i = 0; i < first; ++i) c.answer(i, 1);
   std::size_t largest = first;
-  while (c.talk.has_input()) {
+  while (c.protocol.has_input()) {
     const auto taken = c.advance().size();
     largest = std::max(largest, taken);
     for (std::uint32_t i = 0; i < taken; ++i) c.answer(i, 1);
@@ -148,16 +148,17 @@ TEST(Connection, TakesARefusalForNoShortReply) {
   conversation c;
   for (int i = 0; i < 3000; ++i) c.hear("GET a\r\n");
   const auto first = c.advance().size();
-  for (std::uint32_t i = 0; i < first; ++i) c.talk.refuse(i, "TRYAGAIN nobody leads");
+  for (std::uint32_t i = 0; i < first; ++i) c.protocol.replies().fail(i, "TRYAGAIN nobody leads");
   EXPECT_EQ(c.advance().size(), first) << "nothing more is known of how long the values are";
 }
 
 TEST(Connection, AnswersAtOnceWhatIsNotTaken) {
   conversation c;
   c.hear("GET a\r\nPING\r\n");
-  c.talk.advance(c.facts, [](auto, auto, auto) { return "TRYAGAIN this node is stopping"; });
+  c.protocol.process_input(c.server,
+                           [](auto, auto, auto) { return "TRYAGAIN this node is stopping"; });
   EXPECT_EQ(c.said(), "-TRYAGAIN this node is stopping\r\n+PONG\r\n");
-  EXPECT_FALSE(c.talk.busy());
+  EXPECT_FALSE(c.protocol.busy());
 }
 
 // What follows was meant for another database or durability, and may have been sent together with
@@ -195,7 +196,8 @@ TEST(Connection, ATransactionChangesNothingOfTheConnection) {
     EXPECT_EQ(c.advance(), std::vector<std::string>{"GET a"}) << inside;
     EXPECT_TRUE(c.said().ends_with(
         "+QUEUED\r\n-EXECABORT Transaction discarded because of previous errors.\r\n"));
-    EXPECT_EQ(static_cast<const terms&>(c.talk.who()), terms{}) << inside;
+    EXPECT_EQ(static_cast<const session_settings&>(c.protocol.client_session()), session_settings{})
+        << inside;
   }
 }
 
@@ -203,7 +205,7 @@ TEST(Connection, ATransactionAfterAWatchThatFailedIsNotExecuted) {
   conversation c;
   c.hear("WATCH a\r\nMULTI\r\nSET a 1\r\nEXEC\r\n");
   EXPECT_EQ(c.advance(), std::vector<std::string>{"WATCH a"}) << "the rest needs its marks";
-  c.talk.refuse(0, "TRYAGAIN nobody leads");
+  c.protocol.replies().fail(0, "TRYAGAIN nobody leads");
   EXPECT_EQ(c.advance(), std::vector<std::string>{"EXEC"});
   ASSERT_EQ(c.transactions.size(), 1u);
   const auto watched = c.transactions[0].getWatched();
@@ -218,7 +220,7 @@ TEST(Connection, BoundsWhatATransactionHolds) {
   for (int i = 0; i < 34; ++i)
     c.hear("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1000000\r\n" + large + "\r\n");
   c.hear("EXEC\r\n");
-  while (c.talk.has_input()) EXPECT_TRUE(c.advance().empty());
+  while (c.protocol.has_input()) EXPECT_TRUE(c.advance().empty());
   EXPECT_TRUE(c.said().ends_with(
       "-ERR a transaction may have 33554432 bytes\r\n-EXECABORT Transaction discarded because of "
       "previous errors.\r\n"));
@@ -241,13 +243,13 @@ TEST(Connection, LeavesWhatItHandedOutInPlaceWhenALargeCommandBegins) {
   conversation c;
   c.hear("SET a 1\r\n*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$200000\r\n" + std::string(65'000, 'x'));
   std::vector<std::string_view> taken;
-  c.talk.advance(c.facts, [&](std::uint32_t, std::span<const std::string_view> arguments,
-                              const transaction*) {
+  c.protocol.process_input(c.server, [&](std::uint32_t, std::span<const std::string_view> arguments,
+                                         const transaction*) {
     taken.assign(arguments.begin(), arguments.end());
     return nullptr;
   });
   EXPECT_EQ(taken, (std::vector<std::string_view>{"SET", "a", "1"}));
-  c.talk.settle();
+  c.protocol.release_input();
 }
 
 TEST(Connection, KeepsNoMemoryOfALargeCommand) {
@@ -257,11 +259,11 @@ TEST(Connection, KeepsNoMemoryOfALargeCommand) {
   c.hear(large);
   c.hear("\r\n");
   c.advance();
-  EXPECT_LT(c.talk.memory(), 2 * large.size() + 100) << "the reply";
+  EXPECT_LT(c.protocol.allocated_bytes(), 2 * large.size() + 100) << "the reply";
   c.said();
-  c.talk.shrink();
-  EXPECT_EQ(c.talk.input_bytes(), 0u);
-  EXPECT_LT(c.talk.memory(), 100u);
+  c.protocol.shrink();
+  EXPECT_EQ(c.protocol.input_bytes(), 0u);
+  EXPECT_LT(c.protocol.allocated_bytes(), 100u);
 }
 
 }  // namespace

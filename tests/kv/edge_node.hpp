@@ -1,7 +1,7 @@
 #pragma once
 /// A node with a Redis edge on a free loopback port and a fake seat behind it.
 
-#include "apps/kv/edge/redis_edge.hpp"
+#include "apps/kv/frontend/redis_frontend.hpp"
 #include "runtime/live/live_system.hpp"
 #include "tests/kv/fake_seat.hpp"
 

@@ -2,7 +2,7 @@
 /// The kv service and its clients' conversations with it in this process: bytes in, bytes out. No
 /// socket, no actor, no replication.
 
-#include "apps/kv/edge/connection.hpp"
+#include "apps/kv/frontend/protocol/connection.hpp"
 #include "tests/kv/map_view.hpp"
 
 #include <capnp/message.h>
@@ -20,29 +20,30 @@ namespace kv::test {
 class in_process_kv {
  public:
   explicit in_process_kv(us::service service = make_service()) : service_(std::move(service)) {
-    facts_.now = [this] { return us::time_point{std::chrono::milliseconds{view.now}}; };
+    server_.now = [this] { return us::time_point{std::chrono::milliseconds{view.now}}; };
   }
 
   /// What a client gets for these bytes; the first, if no other is named.
   std::string send(std::string_view bytes, std::size_t client = 0) {
-    while (talks_.size() <= client) talks_.emplace_back(session{});
-    auto& talk = talks_[client];
-    talk.receive({bytes.data(), bytes.size()});
+    while (connections_.size() <= client) connections_.emplace_back(session{});
+    auto& protocol = connections_[client];
+    protocol.receive({bytes.data(), bytes.size()});
     do {
       std::vector<std::pair<std::uint32_t, std::string>> batch;  // with the replies
-      talk.advance(facts_, [&](std::uint32_t i, std::span<const std::string_view> arguments,
-                               const transaction* all) {
-        batch.emplace_back(
-            i, all != nullptr ? execute(*all) : answer({arguments.begin(), arguments.end()}));
-        return nullptr;
-      });
-      talk.settle();
+      protocol.process_input(
+          server_, [&](std::uint32_t i, std::span<const std::string_view> arguments,
+                       const transaction* all) {
+            batch.emplace_back(
+                i, all != nullptr ? execute(*all) : answer({arguments.begin(), arguments.end()}));
+            return nullptr;
+          });
+      protocol.release_input();
       for (const auto& [i, reply] : batch) {
         capnp::FlatArrayMessageReader reader{us::as_words(reply), us::record_reader_options()};
-        talk.answer(i, reader.getRoot<Answer>());
+        protocol.complete(i, reader.getRoot<Answer>());
       }
-    } while (talk.has_input());
-    return std::exchange(talk.output(), {});
+    } while (protocol.has_input());
+    return std::exchange(protocol.replies().output(), {});
   }
 
   std::string command(const std::vector<std::string>& arguments) {
@@ -57,7 +58,7 @@ class in_process_kv {
                {reinterpret_cast<const capnp::byte*>(arguments[at].data()), arguments[at].size()});
     return run<Command>(request);
   }
-  bool closing() const { return talks_.front().closing(); }
+  bool closing() const { return connections_.front().closing(); }
   /// Runs the service's upkeep once. True: it has more to do now.
   bool upkeep() { return service_.upkeeps().at(0).run(view); }
 
@@ -85,8 +86,8 @@ class in_process_kv {
   }
 
   us::service service_;
-  edge_facts facts_;
-  std::deque<connection> talks_;
+  server_info server_;
+  std::deque<connection> connections_;
 };
 
 }  // namespace kv::test

@@ -214,7 +214,7 @@ TEST(RedisEdge, AnswersAClientThatEndedItsSideWhileItsCommandsWereUnderWay) {
 }
 
 TEST(RedisEdge, StopsReadingWhileManyCommandsHaveNoOutcome) {
-  edge_node node{{.open_max = 10}};
+  edge_node node{{.in_flight_max = 10}};
   std::vector<raw_client> clients;
   node.seat().hold();
   for (int i = 0; i < 40; ++i) {
@@ -231,7 +231,7 @@ TEST(RedisEdge, StopsReadingWhileManyCommandsHaveNoOutcome) {
 }
 
 TEST(RedisEdge, ServesEveryClientWhileItHoldsThemBackAgainAndAgain) {
-  edge_node node{{.open_max = 20}};
+  edge_node node{{.in_flight_max = 20}};
   constexpr std::size_t count = 300;
   raw_client writer{node.port()};
   const std::string value(20'000, 'v');

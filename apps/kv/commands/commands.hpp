@@ -1,6 +1,6 @@
 #pragma once
 /// The commands of the kv service: which there are, how many arguments they take, and the service
-/// that executes those about keys. The rest (PING, HELLO, ...) is answered by the edge.
+/// that executes those about keys. The rest (PING, HELLO, ...) are local commands.
 ///
 /// Keys and values are bytes of any kind. A record whose time has come reads as absent at once;
 /// upkeep removes it. Replies and error texts are those of Redis 7.0.
@@ -26,7 +26,7 @@ struct limits {
 struct command {
   /// `walk`: looks at all keys, as many as there are. The client's node makes it of many requests
   /// (key_walk.hpp); in one request it is refused when there are too many.
-  /// `piece`: looks at some thousand keys. An edge takes nothing after it until it is answered.
+  /// `piece`: looks at some thousand keys. The frontend ends the batch after it.
   /// `at_once`: also after MULTI, never part of a transaction.
   /// `counted_keys`: the argument before the first key says how many there are.
   enum flag : unsigned {
@@ -42,7 +42,7 @@ struct command {
 
   std::string_view name;  ///< lower case
   int arity;              ///< with the name; negative: at least that many
-  void (*run)(call&);     ///< null: the edge answers it
+  void (*run)(call&);     ///< null for a local command
   unsigned flags;
   int first_key, last_key, key_step;  ///< as COMMAND INFO counts them
   std::string_view since;             ///< the Redis version that brought it

@@ -1,6 +1,6 @@
-// INFO and CONFIG: about this node's edge. The cluster's state is at the node's HTTP address.
+// INFO and CONFIG: report on this node's frontend. The node's HTTP API reports on the cluster.
 #include "apps/kv/commands/call.hpp"
-#include "apps/kv/edge/edge_call.hpp"
+#include "apps/kv/frontend/local/local_call.hpp"
 #include "apps/kv/walks/glob.hpp"
 
 #include <algorithm>
@@ -11,37 +11,37 @@ namespace kv {
 
 namespace {
 
-using settings = std::vector<std::pair<std::string, std::string>>;
+using key_value_list = std::vector<std::pair<std::string, std::string>>;
 
-struct section {
+struct info_section {
   std::string_view name;
-  settings lines;
+  key_value_list lines;
 };
 
-std::vector<section> info_sections(const edge_facts& facts) {
-  const auto uptime = (facts.now() - facts.since) / std::chrono::seconds{1};
+std::vector<info_section> info_sections(const server_info& server) {
+  const auto uptime = (server.now() - server.started_at) / std::chrono::seconds{1};
   return {
       {"Server",
        {{"redis_version", "7.0.15"},
         {"redis_mode", "standalone"},
-        {"understudy_node", facts.node},
-        {"understudy_cluster", facts.cluster},
-        {"tcp_port", std::to_string(facts.port)},
+        {"understudy_node", server.node},
+        {"understudy_cluster", server.cluster},
+        {"tcp_port", std::to_string(server.port)},
         {"uptime_in_seconds", std::to_string(uptime)},
         {"uptime_in_days", std::to_string(uptime / 86'400)}}},
       {"Clients",
-       {{"connected_clients", std::to_string(facts.clients)},
-        {"maxclients", std::to_string(facts.clients_max)}}},
-      {"Persistence", {{"loading", facts.loading ? "1" : "0"}}},
+       {{"connected_clients", std::to_string(server.clients)},
+        {"maxclients", std::to_string(server.clients_max)}}},
+      {"Persistence", {{"loading", server.loading ? "1" : "0"}}},
       {"Stats",
-       {{"total_connections_received", std::to_string(facts.connections_total)},
-        {"total_commands_processed", std::to_string(facts.commands_total)}}},
+       {{"total_connections_received", std::to_string(server.connections_total)},
+        {"total_commands_processed", std::to_string(server.commands_total)}}},
       {"Replication", {{"role", "master"}, {"connected_slaves", "0"}}},
       {"Cluster", {{"cluster_enabled", "0"}}},
   };
 }
 
-bool wanted(std::span<const std::string_view> names, std::string_view section_name) {
+bool is_section_requested(std::span<const std::string_view> names, std::string_view section_name) {
   if (names.empty()) return true;
   std::string upper{section_name};
   for (auto& c : upper)
@@ -52,15 +52,15 @@ bool wanted(std::span<const std::string_view> names, std::string_view section_na
   });
 }
 
-// What clients and tools ask for; none can be changed here.
-settings config_values(const edge_facts& facts) {
+/// Returns the parameters that clients and tools commonly query. All parameters are read-only.
+key_value_list config_values(const server_info& server) {
   return {
       {"appendonly", "yes"},
       {"databases", "1"},
-      {"maxclients", std::to_string(facts.clients_max)},
+      {"maxclients", std::to_string(server.clients_max)},
       {"maxmemory", "0"},
       {"maxmemory-policy", "noeviction"},
-      {"port", std::to_string(facts.port)},
+      {"port", std::to_string(server.port)},
       {"proto-max-bulk-len", std::to_string(limits::value_bytes)},
       {"requirepass", ""},
       {"save", ""},
@@ -68,23 +68,23 @@ settings config_values(const edge_facts& facts) {
   };
 }
 
-std::string lower(std::string_view word) {
+std::string to_lower(std::string_view word) {
   std::string result{word};
   for (auto& c : result)
     if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
   return result;
 }
 
-void config_get(edge_call& c) {
-  settings found;
-  for (auto& [name, value] : config_values(c.facts)) {
-    const auto at =
+void config_get(local_call& c) {
+  key_value_list found;
+  for (auto& [name, value] : config_values(c.server)) {
+    const auto match =
         std::find_if(c.arguments.begin() + 2, c.arguments.end(),
-                     [&](std::string_view pattern) { return glob_match(lower(pattern), name); });
-    if (at == c.arguments.end()) continue;
-    // A name that is no pattern is shown as it was asked for.
-    const bool pattern = at->find_first_of("*?[") != std::string_view::npos;
-    found.emplace_back(pattern ? name : std::string{*at}, value);
+                     [&](std::string_view pattern) { return glob_match(to_lower(pattern), name); });
+    if (match == c.arguments.end()) continue;
+    // A literal name is returned in the client's spelling.
+    const bool pattern = match->find_first_of("*?[") != std::string_view::npos;
+    found.emplace_back(pattern ? name : std::string{*match}, value);
   }
   c.writer.map(found.size());
   for (const auto& [name, value] : found) {
@@ -93,12 +93,12 @@ void config_get(edge_call& c) {
   }
 }
 
-void config_set(edge_call& c) {
+void config_set(local_call& c) {
   if (c.arguments.size() % 2 != 0) return c.writer.error(text::syntax);
   const std::string name{c.arguments[2].substr(0, c.arguments[2].find('\0'))};
-  const auto values = config_values(c.facts);
+  const auto values = config_values(c.server);
   const bool known = std::any_of(values.begin(), values.end(),
-                                 [&](const auto& each) { return each.first == lower(name); });
+                                 [&](const auto& each) { return each.first == to_lower(name); });
   if (!known)
     return c.writer.error("ERR Unknown option or number of arguments for CONFIG SET - '" + name +
                           "'");
@@ -106,7 +106,7 @@ void config_set(edge_call& c) {
                  "') - can't set immutable config");
 }
 
-constexpr std::string_view server_help_lines[] = {
+constexpr std::string_view config_help_lines[] = {
     "CONFIG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "GET <pattern>",
     "    Parameters that match a glob-like pattern, and their values.",
@@ -118,24 +118,24 @@ constexpr std::string_view server_help_lines[] = {
     "    Prints this help.",
 };
 
-void config_help(edge_call& c) {
-  c.writer.array(std::size(server_help_lines));
-  for (auto line : server_help_lines) c.writer.simple(line);
+void config_help(local_call& c) {
+  c.writer.array(std::size(config_help_lines));
+  for (auto line : config_help_lines) c.writer.simple(line);
 }
 
 constexpr subcommand config_commands[] = {
     {"GET", -3, config_get},
     {"SET", -4, config_set},
-    {"RESETSTAT", 2, [](edge_call& c) { c.writer.ok(); }},
+    {"RESETSTAT", 2, [](local_call& c) { c.writer.ok(); }},
     {"HELP", 2, config_help},
 };
 
 }  // namespace
 
-void edge::info(edge_call& c) {
+void local_commands::info(local_call& c) {
   std::string text;
-  for (const auto& [name, lines] : info_sections(c.facts)) {
-    if (!wanted(c.arguments.subspan(1), name)) continue;
+  for (const auto& [name, lines] : info_sections(c.server)) {
+    if (!is_section_requested(c.arguments.subspan(1), name)) continue;
     if (!text.empty()) text += "\r\n";
     text.append("# ").append(name).append("\r\n");
     for (const auto& [key, value] : lines)
@@ -144,7 +144,7 @@ void edge::info(edge_call& c) {
   c.writer.verbatim(text);
 }
 
-void edge::config(edge_call& c) {
+void local_commands::config(local_call& c) {
   run_subcommand(c, "CONFIG", config_commands);
 }
 

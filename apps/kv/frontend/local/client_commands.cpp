@@ -1,37 +1,39 @@
-// HELLO and CLIENT: what a connection agrees on and tells about itself.
+// HELLO and CLIENT: the commands that change and report the state of a session.
 #include "apps/kv/commands/call.hpp"
 #include "apps/kv/commands/numbers.hpp"
-#include "apps/kv/edge/edge_call.hpp"
+#include "apps/kv/frontend/local/local_call.hpp"
 
 #include <algorithm>
 
 namespace kv {
 
-bool set_client_name(edge_call& c, std::string_view name) {
-  const bool plain =
+namespace {
+
+/// Returns false after replying with an error.
+bool set_client_name(local_call& c, std::string_view name) {
+  const bool printable =
       std::all_of(name.begin(), name.end(), [](char x) { return x >= '!' && x <= '~'; });
-  if (!plain) {
+  if (!printable) {
     c.writer.error("ERR Client names cannot contain spaces, newlines or special characters.");
     return false;
   }
-  c.who.name = name;
+  c.client.name = name;
   return true;
 }
 
-namespace {
-
-// HELLO's options, from the third argument. False: answered with an error.
-bool take_hello_options(edge_call& c) {
+/// Applies the options of HELLO, which start at the third argument. Returns false after replying
+/// with an error.
+bool apply_hello_options(local_call& c) {
   for (std::size_t i = 2; i < c.arguments.size(); ++i) {
     const auto option = c.arguments[i];
-    const auto left = c.arguments.size() - i - 1;
-    if (same_word(option, "AUTH") && left >= 2) {
+    const auto remaining = c.arguments.size() - i - 1;
+    if (same_word(option, "AUTH") && remaining >= 2) {
       if (c.arguments[i + 1] != "default") {
         c.writer.error("WRONGPASS invalid username-password pair or user is disabled.");
         return false;
       }
       i += 2;
-    } else if (same_word(option, "SETNAME") && left >= 1) {
+    } else if (same_word(option, "SETNAME") && remaining >= 1) {
       if (!set_client_name(c, c.arguments[++i])) return false;
     } else {
       c.writer.error("ERR Syntax error in HELLO option '" +
@@ -42,8 +44,8 @@ bool take_hello_options(edge_call& c) {
   return true;
 }
 
-void describe_server(edge_call& c) {
-  resp_writer writer{c.writer.out(), c.who.resp3};
+void describe_server(local_call& c) {
+  resp_writer writer{c.writer.out(), c.client.resp3};
   writer.map(7);
   const std::pair<std::string_view, std::string_view> texts[] = {{"server", "redis"},
                                                                  {"version", "7.0.15"}};
@@ -52,9 +54,9 @@ void describe_server(edge_call& c) {
     writer.bulk(value);
   }
   writer.bulk("proto");
-  writer.integer(c.who.resp3 ? 3 : 2);
+  writer.integer(c.client.resp3 ? 3 : 2);
   writer.bulk("id");
-  writer.integer(static_cast<std::int64_t>(c.who.id));
+  writer.integer(static_cast<std::int64_t>(c.client.id));
   writer.bulk("mode");
   writer.bulk("standalone");
   writer.bulk("role");
@@ -63,101 +65,104 @@ void describe_server(edge_call& c) {
   writer.array(0);
 }
 
-std::string_view mode_of(const session& who) {
-  return who.acknowledge ? us::name_of(*who.acknowledge) : "service";
+std::string_view acknowledge_mode_name(const session& client) {
+  return client.acknowledge ? us::name_of(*client.acknowledge) : "service";
 }
 
-std::string describe(const session& who, const edge_facts& facts) {
-  const auto age = (facts.now() - who.since) / std::chrono::seconds{1};
-  return "id=" + std::to_string(who.id) + " addr=" + who.peer + " laddr=" + facts.local +
-         " name=" + who.name + " age=" + std::to_string(age) +
-         " flags=N db=0 user=default resp=" + (who.resp3 ? "3" : "2") + " lib-name=" + who.library +
-         " lib-ver=" + who.library_version + " acknowledge=" + std::string{mode_of(who)} +
-         " reads=" + us::to_string(who.reads) + "\n";
+std::string describe_session(const session& client, const server_info& server) {
+  const auto age = (server.now() - client.connected_at) / std::chrono::seconds{1};
+  return "id=" + std::to_string(client.id) + " addr=" + client.peer +
+         " laddr=" + server.listen_address + " name=" + client.name +
+         " age=" + std::to_string(age) +
+         " flags=N db=0 user=default resp=" + (client.resp3 ? "3" : "2") +
+         " lib-name=" + client.library + " lib-ver=" + client.library_version +
+         " acknowledge=" + std::string{acknowledge_mode_name(client)} +
+         " reads=" + us::to_string(client.reads) + "\n";
 }
 
-void client_list(edge_call& c) {
+void client_list(local_call& c) {
   if (c.arguments.size() > 2) return c.writer.error(text::syntax);
   std::string all;
-  if (c.facts.each_session)
-    c.facts.each_session([&](const session& who) { all += describe(who, c.facts); });
+  if (c.server.for_each_session)
+    c.server.for_each_session(
+        [&](const session& client) { all += describe_session(client, c.server); });
   c.writer.verbatim(all);
 }
 
-void client_getname(edge_call& c) {
-  if (c.who.name.empty()) return c.writer.nil();
-  c.writer.bulk(c.who.name);
+void client_getname(local_call& c) {
+  if (c.client.name.empty()) return c.writer.nil();
+  c.writer.bulk(c.client.name);
 }
 
-void client_setinfo(edge_call& c) {
+void client_setinfo(local_call& c) {
   const auto value = c.arguments[3];
-  const bool plain =
+  const bool printable =
       std::all_of(value.begin(), value.end(), [](char x) { return x >= '!' && x <= '~'; });
   const bool name = same_word(c.arguments[2], "LIB-NAME");
   if (!name && !same_word(c.arguments[2], "LIB-VER"))
     return c.writer.error("ERR Unrecognized option '" + std::string{c.arguments[2]} + "'");
-  if (!plain)
+  if (!printable)
     return c.writer.error("ERR " + std::string{name ? "lib-name" : "lib-ver"} +
                           " cannot contain spaces, newlines or special characters.");
-  (name ? c.who.library : c.who.library_version) = value;
+  (name ? c.client.library : c.client.library_version) = value;
   c.writer.ok();
 }
 
-void client_acknowledge(edge_call& c) {
-  if (c.arguments.size() == 2) return c.writer.bulk(mode_of(c.who));
-  note_setting(c.who, terms::acknowledging, false);
+void client_acknowledge(local_call& c) {
+  if (c.arguments.size() == 2) return c.writer.bulk(acknowledge_mode_name(c.client));
+  c.client.record_change(session_settings::acknowledge_mode, false);
   if (c.arguments.size() > 3) return c.writer.error(text::syntax);
   using mode = us::acknowledgement;
   constexpr std::pair<std::string_view, std::optional<mode>> modes[] = {{"SERVICE", std::nullopt},
                                                                         {"ASYNC", mode::async},
                                                                         {"QUORUM", mode::quorum},
                                                                         {"ALL", mode::all}};
-  for (const auto& [name, what] : modes)
+  for (const auto& [name, value] : modes)
     if (same_word(c.arguments[2], name)) {
-      c.who.acknowledge = what;
-      note_setting(c.who, terms::acknowledging, true);
+      c.client.acknowledge = value;
+      c.client.record_change(session_settings::acknowledge_mode, true);
       return c.writer.ok();
     }
   c.writer.error(text::syntax);
 }
 
-void client_reads(edge_call& c) {
-  if (c.arguments.size() == 2) return c.writer.bulk(us::to_string(c.who.reads));
-  note_setting(c.who, terms::reading, false);
+void client_reads(local_call& c) {
+  if (c.arguments.size() == 2) return c.writer.bulk(us::to_string(c.client.reads));
+  c.client.record_change(session_settings::read_mode, false);
   if (c.arguments.size() > 3) return c.writer.error(text::syntax);
-  std::string wanted{c.arguments[2]};
-  std::transform(wanted.begin(), wanted.end(), wanted.begin(), [](char x) {
+  std::string policy_name{c.arguments[2]};
+  std::transform(policy_name.begin(), policy_name.end(), policy_name.begin(), [](char x) {
     return x >= 'A' && x <= 'Z' ? static_cast<char>(x - 'A' + 'a') : x;
   });
-  const auto policy = us::read_policy_of(wanted);
+  const auto policy = us::read_policy_of(policy_name);
   if (!policy)
     return c.writer.error(
         "ERR CLIENT READS takes LINEARIZABLE, QUORUM, ALL, LOCAL, or how old an answer "
         "may be, as 50ms or 2s");
-  c.who.reads = *policy;
-  note_setting(c.who, terms::reading, true);
+  c.client.reads = *policy;
+  c.client.record_change(session_settings::read_mode, true);
   c.writer.ok();
 }
 
-// Without a reply of its own, but for ON.
-void client_reply(edge_call& c) {
-  using replies = terms::replies;
+/// Replies only to ON, and to a syntax error.
+void client_reply(local_call& c) {
+  using mode = session_settings::reply_mode;
   if (same_word(c.arguments[2], "ON")) {
-    c.who.told = replies::all;
+    c.client.replies = mode::all;
     return c.writer.ok();
   }
   if (same_word(c.arguments[2], "OFF"))
-    c.who.told = replies::none;
+    c.client.replies = mode::none;
   else if (!same_word(c.arguments[2], "SKIP"))
     c.writer.error(text::syntax);
-  else if (c.who.told != replies::none)
-    c.who.told = replies::skip_next;
+  else if (c.client.replies != mode::none)
+    c.client.replies = mode::skip_next;
 }
 
-void client_no_evict(edge_call& c) {
+void client_no_evict(local_call& c) {
   if (!same_word(c.arguments[2], "ON") && !same_word(c.arguments[2], "OFF"))
     return c.writer.error(text::syntax);
-  c.writer.ok();  // nothing is ever evicted
+  c.writer.ok();  // The option has no effect.
 }
 
 constexpr std::string_view client_help_lines[] = {
@@ -188,22 +193,22 @@ constexpr std::string_view client_help_lines[] = {
     "    Prints this help.",
 };
 
-void client_help(edge_call& c) {
+void client_help(local_call& c) {
   c.writer.array(std::size(client_help_lines));
   for (auto line : client_help_lines) c.writer.simple(line);
 }
 
 constexpr subcommand client_commands[] = {
     {"SETNAME", 3,
-     [](edge_call& c) {
+     [](local_call& c) {
        if (set_client_name(c, c.arguments[2])) c.writer.ok();
      }},
     {"ACKNOWLEDGE", -2, client_acknowledge},
     {"READS", -2, client_reads},
     {"REPLY", 3, client_reply},
     {"GETNAME", 2, client_getname},
-    {"ID", 2, [](edge_call& c) { c.writer.integer(static_cast<std::int64_t>(c.who.id)); }},
-    {"INFO", 2, [](edge_call& c) { c.writer.verbatim(describe(c.who, c.facts)); }},
+    {"ID", 2, [](local_call& c) { c.writer.integer(static_cast<std::int64_t>(c.client.id)); }},
+    {"INFO", 2, [](local_call& c) { c.writer.verbatim(describe_session(c.client, c.server)); }},
     {"LIST", -2, client_list},
     {"SETINFO", 4, client_setinfo},
     {"NO-EVICT", 3, client_no_evict},
@@ -212,19 +217,19 @@ constexpr subcommand client_commands[] = {
 
 }  // namespace
 
-void edge::hello(edge_call& c) {
+void local_commands::hello(local_call& c) {
   if (c.arguments.size() > 1) {
     const auto version = parse_integer(c.arguments[1]);
     if (!version) return c.writer.error("ERR Protocol version is not an integer or out of range");
     if (*version != 2 && *version != 3)
       return c.writer.error("NOPROTO unsupported protocol version");
-    if (!take_hello_options(c)) return;
-    c.who.resp3 = *version == 3;
+    if (!apply_hello_options(c)) return;
+    c.client.resp3 = *version == 3;
   }
   describe_server(c);
 }
 
-void edge::client(edge_call& c) {
+void local_commands::client(local_call& c) {
   run_subcommand(c, "CLIENT", client_commands);
 }
 

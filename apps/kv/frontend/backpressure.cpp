@@ -1,0 +1,118 @@
+#include "apps/kv/frontend/backpressure.hpp"
+
+#include "actors/client/opening.hpp"
+
+namespace kv {
+
+namespace {
+
+/// The input that may wait behind a client's own commands before reading stops.
+constexpr std::size_t input_pause_bytes = 256u << 10;
+constexpr std::chrono::milliseconds throttle_poll_interval{2};
+/// Counts from the start of the frontend.
+constexpr std::chrono::milliseconds loading_grace_period{1000};
+
+}  // namespace
+
+backpressure::backpressure(broker_context& context, client_table& clients,
+                           const request_batcher& batcher, server_info& server,
+                           const redis_options& options, std::uint32_t partitions)
+    : context_(context),
+      clients_(clients),
+      batcher_(batcher),
+      server_(server),
+      options_(options),
+      partitions_(partitions) {}
+
+bool backpressure::admit(redis_client& client, bool draining) {
+  if ((!draining && poll_loading()) ||
+      batcher_.in_flight() + batcher_.unsubmitted() > options_.in_flight_max) {
+    throttle(client);
+    return false;
+  }
+  if (!client.output_congested()) return true;
+  if (!may_read(client)) throttle(client);
+  return false;
+}
+
+void backpressure::on_input_received(redis_client& client) {
+  account_input(client);
+  // The next iteration checks a ready client. Any other client needs a check of its own.
+  if (client.ready || client.throttled || may_read(client)) return;
+  context_.defer([this, id = client.id] {
+    if (auto* found = clients_.find(id); found != nullptr && !may_read(*found)) throttle(*found);
+  });
+}
+
+void backpressure::on_input_processed(redis_client& client) {
+  account_input(client);
+  if (!may_read(client)) throttle(client);
+}
+
+bool backpressure::exceeds_input_budget(const redis_client& client) const {
+  return client.accounted_input_bytes > input_pause_bytes &&
+         input_bytes_ > options_.input_bytes_max;
+}
+
+/// Returns true if commands should wait for the local replicas to load their data. Loading is
+/// usually brief. After the grace period, clients get the LOADING error as from Redis, and retry.
+bool backpressure::poll_loading() {
+  const auto is_loading = [this](std::uint32_t partition) {
+    return us::is_opening(*context_.local_node(), us::seat_key("kv", {partition, partitions_}));
+  };
+  while (loaded_partitions_ < partitions_ && !is_loading(loaded_partitions_)) ++loaded_partitions_;
+  const bool loading = loaded_partitions_ < partitions_;
+  waiting_for_load_ = loading && server_.now() - server_.started_at < loading_grace_period;
+  server_.loading = loading && !waiting_for_load_;
+  return waiting_for_load_;
+}
+
+bool backpressure::may_read(const redis_client& client) const {
+  if (client.protocol.closing()) return true;  // The input is discarded.
+  if (waiting_for_load_) return false;
+  const auto in_flight_max = client.throttled ? options_.in_flight_max / 2 : options_.in_flight_max;
+  if (batcher_.in_flight() > in_flight_max) return false;
+  // Many clients write a whole pipeline before they read a reply. To stop reading from such a
+  // client would cause a deadlock, so reading continues while there is memory.
+  if (client.output_congested()) return input_bytes_ <= options_.input_bytes_max;
+  return !(client.protocol.busy() && client.protocol.input_bytes() > input_pause_bytes);
+}
+
+void backpressure::account_input(redis_client& client) {
+  input_bytes_ -= client.accounted_input_bytes;
+  client.accounted_input_bytes = client.protocol.input_bytes();
+  input_bytes_ += client.accounted_input_bytes;
+}
+
+void backpressure::throttle(redis_client& client) {
+  if (client.throttled || client.protocol.closing()) return;
+  client.throttled = true;
+  throttled_.push_back(client.id);
+  client.socket.pause_reading();
+  schedule_poll();
+}
+
+void backpressure::schedule_poll() {
+  if (std::exchange(poll_scheduled_, true)) return;
+  context_.after(throttle_poll_interval, [this] {
+    poll_scheduled_ = false;
+    std::erase_if(throttled_, [this](client_id id) {
+      auto* client = clients_.find(id);
+      return client == nullptr || try_unthrottle(*client);
+    });
+    if (!throttled_.empty()) schedule_poll();
+  });
+}
+
+/// Returns true if the client is no longer throttled.
+bool backpressure::try_unthrottle(redis_client& client) {
+  clients_.mark_ready(client);
+  if (!may_read(client)) {
+    client.socket.pause_reading();  // The socket may have refused the previous attempt.
+    return false;
+  }
+  client.throttled = !client.socket.resume_reading();
+  return !client.throttled;
+}
+
+}  // namespace kv

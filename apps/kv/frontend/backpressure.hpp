@@ -1,0 +1,61 @@
+#pragma once
+/// Backpressure for Redis clients: decides when the frontend stops reading from a client.
+///
+/// A client is throttled while the node loads its data, while too many requests are in flight, or
+/// while too much of the client's input is waiting. The class owns the list of throttled clients,
+/// which it polls every 2 ms, and the total of all buffered input.
+
+#include "apps/kv/frontend/client_table.hpp"
+#include "apps/kv/frontend/redis_options.hpp"
+#include "apps/kv/frontend/request_batcher.hpp"
+
+#include <vector>
+
+namespace kv {
+
+class backpressure {
+ public:
+  /// Maintains `server.loading`.
+  backpressure(broker_context& context, client_table& clients, const request_batcher& batcher,
+               server_info& server, const redis_options& options, std::uint32_t partitions);
+
+  /// Returns true if the client's commands may be executed now. Otherwise the input stays unparsed,
+  /// and the client becomes ready again later. A draining frontend does not wait for loading.
+  bool admit(redis_client& client, bool draining);
+
+  /// Accounts for input that has arrived, and throttles the client if the input has to wait.
+  /// Call after client_table::mark_ready().
+  void on_input_received(redis_client& client);
+
+  /// Accounts for input that has been parsed, and throttles the client if necessary.
+  void on_input_processed(redis_client& client);
+
+  void on_client_removed(const redis_client& client) {
+    input_bytes_ -= client.accounted_input_bytes;
+  }
+
+  /// Returns true if the total input exceeds its bound and `client` holds a significant share.
+  bool exceeds_input_budget(const redis_client& client) const;
+
+ private:
+  bool poll_loading();
+  bool may_read(const redis_client& client) const;
+  void account_input(redis_client& client);
+  void throttle(redis_client& client);
+  void schedule_poll();
+  bool try_unthrottle(redis_client& client);
+
+  broker_context& context_;
+  client_table& clients_;
+  const request_batcher& batcher_;
+  server_info& server_;
+  const redis_options& options_;
+  std::uint32_t partitions_;
+  std::uint32_t loaded_partitions_ = 0;
+  bool waiting_for_load_ = false;
+  std::vector<client_id> throttled_;
+  bool poll_scheduled_ = false;
+  std::size_t input_bytes_ = 0;  ///< Received and not yet parsed, over all clients.
+};
+
+}  // namespace kv

@@ -1,0 +1,50 @@
+#pragma once
+/// The base class of the Redis broker. It gives the broker's components timers, deferred calls and
+/// CAF's socket functions, without access to the broker's own state.
+
+#include "runtime/caf/counted_broker.hpp"
+#include "runtime/caf/task.hpp"
+#include "runtime/node/context.hpp"
+
+#include <cstdint>
+#include <utility>
+
+namespace kv {
+
+class broker_context : public us::counted_broker {
+ public:
+  broker_context(caf::actor_config& config, us::node_ptr node)
+      : counted_broker(config), node_(std::move(node)) {}
+
+  const us::node_ptr& local_node() const { return node_; }
+
+  /// Returns the number of times that the event loop has resumed this actor.
+  std::uint64_t resume_count() const { return turns(); }
+
+  /// Returns true if CAF has started to poll a socket that was added or triggered at resume count
+  /// `requested_at`. In CAF 0.17, halting or closing the socket earlier leaks the socket.
+  bool polling_started(std::uint64_t requested_at) const { return turns() >= requested_at + 2; }
+
+  /// Returns CAF's object for a connection, or null if the connection is closed.
+  caf::io::scribe* find_scribe(caf::io::connection_handle handle) {
+    auto scribe = by_id(handle);
+    return scribe ? &*scribe : nullptr;
+  }
+
+  /// Runs `f` in this actor after the messages that are already in the mailbox.
+  template <class F>
+  void defer(F f) {
+    send(this, us::task{std::move(f)});
+  }
+
+  /// Runs `f` in this actor after `delay`.
+  template <class F>
+  void after(us::duration delay, F f) {
+    node_->ports.clock->after(delay, caf::actor_cast<caf::actor>(this), us::task{std::move(f)});
+  }
+
+ private:
+  us::node_ptr node_;
+};
+
+}  // namespace kv

@@ -1,0 +1,74 @@
+#pragma once
+/// The life cycle of Redis clients: accepts connections, moves bytes between socket and protocol,
+/// and closes connections.
+///
+/// Each client gets at most one write per message of the broker. A client that shuts down its side
+/// of the connection still gets the replies to all its commands. A client that is closed after an
+/// error can read that error, even while the client is still sending. A client that does not read
+/// its replies is evicted (see redis_options).
+
+#include "apps/kv/frontend/backpressure.hpp"
+#include "apps/kv/frontend/client_table.hpp"
+#include "apps/kv/frontend/scan_scheduler.hpp"
+
+namespace kv {
+
+class client_io {
+ public:
+  /// Maintains the client counts in `server`.
+  client_io(broker_context& context, client_table& clients, backpressure& flow_control,
+            scan_scheduler& scans, server_info& server, const redis_options& options);
+
+  /// Starts accepting clients and checking their timeouts.
+  void start(us::owned_socket listener);
+
+  void on_accepted(caf::io::connection_handle handle);
+  void on_data(const caf::io::new_data_msg& message);
+  void on_transferred(const caf::io::data_transferred_msg& message);
+  void on_closed(caf::io::connection_handle handle);
+
+  /// Writes the output of all dirty clients, and closes the clients that are finished.
+  void flush();
+
+  /// Starts a graceful shutdown: stops listening, and closes each client after its last reply. The
+  /// broker quits when no client is left, or at the latest after the request timeout.
+  void drain();
+  bool draining() const { return draining_; }
+
+ private:
+  void reject_connection(caf::io::connection_handle handle);
+  void write(redis_client& client);
+  void write_detached(redis_client& client);
+  void close_gracefully(redis_client& client);
+  void evict(redis_client& client, const char* reason);
+  void close(redis_client& client);
+  void remove(redis_client& client);
+  void quit_if_drained();
+  void schedule_tick();
+  void tick_attached(redis_client& client);
+  void tick_detached(redis_client& client);
+
+  /// Calls `f` with the client after `delay`, unless the client is gone by then.
+  template <class F>
+  void after(us::duration delay, const redis_client& client, F f) {
+    context_.after(delay, [this, id = client.id, f] {
+      if (auto* found = clients_.find(id)) f(*found);
+    });
+  }
+
+  broker_context& context_;
+  const us::node_context& node_;
+  client_table& clients_;
+  backpressure& backpressure_;
+  scan_scheduler& scans_;
+  server_info& server_;
+  const redis_options& options_;
+  caf::io::accept_handle acceptor_;
+  std::uint64_t last_serial_ = 0;
+  bool draining_ = false;
+  bool limit_logged_ = false;  ///< The log already says that `clients_max` is reached.
+  us::metrics::gauge clients_gauge_;
+  us::metrics::counter evictions_;
+};
+
+}  // namespace kv

@@ -1,0 +1,145 @@
+#include "apps/kv/frontend/client_socket.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <fcntl.h>
+#include <sys/socket.h>
+
+namespace kv {
+
+namespace {
+
+constexpr std::size_t read_size_min = 512;  // The buffer of an idle connection.
+constexpr std::size_t read_size_max = 64u << 10;
+constexpr std::size_t retained_output_bytes = 64u << 10;
+
+}  // namespace
+
+std::optional<std::size_t> send_nonblocking(int descriptor, std::string_view bytes) {
+  for (;;) {
+    const auto sent = ::send(descriptor, bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (sent >= 0) return static_cast<std::size_t>(sent);
+    if (errno == EAGAIN || errno == EWOULDBLOCK) return 0;
+    if (errno != EINTR) return std::nullopt;
+  }
+}
+
+client_socket::client_socket(broker_context& context, caf::io::connection_handle handle)
+    : context_(context), handle_(handle), reading_since_(context.resume_count()) {
+  set_read_size(read_size_min);
+}
+
+void client_socket::set_read_size(std::size_t bytes) {
+  read_size_ = bytes;
+  context_.configure_read(handle_, caf::io::receive_policy::at_most(bytes));
+}
+
+void client_socket::on_received(std::size_t bytes) {
+  active_ = true;
+  if (bytes == read_size_ && read_size_ < read_size_max)
+    set_read_size(std::min(read_size_ * 4, read_size_max));
+}
+
+void client_socket::on_transferred(std::size_t remaining) {
+  write_progress_ = active_ = true;
+  buffered_bytes_ = remaining;
+  if (remaining != 0) return;
+  context_.ack_writes(handle_, false);
+  flushing_scribe_.reset();
+}
+
+bool client_socket::send(std::string& output) {
+  std::string_view unsent = output;
+  if (buffered_bytes_ == 0) {
+    const auto sent = send_nonblocking(descriptor(), output);
+    if (!sent) return false;
+    unsent.remove_prefix(*sent);
+  }
+  if (!unsent.empty()) {
+    if (buffered_bytes_ == 0) {
+      context_.ack_writes(handle_, true);
+      if (auto* scribe = context_.find_scribe(handle_)) flushing_scribe_.reset(scribe);
+      write_progress_ = true;  // The client gets a full second before it counts as stalled.
+    }
+    context_.write(handle_, unsent.size(), unsent.data());
+    context_.flush(handle_);
+    buffered_bytes_ += unsent.size();
+  }
+  output.clear();
+  if (output.capacity() > retained_output_bytes) output.shrink_to_fit();
+  return true;
+}
+
+client_socket::send_result client_socket::send_detached(std::string& output) {
+  // The replies in CAF's buffer must go out first.
+  if (flushing_scribe_ && !flushing_scribe_->unique()) return send_result::would_block;
+  flushing_scribe_.reset();
+  const auto sent = send_nonblocking(duplicate_.get(), output);
+  if (!sent) return send_result::broken;
+  output.erase(0, *sent);
+  if (*sent > 0) stalled_seconds_ = 0;
+  return output.empty() ? send_result::complete : send_result::would_block;
+}
+
+void client_socket::pause_reading() {
+  if (paused_at_ || state_ == state::detached || !context_.polling_started(reading_since_)) return;
+  paused_at_ = context_.resume_count();
+  context_.halt(handle_);
+}
+
+bool client_socket::resume_reading() {
+  if (!paused_at_) return true;
+  if (*paused_at_ == context_.resume_count()) return false;
+  paused_at_.reset();
+  if (state_ == state::detached) return true;
+  reading_since_ = context_.resume_count();
+  context_.trigger(handle_);
+  return true;
+}
+
+void client_socket::shrink_read_buffer() {
+  if (read_size_ <= read_size_min) return;
+  set_read_size(read_size_min);
+  if (auto* scribe = context_.find_scribe(handle_)) {
+    scribe->rd_buf().resize(read_size_min);
+    scribe->rd_buf().shrink_to_fit();
+  }
+}
+
+bool client_socket::detach() {
+  duplicate_ = us::owned_socket{::fcntl(descriptor(), F_DUPFD_CLOEXEC, 0)};
+  if (!duplicate_) return false;
+  buffered_bytes_ = 0;
+  state_ = state::detached;
+  return true;
+}
+
+void client_socket::begin_linger() {
+  state_ = state::lingering;
+  active_ = true;
+  stalled_seconds_ = 0;
+  (void)::shutdown(descriptor(), SHUT_WR);
+}
+
+void client_socket::discard_unsent() {
+  const int socket = state_ == state::detached ? duplicate_.get() : descriptor();
+  const linger reset{1, 0};
+  (void)::setsockopt(socket, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+  if (flushing_scribe_) (void)::shutdown(socket, SHUT_RDWR);  // Makes CAF's next write fail.
+}
+
+bool client_socket::close() {
+  if (state_ == state::detached) return true;  // The destructor closes the duplicate.
+  if (!context_.polling_started(reading_since_)) return false;
+  context_.close(handle_);
+  return true;
+}
+
+std::uint32_t client_socket::count_stalled_second() {
+  const bool progressed =
+      state_ == state::open && (std::exchange(write_progress_, false) || buffered_bytes_ == 0);
+  stalled_seconds_ = progressed ? 0 : stalled_seconds_ + 1;
+  return stalled_seconds_;
+}
+
+}  // namespace kv

@@ -1,0 +1,100 @@
+#pragma once
+/// The socket of one Redis client: adaptive read size, pausing, writing, and the ways to close.
+///
+/// Replies go directly to the socket. Only the bytes that the socket does not accept go through
+/// CAF's write buffer.
+///
+/// In CAF 0.17, starting or stopping to read takes effect after the actor's current resume, and a
+/// second request before then undoes the first only partly. A stop or close directly after a start
+/// leaves the socket open and unread forever. This class refuses such requests, and the caller
+/// retries later.
+
+#include "apps/kv/frontend/broker_context.hpp"
+#include "runtime/live/socket.hpp"
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace kv {
+
+/// Sends without blocking. Returns the number of bytes sent, or nullopt if the socket is broken.
+std::optional<std::size_t> send_nonblocking(int descriptor, std::string_view bytes);
+
+class client_socket {
+ public:
+  enum class state : std::uint8_t {
+    open,
+    /// The server has shut down its side and discards input (lingering close).
+    lingering,
+    /// The client has shut down its side and CAF has released the socket. Replies go to a duplicate
+    /// of the descriptor.
+    detached,
+  };
+  enum class send_result { complete, would_block, broken };
+
+  /// Starts reading from an accepted connection.
+  client_socket(broker_context& context, caf::io::connection_handle handle);
+
+  state current_state() const { return state_; }
+  /// Returns the number of reply bytes in CAF's write buffer.
+  std::size_t buffered_bytes() const { return buffered_bytes_; }
+
+  /// Records a read of `bytes`. A read that fills the buffer enlarges the buffer.
+  void on_received(std::size_t bytes);
+  /// Records that CAF has written some bytes and still holds `remaining` bytes.
+  void on_transferred(std::size_t remaining);
+
+  /// Sends or buffers all of `output` and clears it. Returns false if the socket is broken.
+  [[nodiscard]] bool send(std::string& output);
+  /// Sends a prefix of `output` on a detached socket and erases that prefix. No event follows
+  /// `would_block`, so the caller must poll.
+  send_result send_detached(std::string& output);
+
+  /// Stops reading if CAF allows that now.
+  void pause_reading();
+  /// Resumes reading. Returns false if the caller must retry later.
+  bool resume_reading();
+  /// Returns the read buffer to its initial size.
+  void shrink_read_buffer();
+
+  /// Enters the state `detached`. Returns false if the descriptor cannot be duplicated.
+  bool detach();
+  /// Enters the state `lingering`.
+  void begin_linger();
+  /// Makes close() reset the connection and discard unsent bytes.
+  void discard_unsent();
+  /// Closes the socket. Returns false if the caller must retry later.
+  [[nodiscard]] bool close();
+
+  /// Returns true if the client has sent or read bytes since the last clear_activity().
+  bool active() const { return active_; }
+  /// Clears the flag that active() reports and returns its previous value.
+  bool clear_activity() { return std::exchange(active_, false); }
+  /// Advances the stall timer; called once per second. Returns the seconds for which an open socket
+  /// has accepted none of the buffered replies, a detached socket has accepted no bytes, or a
+  /// lingering socket has lingered.
+  std::uint32_t count_stalled_second();
+
+ private:
+  /// In CAF 0.17, the id of a handle is the file descriptor.
+  int descriptor() const { return static_cast<int>(handle_.id()); }
+  void set_read_size(std::size_t bytes);
+
+  broker_context& context_;
+  caf::io::connection_handle handle_;
+  state state_ = state::open;
+  us::owned_socket duplicate_;  ///< Valid in the state `detached`.
+  std::size_t read_size_ = 0;
+  std::uint64_t reading_since_;             ///< A resume count.
+  std::optional<std::uint64_t> paused_at_;  ///< A resume count; set while reading is paused.
+  std::size_t buffered_bytes_ = 0;
+  /// Set while CAF buffers replies. CAF drops its own references once the replies are written.
+  caf::io::scribe_ptr flushing_scribe_;
+  std::uint32_t stalled_seconds_ = 0;
+  bool write_progress_ = true;  ///< The client has read replies in the current second.
+  bool active_ = true;
+};
+
+}  // namespace kv

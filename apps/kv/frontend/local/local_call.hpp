@@ -1,0 +1,41 @@
+#pragma once
+/// One invocation of a local command. Only the implementations in this folder use this header.
+
+#include "apps/kv/frontend/local/local_commands.hpp"
+
+namespace kv {
+
+struct local_call {
+  std::span<const std::string_view> arguments;
+  session& client;
+  const server_info& server;
+  resp_writer& writer;
+  after_reply next = after_reply::keep_open;
+};
+
+using local_handler = void (*)(local_call&);
+
+/// A variant of a command that the first argument selects, such as CLIENT SETNAME.
+struct subcommand {
+  std::string_view name;  ///< In upper case.
+  int arity;              ///< Includes the command's name. A negative value is a minimum.
+  local_handler run;
+};
+
+/// Runs the subcommand that the call names, or replies with the same error as Redis.
+void run_subcommand(local_call& c, std::string_view parent, std::span<const subcommand> known);
+
+namespace local_commands {
+// client_commands.cpp
+void hello(local_call& c);
+void client(local_call& c);
+// introspection_commands.cpp
+void command(local_call& c);
+// script_commands.cpp
+void script(local_call& c);
+// server_commands.cpp
+void info(local_call& c);
+void config(local_call& c);
+}  // namespace local_commands
+
+}  // namespace kv

@@ -1,0 +1,134 @@
+#include "apps/kv/frontend/local/local_commands.hpp"
+
+#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/numbers.hpp"
+#include "apps/kv/frontend/local/local_call.hpp"
+
+#include <algorithm>
+#include <limits>
+
+namespace kv {
+
+namespace {
+
+void ping(local_call& c) {
+  if (c.arguments.size() > 2) return c.writer.error(wrong_arity_text("ping"));
+  if (c.arguments.size() == 2) return c.writer.bulk(c.arguments[1]);
+  c.writer.simple("PONG");
+}
+
+void echo(local_call& c) {
+  c.writer.bulk(c.arguments[1]);
+}
+
+/// Accepts any password for the default user, which is the only user.
+void auth(local_call& c) {
+  if (c.arguments.size() > 3) return c.writer.error(text::syntax);
+  if (c.arguments.size() == 2)
+    return c.writer.error(
+        "ERR AUTH <password> called without any password configured for the default user. Are you "
+        "sure your configuration is correct?");
+  if (c.arguments[1] != "default")
+    return c.writer.error("WRONGPASS invalid username-password pair or user is disabled.");
+  c.writer.ok();
+}
+
+void select(local_call& c) {
+  const auto number = parse_integer(c.arguments[1]);
+  c.client.record_change(session_settings::database, number == 0);
+  if (!number) return c.writer.error(text::not_integer);
+  if (*number > std::numeric_limits<int>::max() || *number < std::numeric_limits<int>::min())
+    return c.writer.error(
+        "ERR value is out of range, value must between -2147483648 and 2147483647");
+  if (*number != 0) return c.writer.error("ERR DB index is out of range");
+  c.writer.ok();
+}
+
+void quit(local_call& c) {
+  c.writer.ok();
+  c.next = after_reply::close;
+}
+
+void reset(local_call& c) {
+  c.client.name.clear();
+  static_cast<session_settings&>(c.client) = {};
+  c.client.reads = c.server.default_reads;
+  c.client.open_transaction.reset();
+  c.client.watched = {};
+  c.writer.simple("RESET");
+}
+
+void multi(local_call& c) {
+  if (c.client.open_transaction) return c.writer.error("ERR MULTI calls can not be nested");
+  c.client.open_transaction = std::make_unique<transaction>();
+  c.writer.ok();
+}
+
+void discard(local_call& c) {
+  if (!c.client.open_transaction) return c.writer.error("ERR DISCARD without MULTI");
+  c.client.open_transaction.reset();
+  c.client.watched = {};
+  c.writer.ok();
+}
+
+void unwatch(local_call& c) {
+  c.client.watched = {};
+  c.writer.ok();
+}
+
+struct local_command_entry {
+  std::string_view name;
+  local_handler run;
+};
+constexpr local_command_entry local_command_table[] = {
+    {"ping", ping},
+    {"echo", echo},
+    {"hello", local_commands::hello},
+    {"auth", auth},
+    {"select", select},
+    {"command", local_commands::command},
+    {"client", local_commands::client},
+    {"info", local_commands::info},
+    {"config", local_commands::config},
+    {"quit", quit},
+    {"reset", reset},
+    {"multi", multi},
+    {"discard", discard},
+    {"unwatch", unwatch},
+    {"script", local_commands::script},
+};
+
+}  // namespace
+
+after_reply execute_local_command(const command& spec, std::span<const std::string_view> arguments,
+                                  session& client, const server_info& server, resp_writer& writer) {
+  const auto* match =
+      std::find_if(std::begin(local_command_table), std::end(local_command_table),
+                   [&](const local_command_entry& each) { return each.name == spec.name; });
+  if (match == std::end(local_command_table)) {
+    writer.error(unknown_command_text(arguments));
+    return after_reply::keep_open;
+  }
+  local_call c{arguments, client, server, writer};
+  match->run(c);
+  return c.next;
+}
+
+void run_subcommand(local_call& c, std::string_view parent, std::span<const subcommand> known) {
+  const auto name = c.arguments[1];
+  for (const auto& each : known) {
+    if (!same_word(name, each.name)) continue;
+    const auto count = static_cast<int>(c.arguments.size());
+    if (each.arity >= 0 ? count == each.arity : count >= -each.arity) return each.run(c);
+    std::string full = std::string{parent} + "|" + std::string{each.name};
+    std::transform(full.begin(), full.end(), full.begin(), [](char letter) {
+      return letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
+    });
+    return c.writer.error(wrong_arity_text(full));
+  }
+  const auto shown = name.substr(0, std::min<std::size_t>(name.find('\0'), 128));
+  c.writer.error("ERR unknown subcommand '" + std::string{shown} + "'. Try " + std::string{parent} +
+                 " HELP.");
+}
+
+}  // namespace kv

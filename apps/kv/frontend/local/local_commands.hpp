@@ -1,0 +1,44 @@
+#pragma once
+/// Local commands: the commands that the frontend executes without the service, such as PING,
+/// HELLO, CLIENT and INFO. The functions do no I/O and read the server's state from `server_info`.
+
+#include "apps/kv/commands/commands.hpp"
+#include "apps/kv/frontend/protocol/session.hpp"
+#include "apps/kv/resp/resp_writer.hpp"
+#include "apps/kv/scripts/known_scripts.hpp"
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace kv {
+
+/// The state of one frontend, as local commands report it.
+struct server_info {
+  std::string node;
+  std::string cluster;
+  std::string listen_address;
+  std::uint16_t port = 0;
+  std::size_t clients_max = 10'000;
+  std::size_t clients = 0;
+  std::uint64_t connections_total = 0;
+  std::uint64_t commands_total = 0;
+  us::time_point started_at{};
+  us::read_policy default_reads;  ///< Applies to new connections and after RESET.
+  bool loading = false;  ///< The node is still loading its data and rejects commands on keys.
+  std::shared_ptr<sent_scripts> scripts = std::make_shared<sent_scripts>();
+  std::function<us::time_point()> now = [] { return us::time_point{}; };
+  /// Calls its argument with the session of every connection.
+  std::function<void(const std::function<void(const session&)>&)> for_each_session;
+};
+
+enum class after_reply { keep_open, close };
+
+/// Executes a command whose `run` is null and writes the reply. The caller has checked the arity.
+after_reply execute_local_command(const command& spec, std::span<const std::string_view> arguments,
+                                  session& client, const server_info& server, resp_writer& writer);
+
+}  // namespace kv

@@ -1,0 +1,52 @@
+#include "apps/kv/frontend/protocol/command_reader.hpp"
+
+namespace kv {
+
+namespace {
+
+/// The capacity that an active connection keeps between commands.
+constexpr std::size_t retained_input_bytes = 64u << 10;
+
+}  // namespace
+
+resp_parser::result command_reader::next() {
+  const std::span<char> input{input_.data() + parsed_, unparsed_bytes()};
+  const auto result = parser_.next(input);
+  parsed_ += parser_.consumed();
+  if (result == resp_parser::result::incomplete) may_have_command_ = false;
+  if (result != resp_parser::result::command) return result;
+  arguments_.clear();
+  for (std::size_t i = 0; i < parser_.count(); ++i)
+    arguments_.push_back(parser_.argument(input, i));
+  return result;
+}
+
+void command_reader::reserve_for_command() {
+  const auto needed = parsed_ + parser_.expected();
+  if (needed <= input_.capacity() || needed <= retained_input_bytes) return;
+  if (input_.size() >= needed / 8) input_.reserve(needed);
+}
+
+void command_reader::release_parsed() {
+  arguments_.clear();
+  if (unparsed_bytes() > 0) {
+    // Moving the rest only when it is shorter than the parsed prefix keeps long pipelines linear.
+    if (parsed_ > unparsed_bytes()) {
+      input_.erase(0, parsed_);
+      parsed_ = 0;
+    }
+    return;
+  }
+  parsed_ = 0;
+  input_.clear();
+  if (input_.capacity() > retained_input_bytes) input_.shrink_to_fit();
+}
+
+void command_reader::shrink() {
+  release_parsed();
+  parser_.shrink();
+  if (input_.empty()) input_.shrink_to_fit();
+  arguments_.shrink_to_fit();
+}
+
+}  // namespace kv

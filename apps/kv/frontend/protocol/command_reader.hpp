@@ -1,0 +1,55 @@
+#pragma once
+/// Buffers the bytes of one client and splits them into commands, without copying the arguments.
+
+#include "apps/kv/resp/resp_parser.hpp"
+#include "messages/memory.hpp"
+
+#include <span>
+#include <string_view>
+#include <vector>
+
+namespace kv {
+
+class command_reader {
+ public:
+  /// Appends received bytes. Invalidates all arguments.
+  void append(std::span<const char> bytes) {
+    input_.append(bytes.data(), bytes.size());
+    may_have_command_ = true;
+  }
+
+  /// Parses the next command into arguments(). The views of earlier commands stay valid.
+  resp_parser::result next();
+
+  /// Returns the arguments of the last command. The caller may replace them.
+  std::span<std::string_view> arguments() { return arguments_; }
+  /// Returns the number of bytes that the last next() consumed.
+  std::size_t consumed_bytes() const { return parser_.consumed(); }
+  /// Returns the error reply after next() has failed.
+  decltype(auto) error() const { return parser_.error(); }
+
+  /// Returns false if next() has found the input incomplete and no bytes have arrived since.
+  bool may_have_command() const { return may_have_command_; }
+  std::size_t unparsed_bytes() const { return input_.size() - parsed_; }
+  std::size_t capacity() const { return input_.capacity(); }
+
+  /// Reserves space for the whole of a large incomplete command, to avoid repeated reallocation.
+  /// An announced size alone reserves nothing: an eighth of the bytes must have arrived.
+  /// Invalidates all arguments.
+  void reserve_for_command();
+
+  /// Discards the parsed input. Invalidates all arguments.
+  void release_parsed();
+
+  /// Like release_parsed(), and also frees unused memory.
+  void shrink();
+
+ private:
+  resp_parser parser_;
+  us::kept_string input_;
+  std::size_t parsed_ = 0;  ///< The length of the parsed prefix of `input_`.
+  std::vector<std::string_view> arguments_;
+  bool may_have_command_ = false;
+};
+
+}  // namespace kv

@@ -1,0 +1,258 @@
+#include "apps/kv/frontend/protocol/connection.hpp"
+
+#include "apps/kv/commands/call.hpp"
+
+#include <kj/exception.h>
+
+#include <utility>
+
+namespace kv {
+
+namespace {
+
+using reply_mode = session_settings::reply_mode;
+
+/// Detects cross-protocol scripting: the body of a browser's HTTP request must not be executed.
+bool is_http_request(std::string_view name) {
+  return same_word(name, "POST") || same_word(name, "HOST:");
+}
+
+std::string rejected_setting_error(unsigned rejected) {
+  const char* name = (rejected & session_settings::database) != 0           ? "SELECT"
+                     : (rejected & session_settings::acknowledge_mode) != 0 ? "CLIENT ACKNOWLEDGE"
+                                                                            : "CLIENT READS";
+  return "ERR not executed: " + std::string{name} +
+         " was refused before it. Send one that is taken, or RESET";
+}
+
+bool may_have_large_reply(const command& spec) {
+  return (spec.flags & command::write) == 0 || spec.name.starts_with("get");
+}
+
+}  // namespace
+
+bool connection::batch_full() const {
+  return replies_.size() >= batch_commands_max || batch_bytes_ >= batch_bytes_max ||
+         replies_.expected_bytes() >= batch_bytes_max ||
+         replies_.output().size() >= output_pause_bytes;
+}
+
+std::size_t connection::process_input(const server_info& server, const submit_function& submit) {
+  std::size_t count = 0;
+  if (busy()) return count;
+  batch_bytes_ = 0;
+  while (!closing() && !batch_full()) {
+    const auto result = reader_.next();
+    batch_bytes_ += reader_.consumed_bytes();
+    if (result == resp_parser::result::incomplete) {
+      // Reserving moves the input, into which the arguments of submitted commands point.
+      if (count == 0) reader_.reserve_for_command();
+      break;
+    }
+    if (result == resp_parser::result::failed) {
+      state_ = state::protocol_error;
+      reply_error(reader_.error());
+      break;
+    }
+    ++count;
+    if (!dispatch(server, submit)) break;
+  }
+  return count;
+}
+
+bool connection::dispatch(const server_info& server, const submit_function& submit) {
+  if (session_.replies == reply_mode::skip_next) session_.replies = reply_mode::skip;
+  const auto arguments = reader_.arguments();
+  const auto* spec = current_command_ = find_command(arguments[0]);
+  bool more = true;
+  if (spec == nullptr && is_http_request(arguments[0]))
+    state_ = state::protocol_error;
+  else if (spec == nullptr)
+    reject(unknown_command_text(arguments));
+  else if (spec->takes(arguments.size()))
+    more = dispatch_valid(*spec, server, submit);
+  else if (spec->name == "exec")
+    abort_transaction(wrong_arity_text(spec->name));
+  else
+    reject(wrong_arity_text(spec->name));
+  if (session_.replies == reply_mode::skip) session_.replies = reply_mode::all;
+  return more && !closing();
+}
+
+/// Dispatches a known command that has the right number of arguments.
+bool connection::dispatch_valid(const command& spec, const server_info& server,
+                                const submit_function& submit) {
+  const bool needs_service = spec.run != nullptr;
+  const bool bypasses_transaction = (spec.flags & command::at_once) != 0;
+  if (needs_service && session_.rejected_settings != 0) {
+    reject(rejected_setting_error(session_.rejected_settings));
+  } else if (needs_service && server.loading) {
+    reject(text::loading);
+  } else if ((spec.flags & command::counted_keys) != 0 && !resolve_script(spec, server)) {
+    return true;
+  } else if (session_.open_transaction && !bypasses_transaction) {
+    add_to_transaction(spec, server);
+  } else if (needs_service) {
+    if (bypasses_transaction) return dispatch_watch(submit);
+    (void)submit_command({.may_be_large = may_have_large_reply(spec),
+                          .read_only = (spec.flags & command::readonly) != 0},
+                         submit);
+    // The batch ends where a later command could overtake this command: a read from the local
+    // replica could overtake a write at the leader, and any command could overtake a scan.
+    return session_.reads.who == us::read_policy::kind::linearizable &&
+           (spec.flags & (command::walk | command::piece)) == 0;
+  } else if (spec.name == "exec") {
+    execute_transaction(submit);
+  } else {
+    return dispatch_local(spec, server);
+  }
+  return true;
+}
+
+/// Ends the batch if the command changes the submit options while commands are in flight, because
+/// requests with different options may overtake each other.
+bool connection::dispatch_local(const command& spec, const server_info& server) {
+  const auto options_before = std::tuple{session_.acknowledge, session_.reads};
+  auto& buffer = replies_.buffer_for_immediate_reply();
+  const auto size_before = buffer.size();
+  resp_writer writer{buffer, session_.resp3};
+  const auto next = execute_local_command(spec, reader_.arguments(), session_, server, writer);
+  if (next == after_reply::close) begin_close();
+  if (replies_suppressed()) buffer.resize(size_before);
+  return std::tuple{session_.acknowledge, session_.reads} == options_before || !busy();
+}
+
+/// A submitted WATCH ends the batch, because the next EXEC needs the revisions in the reply.
+bool connection::dispatch_watch(const submit_function& submit) {
+  if (session_.open_transaction) {
+    reply_error("ERR WATCH inside MULTI is not allowed");
+    return true;
+  }
+  const auto keys = reader_.arguments().subspan(1);
+  pending_watch_keys_.assign(keys.begin(), keys.end());
+  for (const auto& key : pending_watch_keys_)
+    if (!session_.watched.add(key)) {
+      reply_error("ERR too many keys are watched");
+      return true;
+    }
+  return !submit_command({.is_watch = true}, submit);
+}
+
+/// Rewrites EVAL and EVALSHA to EVALSHA with the canonical digest, which every node knows.
+/// Rejects an unknown script and returns false, so that no transaction is executed partially.
+bool connection::resolve_script(const command& spec, const server_info& server) {
+  const auto arguments = reader_.arguments();
+  const bool has_source = spec.name == "eval";
+  const auto* script =
+      has_source ? server.scripts->add(arguments[1]) : server.scripts->find(arguments[1]);
+  if (script == nullptr) {
+    reject(has_source ? text::no_lua : text::no_script);
+    return false;
+  }
+  arguments[0] = "EVALSHA";
+  arguments[1] = script->digest;
+  return true;
+}
+
+/// Returns false if `submit` returned an error, which is then the reply.
+bool connection::submit_command(reply_context context, const submit_function& submit) {
+  if (const char* error = submit(replies_.size(), reader_.arguments(), context.executed.get())) {
+    reply_error(error);
+    return false;
+  }
+  context.resp3 = session_.resp3;
+  context.suppressed = replies_suppressed();
+  replies_.add_pending(std::move(context));
+  return true;
+}
+
+void connection::complete(std::uint32_t index, Answer::Reader reply) {
+  const auto write = [&](resp_writer& writer) {
+    const auto size_before = writer.out().size();
+    try {
+      const auto& context = replies_.context(index);
+      if (context.is_watch)
+        record_watch_revisions(reply, writer);
+      else if (context.executed)
+        context.executed->write(reply, writer);
+      else
+        writer.answer(reply);
+    } catch (const kj::Exception&) {
+      writer.out().resize(size_before);
+      writer.error(text::unreadable);
+    }
+  };
+  replies_.complete(index, std::cref(write));  // With cref, std::function does not allocate.
+}
+
+/// After an error reply the keys have no revision, and EXEC treats them as changed.
+void connection::record_watch_revisions(Answer::Reader reply, resp_writer& writer) {
+  if (!reply.isArray() || reply.getArray().size() != pending_watch_keys_.size())
+    return writer.answer(reply);
+  unsigned i = 0;
+  for (const auto& key : pending_watch_keys_)
+    session_.watched.mark(key, reply.getArray()[i++].getInteger());
+  writer.ok();
+}
+
+void connection::add_to_transaction(const command& spec, const server_info& server) {
+  bool added = false;
+  if (spec.run != nullptr) {
+    added = session_.open_transaction->add(reader_.arguments());
+  } else {
+    // A local command is executed now, before EXEC, so the command must not change the settings.
+    std::string reply;
+    resp_writer writer{reply, session_.resp3};
+    const session_settings before = session_;
+    auto watched = session_.watched;
+    (void)execute_local_command(spec, reader_.arguments(), session_, server, writer);
+    session_.watched = std::move(watched);
+    if (std::exchange(static_cast<session_settings&>(session_), before) != before)
+      return reject("ERR Command not allowed inside a transaction");
+    if (reply.starts_with('-')) return reject(std::string_view{reply}.substr(1, reply.size() - 3));
+    added = session_.open_transaction->add_answered(reply);
+  }
+  if (!added)
+    return reject("ERR a transaction may have " + std::to_string(limits::command_bytes) + " bytes");
+  if (!replies_suppressed())
+    resp_writer{replies_.buffer_for_immediate_reply(), session_.resp3}.simple("QUEUED");
+}
+
+void connection::execute_transaction(const submit_function& submit) {
+  if (!session_.open_transaction) return reply_error("ERR EXEC without MULTI");
+  auto executed = std::move(session_.open_transaction);
+  executed->watch(std::exchange(session_.watched, {}));
+  if (executed->spoilt())
+    return reply_error("EXECABORT Transaction discarded because of previous errors.");
+  batch_bytes_ += executed->bytes();
+  (void)submit_command({.may_be_large = true, .executed = std::move(executed)}, submit);
+}
+
+void connection::abort_transaction(std::string_view reason) {
+  session_.open_transaction.reset();
+  session_.watched = {};
+  reply_error("EXECABORT Transaction discarded because of: " +
+              std::string{reason.substr(reason.find(' ') + 1)});
+}
+
+/// Replies with an error and makes the EXEC of an open transaction fail.
+void connection::reject(std::string_view error) {
+  if (session_.open_transaction) session_.open_transaction->spoil();
+  reply_error(error);
+}
+
+void connection::reply_error(std::string_view error) {
+  if (!replies_suppressed())
+    resp_writer{replies_.buffer_for_immediate_reply(), session_.resp3}.error(error);
+}
+
+bool connection::replies_suppressed() const {
+  return session_.replies == reply_mode::none || session_.replies == reply_mode::skip;
+}
+
+void connection::shrink() {
+  reader_.shrink();
+  replies_.shrink();
+}
+
+}  // namespace kv

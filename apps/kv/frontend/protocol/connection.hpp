@@ -1,0 +1,111 @@
+#pragma once
+/// The Redis protocol state machine of one client (sans I/O: no socket, actor or clock).
+///
+/// The connection takes commands from its `command_reader`, executes local commands, and submits
+/// the other commands in batches. At most one batch is in flight, so the commands of a connection
+/// are never reordered. The `reply_queue` keeps the replies in command order. The commands between
+/// MULTI and EXEC wait in the session and are submitted as one request.
+///
+/// After QUIT or a protocol error, closing() is true: the caller writes the output and then closes
+/// the socket.
+
+#include "apps/kv/frontend/local/local_commands.hpp"
+#include "apps/kv/frontend/protocol/command_reader.hpp"
+#include "apps/kv/frontend/protocol/reply_queue.hpp"
+#include "apps/kv/frontend/protocol/session.hpp"
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace kv {
+
+class connection {
+ public:
+  /// The limits of one batch. The byte limit applies to the commands and, separately, to the
+  /// expected size of the replies. A batch always has room for one command.
+  static constexpr std::size_t batch_commands_max = 1024;
+  static constexpr std::size_t batch_bytes_max = 8u << 20;
+  /// No command is processed while this much output is unsent.
+  static constexpr std::size_t output_pause_bytes = 1u << 20;
+
+  /// Submits a command, whose reply belongs in slot `index`. `executed` is the transaction if the
+  /// command is EXEC, and otherwise null. Both stay valid until release_input(). The function
+  /// returns null, or an error that becomes the reply.
+  using submit_function =
+      std::function<const char*(std::uint32_t index, std::span<const std::string_view> arguments,
+                                const transaction* executed)>;
+
+  explicit connection(session initial) : session_(std::move(initial)) {}
+
+  session& client_session() { return session_; }
+  reply_queue& replies() { return replies_; }
+
+  /// Buffers bytes from the client. Discards them if the connection is closing.
+  void receive(std::span<const char> bytes) {
+    if (!closing()) reader_.append(bytes);
+  }
+
+  /// Processes the next batch of commands. Does nothing while busy().
+  /// @returns the number of commands, including local and rejected commands.
+  std::size_t process_input(const server_info& server, const submit_function& submit);
+
+  /// Returns the command that is being submitted. Valid only inside the submit function.
+  const command& current_command() const { return *current_command_; }
+
+  /// Discards the input of the submitted commands and invalidates their arguments.
+  void release_input() { reader_.release_parsed(); }
+
+  /// Completes slot `index` with the service's reply. Slots may complete in any order.
+  void complete(std::uint32_t index, Answer::Reader reply);
+
+  /// Returns true while a batch is in flight.
+  bool busy() const { return replies_.has_pending(); }
+  /// Returns true if process_input() may find another command.
+  bool has_input() const { return reader_.may_have_command() && !closing(); }
+  std::size_t input_bytes() const { return reader_.unparsed_bytes(); }
+
+  /// Stops accepting input. Pending replies are still delivered.
+  void begin_close() {
+    if (state_ == state::open) state_ = state::closing;
+  }
+  bool closing() const { return state_ != state::open; }
+  bool has_protocol_error() const { return state_ == state::protocol_error; }
+
+  /// Frees unused memory.
+  void shrink();
+  std::size_t allocated_bytes() const { return reader_.capacity() + replies_.output().capacity(); }
+
+ private:
+  enum class state : std::uint8_t { open, closing, protocol_error };
+
+  // The functions that dispatch a command return false if the command ends the batch.
+  bool dispatch(const server_info& server, const submit_function& submit);
+  bool dispatch_valid(const command& spec, const server_info& server,
+                      const submit_function& submit);
+  bool dispatch_local(const command& spec, const server_info& server);
+  bool dispatch_watch(const submit_function& submit);
+
+  bool batch_full() const;
+  bool resolve_script(const command& spec, const server_info& server);
+  bool submit_command(reply_context context, const submit_function& submit);
+  void record_watch_revisions(Answer::Reader reply, resp_writer& writer);
+  void add_to_transaction(const command& spec, const server_info& server);
+  void execute_transaction(const submit_function& submit);
+  void abort_transaction(std::string_view reason);
+  void reject(std::string_view error);
+  void reply_error(std::string_view error);
+  bool replies_suppressed() const;
+
+  session session_;
+  command_reader reader_;
+  reply_queue replies_;
+  const command* current_command_ = nullptr;
+  std::size_t batch_bytes_ = 0;                  ///< The size of the commands in this batch.
+  std::vector<std::string> pending_watch_keys_;  ///< The keys of the WATCH in flight.
+  state state_ = state::open;
+};
+
+}  // namespace kv

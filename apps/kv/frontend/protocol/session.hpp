@@ -1,0 +1,66 @@
+#pragma once
+/// The state that a Redis client has built up on one connection: settings, names, the open
+/// transaction, and the position for session consistency.
+
+#include "actors/client/partitioned_client.hpp"
+#include "apps/kv/commands/transaction.hpp"
+#include "runtime/service/submit_options.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+namespace kv {
+
+/// The settings that determine how the commands of a connection are executed and replied to.
+struct session_settings {
+  /// CLIENT REPLY. `skip_next` becomes `skip` for the duration of the next command.
+  enum class reply_mode : std::uint8_t { all, none, skip_next, skip };
+  /// The bits of `rejected_settings`.
+  enum setting : std::uint8_t { database = 1, acknowledge_mode = 2, read_mode = 4 };
+
+  bool resp3 = false;
+  reply_mode replies = reply_mode::all;
+  /// CLIENT ACKNOWLEDGE. With nullopt, the service's configuration applies.
+  std::optional<us::acknowledgement> acknowledge;
+  /// CLIENT READS: the consistency of read-only commands.
+  us::read_policy reads;
+  /// The settings whose last change was rejected. Commands that the client has pipelined behind the
+  /// change expect another database or durability, so no command is executed while a bit is set.
+  unsigned rejected_settings = 0;
+
+  /// Records whether the last change of a setting was accepted.
+  void record_change(setting changed, bool accepted) {
+    rejected_settings =
+        accepted ? rejected_settings & ~unsigned{changed} : rejected_settings | changed;
+  }
+
+  friend bool operator==(const session_settings&, const session_settings&) = default;
+};
+
+struct session : session_settings {
+  std::uint64_t id = 0;
+  std::string peer;  ///< For example "127.0.0.1:50568".
+  us::time_point connected_at{};
+  std::string name;     ///< CLIENT SETNAME
+  std::string library;  ///< CLIENT SETINFO
+  std::string library_version;
+  std::unique_ptr<transaction> open_transaction;  ///< Set between MULTI and EXEC.
+  watched_keys watched;
+  us::log_index seen_index;   ///< The highest log index that a reply has reflected.
+  std::string seen_versions;  ///< The equivalent for multi-writer patterns: see us::outcome::seen.
+
+  /// Advances the session's position to include `reply` (read-your-writes and monotonic reads).
+  void observe(const us::outcome& reply) {
+    seen_index = std::max(seen_index, reply.index);
+    if (seen_versions == reply.seen) return;  // True for all but the first reply of a batch.
+    // A bounded-staleness read carries the session's versions, so its reply already covers them.
+    const bool covers_session = reply.age && reads.who == us::read_policy::kind::bounded;
+    seen_versions =
+        covers_session ? std::string{reply.seen} : us::seen_by_both(seen_versions, reply.seen);
+  }
+};
+
+}  // namespace kv

@@ -1,0 +1,188 @@
+#include "apps/kv/frontend/redis_broker.hpp"
+
+#include "apps/kv/commands/call.hpp"
+#include "runtime/node/node_actor.hpp"
+
+namespace kv {
+
+namespace {
+
+constexpr char cross_partition_error[] =
+    "CROSSSLOT Keys in request don't hash to the same slot: they are in different partitions; with "
+    "the same {...} in them they are not";
+constexpr char draining_error[] = "TRYAGAIN this node is stopping; the command was not executed";
+
+/// Writes the reply for `outcome` into a slot of `protocol`.
+void complete_slot(connection& protocol, std::uint32_t slot, const us::outcome& outcome) {
+  auto& replies = protocol.replies();
+  if (outcome.kind != us::outcome_kind::done)
+    return replies.fail(slot, error_reply_for(outcome, replies.context(slot).read_only));
+  protocol.client_session().observe(outcome);
+  try {
+    const auto words = us::as_words(outcome.reply);
+    capnp::FlatArrayMessageReader reader{words, us::reader_options(words.size())};
+    protocol.complete(slot, reader.getRoot<Answer>());
+  } catch (const kj::Exception&) {
+    replies.fail(slot, text::unreadable);
+  }
+}
+
+}  // namespace
+
+redis_broker::redis_broker(caf::actor_config& config, us::node_ptr node, redis_options options,
+                           us::endpoint address, std::uint32_t partitions,
+                           std::shared_ptr<us::owned_socket> listener)
+    : broker_context(config, node),
+      options_(options),
+      partitions_(partitions),
+      listener_(std::move(listener)),
+      clients_(*this, [this] { run_iteration(); }),
+      batcher_(partitions, std::bind_front(&redis_broker::on_outcome, this)),
+      scans_(*this, clients_, batcher_, options_, partitions),
+      backpressure_(*this, clients_, batcher_, server_, options_, partitions),
+      io_(*this, clients_, backpressure_, scans_, server_, options_),
+      commands_counter_(
+          node->metrics->make_counter("kv_commands_total", "Commands that clients sent")) {
+  address.port = us::bound_port(*listener_);
+  server_.node = node->name;
+  server_.cluster = node->cluster;
+  server_.listen_address = us::to_string(address);
+  server_.port = address.port;
+  server_.clients_max = options_.clients_max;
+  server_.default_reads = options_.reads;
+  server_.started_at = node->ports.clock->now();
+  server_.now = [this] { return local_node()->ports.clock->now(); };
+  server_.for_each_session = [this](const std::function<void(const session&)>& visit) {
+    clients_.for_each_attached(
+        [&](redis_client& client) { visit(client.protocol.client_session()); });
+  };
+}
+
+redis_broker::~redis_broker() = default;
+
+caf::behavior redis_broker::make_behavior() {
+  connect_to_service();
+  set_exit_handler([this](caf::exit_msg& m) {
+    if (m.reason == caf::exit_reason::user_shutdown)
+      io_.drain();
+    else
+      quit(m.reason);
+  });
+  io_.start(std::move(*listener_));
+  return {
+      [this](const caf::io::new_data_msg& m) { io_.on_data(m); },
+      [this](const us::frame& f) { on_frame(f); },
+      [this](const us::task& work) {
+        work();
+        io_.flush();
+      },
+      [this](const caf::io::data_transferred_msg& m) { io_.on_transferred(m); },
+      [this](const caf::io::new_connection_msg& m) { io_.on_accepted(m.handle); },
+      [this](const caf::io::connection_closed_msg& m) { io_.on_closed(m.handle); },
+      [](const caf::io::acceptor_closed_msg&) {},
+      [](const caf::io::connection_passivated_msg&) {},
+      [](const caf::io::acceptor_passivated_msg&) {},
+  };
+}
+
+/// Creates the service client and registers this actor as the receiver of the client's replies.
+void redis_broker::connect_to_service() {
+  const auto self = caf::actor_cast<caf::actor>(this);
+  const auto key = us::actor_key_of("kv/redis");
+  auto service = us::partitioned_client::make(
+      local_node(), self, key,
+      {.service = "kv", .open_max = options_.in_flight_max + connection::batch_commands_max},
+      partitions_, [this](us::request_sequence sequence, const us::outcome& outcome) {
+        on_outcome(sequence, outcome);
+      });
+  frame_handlers_ = us::dispatch_table{service->handlers()};
+  batcher_.set_service(std::move(service));
+  local_node()->directory->add(key, self);
+  attach_functor([node = local_node(), key, address = self.address()] {
+    const auto registered = node->directory->find(key);
+    if (registered && registered.address() == address) node->directory->remove(key, registered);
+  });
+}
+
+/// Breaks the reference cycle between this actor and the service client.
+void redis_broker::on_exit() {
+  frame_handlers_ = {};
+  batcher_.set_service(nullptr);
+  clients_.clear();
+}
+
+void redis_broker::run_iteration() {
+  clients_.consume_ready([this](std::span<const client_id> ready) {
+    process_clients(ready);
+    scans_.submit_requests();
+  });
+}
+
+/// Flushes only between clients. Batches may overtake each other, so the commands of one client
+/// must stay in one batch.
+void redis_broker::process_clients(std::span<const client_id> ready) {
+  std::size_t released = 0;
+  const auto flush_up_to = [&](std::size_t end) {
+    batcher_.flush();
+    for (; released < end; ++released)
+      if (auto* client = clients_.find(ready[released])) client->protocol.release_input();
+  };
+  for (std::size_t i = 0; i < ready.size(); ++i) {
+    auto* client = clients_.find(ready[i]);
+    if (client == nullptr) continue;
+    if (client->protocol.input_bytes() > request_batcher::batch_bytes_target) flush_up_to(i);
+    process_client(*client);
+    if (batcher_.batch_full()) flush_up_to(i + 1);
+  }
+  flush_up_to(ready.size());
+}
+
+void redis_broker::process_client(redis_client& client) {
+  client_table::clear_ready(client);
+  if (!backpressure_.admit(client, io_.draining())) return;
+  const auto count = client.protocol.process_input(
+      server_, [&](std::uint32_t slot, std::span<const std::string_view> arguments,
+                   const transaction* executed) {
+        return submit_command(client, slot, arguments, executed);
+      });
+  server_.commands_total += count;
+  commands_counter_.add(static_cast<double>(count));
+  if (io_.draining()) client.protocol.begin_close();
+  backpressure_.on_input_processed(client);
+  scans_.start_if_due(client);
+  clients_.mark_dirty(client);
+}
+
+/// Implements connection::submit_function.
+const char* redis_broker::submit_command(redis_client& client, std::uint32_t slot,
+                                         std::span<const std::string_view> arguments,
+                                         const transaction* executed) {
+  if (io_.draining()) return draining_error;
+  if (executed == nullptr && (client.protocol.current_command().flags & command::walk) != 0) {
+    scans_.create(client, slot, arguments);
+    return nullptr;
+  }
+  const bool added = batcher_.add({client.id, slot}, client.protocol, arguments, executed);
+  return added ? nullptr : cross_partition_error;
+}
+
+void redis_broker::on_frame(const us::frame& received) {
+  if (frame_handlers_.dispatch(received) != us::dispatch_result::handled)
+    us::report_dropped(*local_node(), received, "not_for_an_edge");
+  io_.flush();
+}
+
+void redis_broker::on_outcome(us::request_sequence sequence, const us::outcome& outcome) {
+  const auto origin = batcher_.resolve(sequence, outcome);
+  if (!origin) return;
+  if (origin->is_scan) return scans_.on_outcome(origin->client, outcome);
+  auto* client = clients_.find(origin->client);
+  if (client == nullptr) return;  // The client has disconnected.
+  auto& protocol = client->protocol;
+  complete_slot(protocol, origin->slot, outcome);
+  scans_.start_if_due(*client);
+  if (!protocol.busy() || protocol.replies().output().size() > connection::output_pause_bytes)
+    clients_.mark_dirty(*client);
+}
+
+}  // namespace kv

@@ -1,0 +1,65 @@
+#pragma once
+/// The actor of the Redis frontend: a CAF broker between the clients' sockets and the kv service.
+///
+/// The broker owns the components below and routes commands and outcomes between them:
+///
+///   socket -> client_io -> connection -> request_batcher -> service
+///   socket <- client_io <- connection <- outcome
+///
+/// `client_table` holds the clients, `backpressure` decides which clients may proceed, and
+/// `scan_scheduler` executes the commands that scan all keys. One iteration submits the commands
+/// of all ready clients as one batch, or as a few batches if the commands are large.
+///
+/// Receives: CAF's socket messages, frames for the service client, and tasks. On user_shutdown the
+/// broker drains: it completes the commands in flight, rejects new commands, and then quits.
+
+#include "apps/kv/frontend/backpressure.hpp"
+#include "apps/kv/frontend/broker_context.hpp"
+#include "apps/kv/frontend/client_io.hpp"
+#include "apps/kv/frontend/client_table.hpp"
+#include "apps/kv/frontend/redis_options.hpp"
+#include "apps/kv/frontend/request_batcher.hpp"
+#include "apps/kv/frontend/scan_scheduler.hpp"
+
+#include <cstdint>
+#include <memory>
+
+namespace kv {
+
+class redis_broker final : public broker_context {
+ public:
+  redis_broker(caf::actor_config& config, us::node_ptr node, redis_options options,
+               us::endpoint address, std::uint32_t partitions,
+               std::shared_ptr<us::owned_socket> listener);
+  ~redis_broker() override;
+
+  void on_exit() override;
+
+ protected:
+  caf::behavior make_behavior() override;
+
+ private:
+  void connect_to_service();
+  void run_iteration();
+  void process_clients(std::span<const client_id> ready);
+  void process_client(redis_client& client);
+  const char* submit_command(redis_client& client, std::uint32_t slot,
+                             std::span<const std::string_view> arguments,
+                             const transaction* executed);
+  void on_frame(const us::frame& received);
+  void on_outcome(us::request_sequence sequence, const us::outcome& outcome);
+
+  redis_options options_;
+  std::uint32_t partitions_;
+  std::shared_ptr<us::owned_socket> listener_;
+  server_info server_;
+  client_table clients_;
+  request_batcher batcher_;
+  scan_scheduler scans_;
+  backpressure backpressure_;
+  client_io io_;
+  us::dispatch_table frame_handlers_;
+  us::metrics::counter commands_counter_;
+};
+
+}  // namespace kv

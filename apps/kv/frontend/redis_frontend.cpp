@@ -1,0 +1,60 @@
+#include "apps/kv/frontend/redis_frontend.hpp"
+
+#include "apps/kv/frontend/redis_broker.hpp"
+
+#include <caf/actor_system.hpp>
+#include <caf/io/middleman.hpp>
+
+#include <algorithm>
+#include <sys/resource.h>
+#include <sys/socket.h>
+
+namespace kv {
+
+namespace {
+
+/// Many clients connect at once after a failover.
+constexpr int listen_backlog = 4096;
+
+/// Returns `requested`, reduced to fit the process's limit of open files.
+std::size_t limit_clients_to_open_files(std::size_t requested) {
+  constexpr std::size_t reserved_files = 256;
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return requested;
+  const auto files = static_cast<std::size_t>(limit.rlim_cur);
+  return std::min(requested, files > 2 * reserved_files ? files - reserved_files : files / 2);
+}
+
+us::result<caf::actor> start_frontend(redis_options options, caf::actor_system& system,
+                                      const us::node_ptr& node, const us::endpoint& address,
+                                      const us::service_config& service) {
+  options.reads = service.reads;
+  auto listener = us::listen_on(address, "redis");
+  if (!listener) return listener.error();
+  (void)::listen(listener->get(), listen_backlog);
+  const auto requested = options.clients_max;
+  options.clients_max = limit_clients_to_open_files(requested);
+  if (options.clients_max < requested)
+    node->ports.log->write(
+        us::severity::warning, "redis_clients_limited",
+        {{"clients_max", options.clients_max}, {"reason", "the limit of open files (ulimit -n)"}});
+  auto bound = address;
+  bound.port = us::bound_port(*listener);
+  node->ports.log->write(us::severity::info, "redis_listens", {{"at", us::to_string(bound)}});
+  caf::actor_config config{&system.middleman().backend()};
+  return system.spawn_class<redis_broker, caf::no_spawn_options>(
+      config, node, options, address, service.partitions,
+      std::make_shared<us::owned_socket>(std::move(*listener)));
+}
+
+}  // namespace
+
+us::edge redis_frontend(redis_options options) {
+  return {"redis", "kv",
+          [options](caf::actor_system& system, const us::node_ptr& node,
+                    const us::endpoint& address, const us::service_config& service) {
+            return start_frontend(options, system, node, address, service);
+          }};
+}
+
+}  // namespace kv

@@ -1,0 +1,12 @@
+#pragma once
+/// The Redis frontend of the kv service. The frontend speaks RESP2 and RESP3.
+
+#include "actors/app/app.hpp"
+#include "apps/kv/frontend/redis_options.hpp"
+
+namespace kv {
+
+/// Returns a frontend that listens at the node's "redis" address and uses the service "kv".
+us::edge redis_frontend(redis_options options = {});
+
+}  // namespace kv

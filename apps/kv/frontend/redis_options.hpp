@@ -1,0 +1,24 @@
+#pragma once
+/// The limits and defaults of the Redis frontend.
+
+#include "runtime/service/submit_options.hpp"
+
+#include <cstddef>
+
+namespace kv {
+
+struct redis_options {
+  std::size_t clients_max = 10'000;
+  /// A client with more unsent replies than this is disconnected if the client reads nothing for a
+  /// second. At four times this size, the client is disconnected immediately.
+  std::size_t output_bytes_max = 64u << 20;
+  /// Bounds the total buffered input of all clients. Above the bound, the frontend stops reading
+  /// from clients that do not read their replies, and disconnects them after ten seconds.
+  std::size_t input_bytes_max = 256u << 20;
+  /// The frontend stops reading above this number of requests in flight, and resumes at half.
+  std::size_t in_flight_max = 50'000;
+  /// The read policy of new connections. The frontend copies it from the service's configuration.
+  us::read_policy reads = {};
+};
+
+}  // namespace kv

@@ -1,0 +1,181 @@
+#include "apps/kv/frontend/request_batcher.hpp"
+
+#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/placing.hpp"
+#include "runtime/state/state.hpp"
+
+#include <algorithm>
+
+#include "messages/request.capnp.h"
+
+namespace kv {
+
+namespace {
+
+using us::message::Reason;
+
+/// Returns the durability and the read consistency for a command of `client`.
+us::submit_options submit_options_for(const session& client, std::string_view command_name) {
+  us::submit_options options{.acknowledge = client.acknowledge};
+  if (client.reads.who == us::read_policy::kind::linearizable) return options;
+  // After WATCH, a stale read could make EXEC write a value that is derived from older data than
+  // WATCH has seen.
+  if (client.watched.size() > 0) return options;
+  const auto* spec = find_command(command_name);
+  if (spec == nullptr || (spec->flags & command::readonly) == 0) return options;
+  options.reads = client.reads;
+  if (options.reads.who != us::read_policy::kind::bounded) return options;
+  options.reads.after = client.seen_index;
+  options.reads.seen = client.seen_versions;
+  return options;
+}
+
+/// Ignores `reads.after`, because a batch uses the maximum over its commands.
+bool can_share_batch(const us::submit_options& x, const us::submit_options& y) {
+  return x.acknowledge == y.acknowledge && x.reads.who == y.reads.who &&
+         x.reads.staleness == y.reads.staleness && x.reads.seen == y.reads.seen;
+}
+
+}  // namespace
+
+std::string error_reply_for(const us::outcome& outcome, bool read_only) {
+  const bool timed_out =
+      outcome.kind == us::outcome_kind::unknown || outcome.reason == Reason::TIMED_OUT;
+  if (timed_out && read_only)
+    return "TRYAGAIN the command timed out and changed nothing (" + outcome.text + ")";
+  if (outcome.kind == us::outcome_kind::unknown)
+    return "UNKNOWN the outcome is not known: the command may or may not have been executed (" +
+           outcome.text + ")";
+  switch (outcome.reason) {
+    case Reason::OVERLOADED: return "BUSY " + outcome.text + "; the command was not executed";
+    case Reason::DISK_FULL:
+      return "MISCONF no space left on disk: writes are refused until there is (" + outcome.text +
+             ")";
+    case Reason::FAILED:
+    case Reason::MALFORMED:
+    case Reason::UNKNOWN_TYPE: return "ERR " + outcome.text;
+    default: return "TRYAGAIN " + outcome.text + "; the command was not executed";
+  }
+}
+
+std::span<const std::string_view> request_batcher::open_batch::arguments_of(
+    std::size_t position) const {
+  const auto begin = position == 0 ? 0 : argument_ends[position - 1];
+  return std::span{arguments}.subspan(begin, argument_ends[position] - begin);
+}
+
+void request_batcher::open_batch::clear() {
+  origins.clear();
+  arguments.clear();
+  argument_ends.clear();
+  routes.clear();
+  transactions.clear();
+  words = read_write_prefix = 0;
+  has_reads = false;
+  options.reads.after = {};
+}
+
+bool request_batcher::add(request_origin origin, connection& source,
+                          std::span<const std::string_view> arguments,
+                          const transaction* executed) {
+  us::request_place route;
+  if (partitions_ > 1)
+    route = executed != nullptr ? executed->place(partitions_) : place_of(arguments, partitions_);
+  if (!route.refused.empty() && !origin.is_scan) return false;
+  adopt_options(submit_options_for(source.client_session(), arguments[0]));
+  if (executed != nullptr) {
+    open_.transactions.emplace(open_.origins.size(), executed);
+    open_.words += executed->words();
+  }
+  open_.origins.push_back(origin);
+  const bool read_only = (source.current_command().flags & command::readonly) != 0;
+  if (!read_only && open_.has_reads && origin.slot > 0)
+    open_.read_write_prefix = open_.origins.size();
+  open_.has_reads = open_.has_reads || read_only || executed != nullptr;
+  open_.words += 8 + arguments.size();
+  for (const auto argument : arguments) {
+    open_.arguments.push_back(argument);
+    open_.words += argument.size() / sizeof(capnp::word) + 1;
+  }
+  open_.argument_ends.push_back(open_.arguments.size());
+  if (partitions_ > 1) open_.routes.push_back(std::move(route));
+  return true;
+}
+
+/// A flush here never splits the commands of one client, because a client's options do not change
+/// while the client has commands in flight.
+void request_batcher::adopt_options(us::submit_options options) {
+  if (!can_share_batch(open_.options, options)) flush();
+  options.reads.after = std::max(options.reads.after, open_.options.reads.after);
+  open_.options = options;
+}
+
+void request_batcher::fill_request(std::size_t position,
+                                   us::message::Request::Builder request) const {
+  if (!open_.transactions.empty())
+    if (const auto entry = open_.transactions.find(position); entry != open_.transactions.end()) {
+      request.setType(capnp::typeId<Transaction>());
+      return entry->second->fill(request.getBody().initAs<Transaction>());
+    }
+  request.setType(capnp::typeId<Command>());
+  const auto arguments = open_.arguments_of(position);
+  const auto count = static_cast<unsigned>(arguments.size());
+  constexpr unsigned single_key_arguments_max = 6;  // Longer commands usually have several keys.
+  if (count > 1 && count <= single_key_arguments_max)
+    request.setKeyHash(us::key_hash(arguments[1]));
+  auto list = request.getBody().initAs<Command>().initArguments(count);
+  for (unsigned i = 0; i < count; ++i) list.set(i, as_data(arguments[i]));
+}
+
+/// Returns one flag for each command of the read-write prefix. The flag is true if the same client
+/// writes the command's keys later in this batch.
+std::vector<bool> request_batcher::find_overwritten() const {
+  std::vector<bool> overwritten(open_.read_write_prefix);
+  later_writes later;
+  for (auto i = overwritten.size(); i-- > 0;) {
+    overwritten[i] = later.add_before(open_.arguments_of(i));
+    if (i > 0 && open_.origins[i - 1].client.serial != open_.origins[i].client.serial) later = {};
+  }
+  return overwritten;
+}
+
+void request_batcher::flush() {
+  if (open_.origins.empty()) return;
+  const auto count = open_.origins.size();
+  submitting_ = true;
+  const auto first = service_->submit(
+      count,
+      [this, overwritten = find_overwritten()](std::size_t i, auto request) {
+        fill_request(i, request);
+        request.setRemember(i < overwritten.size() && overwritten[i]);
+      },
+      [&](std::size_t i) { return std::move(open_.routes[i]); }, open_.words + 32, open_.options);
+  submitting_ = false;
+  submitted_.push_back({first, std::move(open_.origins), count});
+  open_.clear();
+  for (const auto& [sequence, outcome] : std::exchange(postponed_, {}))
+    on_outcome_(sequence, outcome);
+}
+
+std::optional<request_origin> request_batcher::resolve(us::request_sequence sequence,
+                                                       const us::outcome& outcome) {
+  if (submitting_) {
+    // The batch's sequence numbers are not known yet. A rejection holds no view of a reply, so the
+    // copy stays valid.
+    postponed_.emplace_back(sequence, outcome);
+    return std::nullopt;
+  }
+  auto batch = std::upper_bound(
+      submitted_.begin(), submitted_.end(), sequence,
+      [](us::request_sequence wanted, const submitted_batch& b) { return wanted < b.first; });
+  if (batch == submitted_.begin()) return std::nullopt;
+  --batch;
+  const auto position = static_cast<std::size_t>(sequence.value - batch->first.value);
+  if (position >= batch->origins.size()) return std::nullopt;
+  const auto origin = batch->origins[position];
+  --batch->unresolved;
+  while (!submitted_.empty() && submitted_.front().unresolved == 0) submitted_.pop_front();
+  return origin;
+}
+
+}  // namespace kv

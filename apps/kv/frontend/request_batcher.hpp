@@ -1,0 +1,102 @@
+#pragma once
+/// Collects the commands of many clients into batches for the kv service, and maps each outcome
+/// back to its command.
+///
+/// Owns the service client, the open batch and the table of batches in flight. The open batch holds
+/// views into the clients' input, so the caller must flush() before a client releases its input.
+
+#include "actors/client/partitioned_client.hpp"
+#include "apps/kv/frontend/client_table.hpp"
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <unordered_map>
+#include <vector>
+
+namespace kv {
+
+/// Identifies the command to which a request belongs.
+struct request_origin {
+  client_id client;
+  std::uint32_t slot;    ///< In the client's reply queue.
+  bool is_scan = false;  ///< The request is one of many for a command that scans all keys.
+};
+
+/// Returns the Redis error for an outcome that is rejected or unknown. A read-only command is
+/// always safe to retry, so its error is never UNKNOWN.
+std::string error_reply_for(const us::outcome& outcome, bool read_only);
+
+class request_batcher {
+ public:
+  /// The size at which the caller should flush. The replies of a batch arrive together, so the
+  /// limit keeps small commands from waiting for large values or long pipelines of other clients.
+  static constexpr std::size_t batch_bytes_target = 64u << 10;
+
+  /// `on_outcome` must be the callback of the service client and must call resolve(). The batcher
+  /// calls `on_outcome` again for the outcomes that resolve() has postponed.
+  request_batcher(std::uint32_t partitions, us::partitioned_client::outcome_callback on_outcome)
+      : partitions_(partitions), on_outcome_(std::move(on_outcome)) {}
+
+  /// Sets the service client, which is needed for all other calls. Null releases the client.
+  void set_service(std::shared_ptr<us::partitioned_client> service) {
+    service_ = std::move(service);
+  }
+
+  /// Adds a command to the open batch. Flushes first if the command needs other submit options.
+  /// `executed` is the transaction if the command is EXEC, and otherwise null.
+  /// @returns false, and adds nothing, if the keys belong to different partitions.
+  [[nodiscard]] bool add(request_origin origin, connection& source,
+                         std::span<const std::string_view> arguments, const transaction* executed);
+
+  /// Submits the open batch, if that batch has any commands.
+  void flush();
+
+  /// Marks a request as finished and returns its origin. Returns nullopt for an unknown request,
+  /// and for a rejection during flush(), which is postponed to the end of flush().
+  std::optional<request_origin> resolve(us::request_sequence sequence, const us::outcome& outcome);
+
+  bool batch_full() const { return open_.words > batch_bytes_target / sizeof(capnp::word); }
+  /// Returns the number of commands in the open batch.
+  std::size_t unsubmitted() const { return open_.origins.size(); }
+  /// Returns the number of submitted requests that have no outcome yet.
+  std::size_t in_flight() const { return service_->open(); }
+
+ private:
+  struct open_batch {
+    std::vector<request_origin> origins;
+    std::vector<std::string_view> arguments;  ///< Of all commands, concatenated.
+    std::vector<std::size_t> argument_ends;   ///< One offset into `arguments` per command.
+    std::vector<us::request_place> routes;    ///< Empty if there is only one partition.
+    std::unordered_map<std::size_t, const transaction*> transactions;  ///< By position.
+    std::size_t words = 0;  ///< An estimate of the encoded size.
+    bool has_reads = false;
+    /// The length of the prefix that ends with the last write that follows a read.
+    std::size_t read_write_prefix = 0;
+    us::submit_options options;
+
+    std::span<const std::string_view> arguments_of(std::size_t position) const;
+    /// Keeps the allocated memory and the options.
+    void clear();
+  };
+  struct submitted_batch {
+    us::request_sequence first;
+    std::vector<request_origin> origins;
+    std::size_t unresolved;
+  };
+
+  void adopt_options(us::submit_options options);
+  void fill_request(std::size_t position, us::message::Request::Builder request) const;
+  std::vector<bool> find_overwritten() const;
+
+  std::uint32_t partitions_;
+  us::partitioned_client::outcome_callback on_outcome_;
+  std::shared_ptr<us::partitioned_client> service_;
+  open_batch open_;
+  std::deque<submitted_batch> submitted_;  ///< Sorted by `first`.
+  bool submitting_ = false;
+  std::vector<std::pair<us::request_sequence, us::outcome>> postponed_;
+};
+
+}  // namespace kv

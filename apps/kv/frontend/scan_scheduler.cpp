@@ -1,0 +1,95 @@
+#include "apps/kv/frontend/scan_scheduler.hpp"
+
+#include "apps/kv/commands/call.hpp"
+
+namespace kv {
+
+namespace {
+
+constexpr std::size_t scan_requests_max = 8;
+
+void record_scan_outcome(redis_client& client, const us::outcome& outcome) {
+  if (outcome.kind != us::outcome_kind::done)
+    return client.scan->fail(error_reply_for(outcome, true));
+  client.protocol.client_session().observe(outcome);
+  const auto words = us::as_words(outcome.reply);
+  try {
+    capnp::FlatArrayMessageReader reader{words, us::reader_options(words.size())};
+    client.scan->take(reader.getRoot<Answer>());
+  } catch (const kj::Exception&) {
+    client.scan->fail("ERR the keys that were found cannot be read");
+  }
+}
+
+}  // namespace
+
+scan_scheduler::scan_scheduler(broker_context& context, client_table& clients,
+                               request_batcher& batcher, const redis_options& options,
+                               std::uint32_t partitions)
+    : context_(context),
+      clients_(clients),
+      batcher_(batcher),
+      partitions_(partitions),
+      reply_bytes_max_(4 * options.output_bytes_max) {}
+
+void scan_scheduler::create(redis_client& client, std::uint32_t slot,
+                            std::span<const std::string_view> arguments) {
+  const auto random = context_.local_node()->ports.random->next();
+  client.scan = std::make_unique<key_walk>(
+      arguments, key_walk::options{partitions_, random, reply_bytes_max_});
+  client.scan_slot = slot;
+}
+
+void scan_scheduler::enqueue(redis_client& client) {
+  runnable_.push_back(client.id);
+  clients_.request_iteration();
+}
+
+void scan_scheduler::submit_requests() {
+  while (in_flight_ < scan_requests_max && !runnable_.empty()) {
+    const auto id = runnable_.front();
+    runnable_.pop_front();
+    auto* client = clients_.find(id);
+    if (client == nullptr || !is_running(*client)) continue;
+    const auto arguments = client->scan->next();
+    if (!arguments) continue;
+    runnable_.push_back(id);  // The scan may have requests for other partitions.
+    // The batcher always accepts a scan request.
+    (void)batcher_.add({id, client->scan_slot, true}, client->protocol, *arguments, nullptr);
+    ++in_flight_;
+    batcher_.flush();
+  }
+}
+
+void scan_scheduler::on_outcome(client_id id, const us::outcome& outcome) {
+  --in_flight_;
+  if (!runnable_.empty()) clients_.request_iteration();
+  auto* client = clients_.find(id);
+  if (client == nullptr) return;
+  record_scan_outcome(*client, outcome);
+  if (client->scan->over())
+    write_chunk(*client);
+  else
+    enqueue(*client);
+}
+
+void scan_scheduler::write_chunk(redis_client& client) {
+  bool more = false;
+  client.protocol.replies().append_chunk(client.scan_slot, [&](resp_writer& writer) {
+    return more = client.scan->write_part(writer);
+  });
+  if (!more) client.scan.reset();
+  clients_.mark_dirty(client);
+}
+
+void scan_scheduler::continue_reply(redis_client& client) {
+  if (!is_replying(client)) return;
+  if (!client.protocol.replies().output().empty() || client.output_congested()) return;
+  // Deferring lets the broker serve other clients between two chunks.
+  context_.defer([this, id = client.id] {
+    auto* found = clients_.find(id);
+    if (found != nullptr && is_replying(*found)) write_chunk(*found);
+  });
+}
+
+}  // namespace kv

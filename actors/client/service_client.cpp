@@ -1,5 +1,6 @@
 #include "actors/client/service_client.hpp"
 
+#include "actors/client/batch_encoding.hpp"
 #include "actors/replica/time_to_carry.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
@@ -13,335 +14,309 @@ namespace {
 
 using namespace std::chrono_literals;
 
-message::Acknowledge to_message(std::optional<acknowledgement> when) {
-  if (!when) return message::Acknowledge::SERVICE;
-  switch (*when) {
-    case acknowledgement::async: return message::Acknowledge::ASYNC;
-    case acknowledgement::quorum: return message::Acknowledge::QUORUM;
-    case acknowledgement::all: return message::Acknowledge::ALL;
-  }
-  return message::Acknowledge::SERVICE;
-}
-
-void set_reads(message::SubmitBatch::Builder to, const read_policy& how) {
-  using std::chrono::microseconds;
-  switch (how.who) {
-    case read_policy::kind::linearizable: return;
-    case read_policy::kind::local: to.setReads(message::Reads::LOCAL); break;
-    case read_policy::kind::all: to.setReads(message::Reads::ALL); break;
-    case read_policy::kind::bounded:
-      to.setReads(message::Reads::BOUNDED);
-      to.setStaleMicros(
-          static_cast<std::uint64_t>(std::chrono::floor<microseconds>(how.staleness).count()));
-      break;
-  }
-  to.setAfter(how.after.value);
-}
-
-/// The time between two attempts grows up to here. Several changes of leaders in a row are
-/// attempts, too, and say nothing of how long an answer takes.
-constexpr unsigned longest_wait = 3;
-
-/// So many leaders may lose their place while they have a request; no other one gets it then.
-constexpr unsigned leaders_lost_max = 2;
-
-outcome not_done(outcome_kind kind, message::Reason reason, std::string text) {
+outcome failure_outcome(outcome_kind kind, message::Reason reason, std::string text) {
   return {.kind = kind, .reason = reason, .text = std::move(text), .reply = {}};
+}
+
+outcome reply_outcome(outcome_kind kind, message::ReplyBatch::Reader replies,
+                      message::Reply::Reader reply) {
+  auto body = reply.getBody();
+  return {.kind = kind,
+          .reason = reply.getReason(),
+          .text = reply.hasText() ? reply.getText().cStr() : "",
+          .reply = {reinterpret_cast<const char*>(body.begin()), body.size()},
+          .index = {replies.getIndex()},
+          .age = replies.getAgeKnown()
+                     ? std::optional<duration>{std::chrono::microseconds{replies.getAgeMicros()}}
+                     : std::nullopt,
+          .seen = text_of(replies.getSeen()),
+          .records_are = reply.getRecordsAre()};
+}
+
+/// Returns true if the rejection of one attempt proves that the batch has no effect. Otherwise
+/// another attempt may have been executed, or may still be executed.
+bool rejection_is_conclusive(const pending_batch& batch) {
+  return !batch.attempts.several_in_doubt() || mutant(bug::rejection_of_retry_trusted) ||
+         batch.read_only;
 }
 
 }  // namespace
 
 std::shared_ptr<service_client> service_client::make(node_ptr node, caf::actor host, actor_key key,
-                                                     options how, outcome_callback on_outcome) {
-  std::shared_ptr<service_client> client{new service_client{std::move(node), std::move(host), key,
-                                                            std::move(how), std::move(on_outcome)}};
-  client->start();
+                                                     options config, outcome_callback on_outcome) {
+  if (config.timeout.count() <= 0) config.timeout = node->timing.request_timeout;
+  if (config.seat.none()) config.seat = seat_key(config.service);
+  std::shared_ptr<service_client> client{new service_client{
+      std::move(node), std::move(host), key, std::move(config), std::move(on_outcome)}};
+  client->watch_leader();
+  client->session_.open();
+  client->schedule_tick();
   return client;
 }
 
-service_client::service_client(node_ptr node, caf::actor host, actor_key key, options how,
-                               outcome_callback f)
-    : node_(std::move(node)),
+service_client::service_client(node_ptr node, caf::actor host, actor_key key, options config,
+                               outcome_callback on_outcome)
+    : channel_(std::move(node), key, config.seat),
       host_(std::move(host)),
-      key_(key),
-      seat_(how.seat.none() ? seat_key(how.service) : how.seat),
-      options_(std::move(how)),
-      on_outcome_(std::move(f)) {
-  if (options_.timeout.count() <= 0) options_.timeout = node_->timing.request_timeout;
-}
-
-void service_client::start() {
-  watch_leader();
-  open_session();
-  reads_ = {nonce_};
-  schedule_tick();
-}
+      options_(std::move(config)),
+      on_outcome_(std::move(on_outcome)),
+      session_(channel_),
+      coordinator_(channel_) {}
 
 std::vector<typed_handler> service_client::handlers() {
   auto self = shared_from_this();
-  const auto seat = seat_;
-  // Other answers are for other clients of the same host: those of other services come from other
-  // seats, those of the same one have other sessions and nonces.
-  auto ours = [seat](const sender& from) { return from.actor == seat; };
-  std::vector<typed_handler> all{
-      on<message::SessionOpened>([self, ours](auto opened, const sender& from) {
-        if (ours(from)) self->session_opened(opened);
+  // Several clients can share a host. The sender's key separates the clients of different services.
+  // Session ids and nonces separate the clients of one service.
+  const auto replica = channel_.destination();
+  std::vector<typed_handler> result{
+      on<message::SessionOpened>([self, replica](auto reply, const sender& from) {
+        if (from.actor == replica) self->on_session_opened(reply);
       }),
-      on<message::ReplyBatch>([self, ours](auto replies, const sender& from) {
-        if (ours(from)) self->accept(replies, from);
+      on<message::ReplyBatch>([self, replica](auto replies, const sender& from) {
+        if (from.actor == replica) self->on_replies(replies, from);
       }),
-      on<message::LeaderChanged>([self, ours](auto changed, const sender& from) {
-        if (!ours(from)) return;
-        self->why_nobody_ = changed.getWhy().cStr();
-        self->owners_changed(changed);
-        self->leader_changed({changed.getLeader()}, changed.getUnharmed());
+      on<message::LeaderChanged>([self, replica](auto notice, const sender& from) {
+        if (from.actor == replica) self->on_leader_changed(notice);
       }),
   };
-  for (auto& each : all) each.shares = true;
-  return all;
+  for (auto& handler : result) handler.shares = true;
+  return result;
 }
+
+// -- Sending
 
 request_sequence service_client::submit(
     std::size_t count, const std::function<void(std::size_t, message::Request::Builder)>& fill,
-    std::size_t words_hint, const submit_options& what) {
-  const auto first = next_;
-  next_.value += count;
-  if (open_count_ + count > options_.open_max) {
+    std::size_t words_hint, const submit_options& batch_options) {
+  const auto first = batches_.reserve(count);
+  if (batches_.request_count() + count > options_.open_max) {
     for (std::size_t i = 0; i < count; ++i)
-      on_outcome_({first.value + i}, not_done(outcome_kind::rejected, message::Reason::OVERLOADED,
-                                              "too many requests wait for an outcome"));
+      on_outcome_({first.value + i},
+                  failure_outcome(outcome_kind::rejected, message::Reason::OVERLOADED,
+                                  "too many requests wait for an outcome"));
     return first;
   }
-  const auto first_open = batches_.empty() ? first : batches_.front().first;
-  batch b;
-  b.first = first;
-  b.answered.assign(count, false);
-  b.waiting = b.in_frame = count;
-  b.needs_session = what.reads.who == read_policy::kind::linearizable;
-  b.only_reads = what.only_reads || !b.needs_session;
-  b.session = b.needs_session ? session_ : reads_;
-  b.named = to_execute(b, words_hint * sizeof(capnp::word));
-  b.sent = make_frame<message::SubmitBatch>(
-      {0, {node_->id, key_}, seat_, {}, true},
-      [&](message::SubmitBatch::Builder to) {
-        to.setSession(b.session.value);
-        to.setFirstOpen(first_open.value);
-        to.setTimeoutMillis(static_cast<std::uint32_t>(options_.timeout.count()));
-        to.setAcknowledge(to_message(what.acknowledge ? what.acknowledge : options_.acknowledge));
-        set_reads(to, what.reads);
-        to.setOnlyReads(what.only_reads);
-        if (!what.reads.seen.empty()) to.setSeen(data_of(what.reads.seen));
-        to.setBorn(stamp_now());
-        to.setExecutor(b.named.value);
-        auto requests = to.initRequests(static_cast<unsigned>(count));
-        for (std::size_t i = 0; i < count; ++i) {
-          auto request = requests[static_cast<unsigned>(i)];
-          fill(i, request);
-          request.setSequence(first.value + i);
-          request.setOnce(what.once);
-          request.setRecordsWere(what.records_were);
-        }
-      },
-      words_hint);
-  b.deadline = node_->ports.clock->now() + options_.timeout + time_to_carry(b.sent.size());
-  open_count_ += count;
-  batches_.push_back(std::move(b));
-  send(batches_.back());
-  if (!ticking_) {
-    watch_leader();  // its seat may have been replaced
+  pending_batch batch{first, count};
+  batch.needs_session = batch_options.reads.who == read_policy::kind::linearizable;
+  batch.read_only = batch_options.only_reads || !batch.needs_session;
+  batch.session = batch.needs_session ? session_.id() : session_.sessionless_id();
+  batch.frame_executor = choose_executor(batch, words_hint * sizeof(capnp::word));
+  const batch_header header{.first_open = batches_.empty() ? first : batches_[0].first(),
+                            .timestamp = session_.timestamp_now(),
+                            .timeout = options_.timeout,
+                            .default_acknowledge = options_.acknowledge};
+  batch.encoded = encode_batch(channel_.make_envelope(/*overtakes=*/true), batch, header,
+                               batch_options, fill, words_hint);
+  batch.deadline = channel_.now() + options_.timeout + time_to_carry(batch.encoded.size());
+  send(batches_.add(std::move(batch)));
+  if (!tick_scheduled_) {
+    watch_leader();
     schedule_tick();
   }
   return first;
 }
 
-/// For SubmitBatch.born: this node's clock may be behind those of others.
-std::uint64_t service_client::stamp_now() const {
-  return std::max(newest_stamp_, static_cast<std::uint64_t>(node_->date_ms()) << 16);
+/// Makes one attempt, unless the batch is complete, waits for a session, or is a poison request.
+void service_client::send(pending_batch& batch) {
+  if (batch.needs_session && batch.session.none()) return;
+  if (batch.is_complete() || batch.attempts.is_poison()) return;
+  const auto now = channel_.now();
+  if (batch.attempts.was_sent()) probe(rare::client_retried);
+  batch.attempts.record_send(now, transmit(batch) == errc::none);
 }
 
-void service_client::watch_leader() {
-  (void)node_->send(node_->id, make_frame<message::WatchLeader>(
-                                   {0, {node_->id, key_}, seat_, {}}, [](auto) {}, 4));
-}
-
-void service_client::send(batch& b) {
-  if ((b.needs_session && b.session.none()) || b.waiting == 0) return;
-  if (b.leaders_lost >= leaders_lost_max) return;
-  b.sent_at = node_->ports.clock->now();
-  if (b.attempts > 0) probe(rare::client_retried);
-  const auto executor = to_execute(b, b.sent.size());
-  const bool next = b.in_frame == b.waiting && keeps_copy(b, executor);
-  b.executor = executor;
-  if (!next && b.needs_session && (b.in_frame > b.waiting || b.named != executor)) {
-    b.named = executor;
-    leave_out_answered(b);
+/// Sends the batch to the local replica, or through the coordinator if the batch has an executor.
+errc service_client::transmit(pending_batch& batch) {
+  const auto executor = choose_executor(batch, batch.encoded.size());
+  if (!batch.frame_is_stale() &&
+      coordinator_.has_standby_copy(batch.fanout, executor, batch.frame_executor))
+    return coordinator_.execute_standby_copy(batch.fanout, executor, batch.session,
+                                             batch.first_pending());
+  if (batch.needs_session && (batch.frame_is_stale() || batch.frame_executor != executor)) {
+    batch.frame_executor = executor;
+    rebuild_frame(batch);
   }
-  const auto sent = next              ? ask_to_execute(b)
-                    : executor.none() ? node_->send(node_->id, b.sent)
-                                      : send_to_owners(b);
-  if (sent == errc::none) ++b.attempts;
+  if (!executor.none()) return coordinator_.send_to_replicas(batch.fanout, executor, batch.encoded);
+  batch.fanout = {};
+  return channel_.node().send(channel_.node().id, batch.encoded);
 }
 
-/// Also told when it is asked for, without any change: then what was sent to this leader is under
-/// way, and a second copy would make its rejection worthless.
-void service_client::leader_changed(node_id leader, bool unharmed) {
-  const bool same = leader_ == leader;
-  if (!same && !leader_.none() && !unharmed)
-    for (auto& b : batches_)
-      if (b.attempts > b.refused) ++b.leaders_lost;
+/// Returns none for a read-only batch, which needs no write quorum and hence no coordination.
+node_id service_client::choose_executor(const pending_batch& batch, std::size_t bytes) const {
+  return batch.read_only ? node_id{} : coordinator_.choose_executor(leader_, bytes);
+}
+
+void service_client::rebuild_frame(pending_batch& batch) {
+  batch.encoded = reencode_batch(batch, batches_[0].first(), session_.timestamp_now());
+  batch.requests_in_frame = batch.pending_count();
+}
+
+// -- Leader and session changes
+
+/// Subscribes to LeaderChanged. The client repeats the subscription, because the local replica
+/// loses its subscribers when it restarts.
+void service_client::watch_leader() {
+  channel_.send_control<message::WatchLeader>(
+      channel_.node().id, [](auto) {}, 4);
+}
+
+void service_client::on_leader_changed(message::LeaderChanged::Reader notice) {
+  no_leader_reason_ = notice.getWhy().cStr();
+  coordinator_.update_replicas(notice);
+  const node_id leader{notice.getLeader()};
+  const bool changed = leader != leader_;
+  if (changed && !leader_.none() && !notice.getUnharmed())
+    for (auto& batch : batches_) batch.attempts.record_leader_crash();
   leader_ = leader;
   if (leader.none()) return;
-  open_session();
-  for (auto& b : batches_)
-    if (!same || b.attempts == 0) send(b);
+  session_.open();
+  // Every WatchLeader triggers a notice, even without a change. A batch that is on its way to the
+  // same leader is not sent again, because a second attempt would make a rejection inconclusive.
+  for (auto& batch : batches_)
+    if (changed || !batch.attempts.was_sent()) send(batch);
 }
 
-void service_client::schedule_tick() {
-  ticking_ = true;
-  const duration interval =
-      std::clamp<duration>(node_->timing.election_timeout_min / 2, 10ms, 500ms);
-  node_->ports.clock->after(interval, host_, task{[weak = weak_from_this()] {
-                              if (auto self = weak.lock()) self->tick();
-                            }});
+void service_client::on_session_opened(message::SessionOpened::Reader reply) {
+  if (!session_.on_opened(reply)) return;
+  for (auto& batch : batches_)
+    if (batch.needs_session && batch.session.none()) restart_in_current_session(batch);
 }
 
-void service_client::tick() {
-  const auto now = node_->ports.clock->now();
-  if (++ticks_ % 8 == 0) watch_leader();  // its seat may have been replaced
-  if (session_.none()) open_session();
-  const duration retry = 2 * node_->timing.election_timeout_min;
-  for (std::size_t i = 0; i < batches_.size(); ++i) {
-    auto& b = batches_[i];
-    if (now >= b.deadline)
-      expire(b);
-    else if (now - b.sent_at >=
-             retry * std::clamp(b.attempts, 1u, longest_wait) + time_to_carry(b.sent.size()))
-      send(b);
+/// Moves the rejected batch to a new session, unless another attempt may have been executed before
+/// the session expired. All other batches stay in the old session and wait for their own replies.
+void service_client::on_session_expired(pending_batch& batch) {
+  session_.on_expired(batch.session);
+  if (mutant(bug::expired_session_resent))
+    for (auto& other : batches_) other.session = {};
+  if (rejection_is_conclusive(batch)) {
+    batch.session = {};
+    restart_in_current_session(batch);
+  } else {
+    complete_remaining(batch,
+                       failure_outcome(outcome_kind::unknown, message::Reason::SESSION_EXPIRED,
+                                       "the session expired while it was retried"));
   }
-  drop_answered();
-  ticking_ = false;
-  if (session_.none() || !batches_.empty()) schedule_tick();
+  session_.open();
 }
 
-void service_client::expire(batch& b) {
-  const bool untried = b.attempts == b.refused || mutant(bug::expiry_told_rejected);
-  auto waited = std::to_string((options_.timeout + time_to_carry(b.sent.size())) / 1ms) + " ms";
-  if (b.leaders_lost >= leaders_lost_max)
-    waited += "; " + std::to_string(leaders_lost_max) +
-              " nodes that had it failed, so it was sent to no other";
-  if (const auto told = disks_.told_of(first_waiting(b)); !told.empty()) waited += "; " + told;
-  if (b.waiting > 0) probe(untried ? rare::client_found_nobody : rare::client_gave_up);
-  if (untried)
-    finish_rest(b, not_done(outcome_kind::rejected, message::Reason::NO_LEADER,
-                            "nobody took it within " + waited +
-                                (why_nobody_.empty() ? "" : ": " + why_nobody_)));
-  else if (b.only_reads)
-    finish_rest(b, not_done(outcome_kind::rejected, message::Reason::TIMED_OUT,
-                            "no answer within " + waited + "; it only reads: send it again"));
-  else
-    finish_rest(b, not_done(outcome_kind::unknown, message::Reason::TIMED_OUT,
-                            "no outcome within " + waited));
+/// Sends the batch as a first attempt in the current session, if a session is open.
+void service_client::restart_in_current_session(pending_batch& batch) {
+  if (!session_.is_open() || batch.is_complete()) return;
+  batch.session = session_.id();
+  batch.fanout = {};
+  batch.attempts.restart();
+  rebuild_frame(batch);
+  send(batch);
 }
 
-void service_client::finish_rest(batch& b, const outcome& what) {
-  for (std::size_t i = 0; i < b.answered.size() && b.waiting > 0; ++i)
-    if (!b.answered[i]) finish(b, i, what);
-}
+// -- Replies and outcomes
 
-void service_client::finish(batch& b, std::size_t position, const outcome& what) {
-  b.answered[position] = true;
-  --b.waiting;
-  --open_count_;
-  const request_sequence ended{b.first.value + position};
-  disks_.forget(ended);
-  on_outcome_(ended, what);
-}
-
-service_client::batch* service_client::find(request_sequence sequence) {
-  auto after = std::upper_bound(batches_.begin(), batches_.end(), sequence,
-                                [](request_sequence s, const batch& b) { return s < b.first; });
-  if (after == batches_.begin()) return nullptr;
-  auto& b = *std::prev(after);
-  return sequence.value - b.first.value < b.answered.size() ? &b : nullptr;
-}
-
-void service_client::accept(message::ReplyBatch::Reader replies, const sender& from) {
-  // Callbacks may submit; keep what is iterated apart from what they change.
-  batch* redirected = nullptr;
-  batch* expired = nullptr;
+void service_client::on_replies(message::ReplyBatch::Reader replies, const sender& from) {
+  // A redirect or an expired session concerns a whole batch, so each is handled once, at the end.
+  pending_batch* redirected = nullptr;
+  pending_batch* expired = nullptr;
   for (auto reply : replies.getReplies()) {
-    auto* b = find({reply.getSequence()});
-    if (b == nullptr || b->session.value != replies.getSession()) continue;
-    const auto position = reply.getSequence() - b->first.value;
-    if (b->answered[position]) continue;
+    const request_sequence request{reply.getSequence()};
+    auto* batch = batches_.find_pending(request);
+    if (batch == nullptr || batch->session.value != replies.getSession()) continue;
     switch (reply.getOutcome()) {
       case message::Outcome::REDIRECTED:
-        redirected = b;
-        // That leader leaves in order.
-        if (reply.getReason() == message::Reason::STOPPING) b->leaders_lost = 0;
+        redirected = batch;
+        // An orderly shutdown of the leader is no evidence of a poison request.
+        if (reply.getReason() == message::Reason::STOPPING) batch->attempts.forget_leader_crashes();
         break;
       case message::Outcome::REJECTED:
-        // Without final refusals another attempt may be executed yet, or have been.
-        if (reply.getReason() == message::Reason::SESSION_EXPIRED && b->needs_session)
-          expired = b;
-        else if (options_.final_refusals || only_attempt(*b) || b->only_reads)
-          finish_reply(*b, position, outcome_kind::rejected, replies, reply);
+        if (reply.getReason() == message::Reason::SESSION_EXPIRED && batch->needs_session)
+          expired = batch;
+        else if (options_.final_refusals || rejection_is_conclusive(*batch))
+          complete(*batch, request, reply_outcome(outcome_kind::rejected, replies, reply));
         break;
       case message::Outcome::UNKNOWN:
-        finish_reply(*b, position, outcome_kind::unknown, replies, reply);
+        complete(*batch, request, reply_outcome(outcome_kind::unknown, replies, reply));
         break;
       case message::Outcome::DONE:
-        if (on_enough_disks(replies, reply, from.node))
-          finish_reply(*b, position, outcome_kind::done, replies, reply);
+        if (coordinator_.acknowledge(replies, reply, from.node))
+          complete(*batch, request, reply_outcome(outcome_kind::done, replies, reply));
         break;
     }
   }
-  // Only this node's seat is sure to have answered the newest attempt, and only once.
-  const bool sure = from.node == node_->id || mutant(bug::redirect_trusted);
-  if (redirected != nullptr && sure && redirected->refused < redirected->attempts)
-    ++redirected->refused;
-  if (expired != nullptr) session_expired(*expired);
-  drop_answered();
+  // Only a redirect by the local replica certainly refers to the newest attempt and arrives once.
+  const bool trusted = from.node == channel_.node().id || mutant(bug::redirect_trusted);
+  if (redirected != nullptr && trusted) redirected->attempts.record_redirect();
+  if (expired != nullptr) on_session_expired(*expired);
+  batches_.drop_completed();
 }
 
-void service_client::finish_reply(batch& b, std::size_t position, outcome_kind kind,
-                                  message::ReplyBatch::Reader of, message::Reply::Reader reply) {
-  auto body = reply.getBody();
-  finish(b, position,
-         {kind,
-          reply.getReason(),
-          reply.hasText() ? reply.getText().cStr() : "",
-          {reinterpret_cast<const char*>(body.begin()), body.size()},
-          {of.getIndex()},
-          of.getAgeKnown() ? std::optional<duration>{std::chrono::microseconds{of.getAgeMicros()}}
-                           : std::nullopt,
-          text_of(of.getSeen()),
-          reply.getRecordsAre()});
+void service_client::complete(pending_batch& batch, request_sequence request,
+                              const outcome& result) {
+  batches_.complete(batch, request);
+  coordinator_.forget(request);
+  on_outcome_(request, result);
 }
 
-bool service_client::only_attempt(const batch& b) const {
-  return b.attempts <= b.refused + 1 || mutant(bug::rejection_of_retry_trusted);
+void service_client::complete_remaining(pending_batch& batch, const outcome& result) {
+  for (auto request = batch.first(); !batch.is_complete(); request = request.next())
+    if (batch.is_pending(request)) complete(batch, request, result);
 }
 
-/// The batch whose attempt was refused goes again in a new session, unless another attempt may have
-/// been executed before the session went. Of the other batches nothing is known: they wait in
-/// the old session for answers of their own.
-void service_client::session_expired(batch& told) {
-  if (told.session == session_) session_ = {};
-  if (mutant(bug::expired_session_resent))
-    for (auto& b : batches_) b.session = {};
-  if (only_attempt(told) || told.only_reads) {
-    told.session = {};
-    begin(told);
-  } else {
-    finish_rest(told, not_done(outcome_kind::unknown, message::Reason::SESSION_EXPIRED,
-                               "the session expired while it was retried"));
+// -- Retries and timeouts
+
+void service_client::schedule_tick() {
+  tick_scheduled_ = true;
+  const auto& node = channel_.node();
+  const duration interval = std::clamp<duration>(node.timing.election_timeout_min / 2, 10ms, 500ms);
+  node.ports.clock->after(interval, host_, task{[weak = weak_from_this()] {
+                            if (auto self = weak.lock()) self->tick();
+                          }});
+}
+
+void service_client::tick() {
+  const auto now = channel_.now();
+  if (++tick_count_ % 8 == 0) watch_leader();
+  session_.open();
+  const duration retry_interval = 2 * channel_.node().timing.election_timeout_min;
+  // The loop uses an index, because an outcome callback may add batches.
+  for (std::size_t i = 0; i < batches_.size(); ++i) {
+    auto& batch = batches_[i];
+    if (now >= batch.deadline)
+      time_out(batch);
+    else if (now >= batch.attempts.retry_at(retry_interval) + time_to_carry(batch.encoded.size()))
+      send(batch);
   }
-  open_session();
+  batches_.drop_completed();
+  tick_scheduled_ = false;
+  if (!session_.is_open() || !batches_.empty()) schedule_tick();
 }
 
-void service_client::drop_answered() {
-  while (!batches_.empty() && batches_.front().waiting == 0) batches_.pop_front();
+void service_client::time_out(pending_batch& batch) {
+  if (batch.is_complete()) return;
+  const bool not_executed = !batch.attempts.any_in_doubt() || mutant(bug::expiry_told_rejected);
+  probe(not_executed ? rare::client_found_nobody : rare::client_gave_up);
+  const auto details = describe_timeout(batch);
+  if (not_executed)
+    complete_remaining(
+        batch, failure_outcome(outcome_kind::rejected, message::Reason::NO_LEADER,
+                               "nobody took it within " + details +
+                                   (no_leader_reason_.empty() ? "" : ": " + no_leader_reason_)));
+  else if (batch.read_only)
+    complete_remaining(
+        batch, failure_outcome(outcome_kind::rejected, message::Reason::TIMED_OUT,
+                               "no answer within " + details + "; it only reads: send it again"));
+  else
+    complete_remaining(batch, failure_outcome(outcome_kind::unknown, message::Reason::TIMED_OUT,
+                                              "no outcome within " + details));
+}
+
+/// Returns the length of the batch's timeout as text, followed by the known causes of the timeout.
+std::string service_client::describe_timeout(const pending_batch& batch) const {
+  auto text =
+      std::to_string((options_.timeout + time_to_carry(batch.encoded.size())) / 1ms) + " ms";
+  if (batch.attempts.is_poison())
+    text += "; " + std::to_string(attempt_history::leader_crashes_max) +
+            " nodes that had it failed, so it was sent to no other";
+  if (const auto quorum = coordinator_.describe_quorum(batch.first_pending()); !quorum.empty())
+    text += "; " + quorum;
+  return text;
 }
 
 }  // namespace us

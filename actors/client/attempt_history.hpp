@@ -1,0 +1,63 @@
+#pragma once
+/// Counts the attempts to send one batch, and derives what a client may conclude from the counts.
+///
+/// An attempt is in doubt from the moment it is sent: a replica may execute the attempt at any
+/// later time. Only a redirect from the replica on the client's own node removes the doubt.
+///
+/// Poison requests: if two leaders crashed while they held the batch, the batch may be the cause.
+/// The client then does not send the batch to a third node.
+
+#include "runtime/ports/clock.hpp"
+
+#include <algorithm>
+
+namespace us {
+
+class attempt_history {
+ public:
+  /// The number of crashed leaders that makes a batch a poison request.
+  static constexpr unsigned leader_crashes_max = 2;
+
+  /// Records a send. A send that did not leave the node only restarts the retry interval.
+  void record_send(time_point now, bool succeeded) {
+    last_send_ = now;
+    if (succeeded) ++sent_;
+  }
+
+  /// Records that one attempt was certainly not executed.
+  void record_redirect() {
+    if (any_in_doubt()) ++redirected_;
+  }
+
+  /// Records a crash of the leader. The crash counts only if the leader may have held the batch.
+  void record_leader_crash() {
+    if (any_in_doubt()) ++leader_crashes_;
+  }
+
+  void forget_leader_crashes() { leader_crashes_ = 0; }
+
+  /// Forgets the attempts when the batch moves to a new session. Leader crashes still count.
+  void restart() { sent_ = redirected_ = 0; }
+
+  bool was_sent() const { return sent_ > 0; }
+  bool any_in_doubt() const { return sent_ > redirected_; }
+  bool several_in_doubt() const { return sent_ > redirected_ + 1; }
+  bool is_poison() const { return leader_crashes_ >= leader_crashes_max; }
+
+  /// Returns the time of the next retry, with a linear backoff in steps of `interval`.
+  time_point retry_at(duration interval) const {
+    return last_send_ + interval * std::clamp(sent_, 1u, backoff_steps_max);
+  }
+
+ private:
+  /// The bound is low because every leader change causes an attempt, too. Such attempts say nothing
+  /// about how long a reply takes.
+  static constexpr unsigned backoff_steps_max = 3;
+
+  time_point last_send_;
+  unsigned sent_ = 0;
+  unsigned redirected_ = 0;  ///< Never exceeds `sent_`.
+  unsigned leader_crashes_ = 0;
+};
+
+}  // namespace us

@@ -1,0 +1,94 @@
+#include "actors/client/batch_encoding.hpp"
+
+#include "messages/text.hpp"
+
+#include <algorithm>
+#include <vector>
+
+namespace us {
+
+namespace {
+
+message::Acknowledge encode_acknowledge(std::optional<acknowledgement> level) {
+  if (!level) return message::Acknowledge::SERVICE;
+  switch (*level) {
+    case acknowledgement::async: return message::Acknowledge::ASYNC;
+    case acknowledgement::quorum: return message::Acknowledge::QUORUM;
+    case acknowledgement::all: return message::Acknowledge::ALL;
+  }
+  return message::Acknowledge::SERVICE;
+}
+
+void encode_read_policy(message::SubmitBatch::Builder out, const read_policy& policy) {
+  using std::chrono::microseconds;
+  switch (policy.who) {
+    case read_policy::kind::linearizable: return;
+    case read_policy::kind::local: out.setReads(message::Reads::LOCAL); break;
+    case read_policy::kind::all: out.setReads(message::Reads::ALL); break;
+    case read_policy::kind::bounded:
+      out.setReads(message::Reads::BOUNDED);
+      out.setStaleMicros(
+          static_cast<std::uint64_t>(std::chrono::floor<microseconds>(policy.staleness).count()));
+      break;
+  }
+  out.setAfter(policy.after.value);
+}
+
+}  // namespace
+
+frame encode_batch(const envelope& head, const pending_batch& batch, const batch_header& header,
+                   const submit_options& options,
+                   const std::function<void(std::size_t, message::Request::Builder)>& fill,
+                   std::size_t words_hint) {
+  const auto build = [&](message::SubmitBatch::Builder out) {
+    out.setSession(batch.session.value);
+    out.setFirstOpen(header.first_open.value);
+    out.setTimeoutMillis(static_cast<std::uint32_t>(header.timeout.count()));
+    out.setAcknowledge(
+        encode_acknowledge(options.acknowledge ? options.acknowledge : header.default_acknowledge));
+    encode_read_policy(out, options.reads);
+    out.setOnlyReads(options.only_reads);
+    if (!options.reads.seen.empty()) out.setSeen(data_of(options.reads.seen));
+    out.setBorn(header.timestamp);
+    out.setExecutor(batch.frame_executor.value);
+    const auto count = static_cast<unsigned>(batch.pending_count());
+    auto requests = out.initRequests(count);
+    for (unsigned i = 0; i < count; ++i) {
+      auto request = requests[i];
+      fill(i, request);
+      request.setSequence(batch.first().value + i);
+      request.setOnce(options.once);
+      request.setRecordsWere(options.records_were);
+    }
+  };
+  return make_frame<message::SubmitBatch>(head, build, words_hint);
+}
+
+frame reencode_batch(const pending_batch& batch, request_sequence first_open,
+                     std::uint64_t timestamp) {
+  opened_frame opened{batch.encoded};
+  auto previous = opened.body<message::SubmitBatch>();
+  std::vector<message::Request::Reader> pending;
+  auto last = previous.getLast();
+  for (auto request : previous.getRequests()) {
+    last = std::max(last, request.getSequence());
+    if (batch.is_pending({request.getSequence()})) pending.push_back(request);
+  }
+  const auto build = [&](message::SubmitBatch::Builder out) {
+    out.setSession(batch.session.value);
+    out.setFirstOpen(first_open.value);
+    out.setTimeoutMillis(previous.getTimeoutMillis());
+    out.setAcknowledge(previous.getAcknowledge());
+    out.setOnlyReads(previous.getOnlyReads());
+    if (previous.hasSeen()) out.setSeen(previous.getSeen());
+    out.setBorn(batch.session.value == previous.getSession() ? previous.getBorn() : timestamp);
+    out.setExecutor(batch.frame_executor.value);
+    out.setLast(last);
+    auto requests = out.initRequests(static_cast<unsigned>(pending.size()));
+    for (unsigned i = 0; i < requests.size(); ++i) requests.setWithCaveats(i, pending[i]);
+  };
+  return make_frame<message::SubmitBatch>(batch.encoded.head(), build,
+                                          batch.encoded.words().size());
+}
+
+}  // namespace us

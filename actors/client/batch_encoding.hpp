@@ -1,0 +1,39 @@
+#pragma once
+/// Pure functions that build the SubmitBatch frame of a pending batch.
+
+#include "actors/client/pending_batches.hpp"
+#include "runtime/service/submit_options.hpp"
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+
+#include "messages/request.capnp.h"
+
+namespace us {
+
+/// The fields of a SubmitBatch that come from the client and not from the batch.
+struct batch_header {
+  request_sequence first_open;  ///< The client needs no reply below this sequence number.
+  std::uint64_t timestamp = 0;  ///< The current time, for `SubmitBatch.born`.
+  std::chrono::milliseconds timeout{0};
+  /// Applies if the batch's options name no acknowledgement level; nullopt: the service's level.
+  std::optional<acknowledgement> default_acknowledge;
+};
+
+/// Builds the first frame of `batch`. `fill(i, request)` sets the type and body of request `i`.
+frame encode_batch(const envelope& head, const pending_batch& batch, const batch_header& header,
+                   const submit_options& options,
+                   const std::function<void(std::size_t, message::Request::Builder)>& fill,
+                   std::size_t words_hint);
+
+/// Builds a frame for a retry from `batch.encoded`, with the batch's current session and executor.
+/// Omits the requests that have an outcome: another leader could execute a request that the client
+/// has already reported as rejected. Uses `timestamp` only if the session has changed.
+/// The batch must need a session, because the new frame has no read policy.
+frame reencode_batch(const pending_batch& batch, request_sequence first_open,
+                     std::uint64_t timestamp);
+
+}  // namespace us

@@ -1,0 +1,57 @@
+#include "actors/client/client_coordinator.hpp"
+
+#include <vector>
+
+namespace us {
+
+namespace {
+
+/// A larger batch is not sent to all replicas, because the copies would saturate the links.
+constexpr std::size_t fanout_bytes_max = 64u << 10;
+
+}  // namespace
+
+void client_coordinator::update_replicas(message::LeaderChanged::Reader notice) {
+  std::vector<node_id> replicas;
+  for (const auto id : notice.getOwners()) replicas.push_back({id});
+  acks_.become(replicas, channel_.now());
+}
+
+node_id client_coordinator::choose_executor(node_id leader, std::size_t bytes) const {
+  return bytes <= fanout_bytes_max && !acks_.owners().empty() ? leader : node_id{};
+}
+
+bool client_coordinator::has_standby_copy(const fanout& state, node_id replica,
+                                          node_id frame_executor) const {
+  return !state.executor.none() && replica != state.executor && replica != frame_executor &&
+         acks_.had(replica, state.sent_at);
+}
+
+errc client_coordinator::send_to_replicas(fanout& state, node_id executor, const frame& batch) {
+  state = {executor, channel_.now()};
+  auto executor_result = errc::unreachable;
+  for (const auto& replica : acks_.owners()) {
+    const auto result = channel_.node().send(replica.node, batch);
+    if (replica.node == executor) executor_result = result;
+  }
+  return executor_result;
+}
+
+errc client_coordinator::execute_standby_copy(fanout& state, node_id executor, session_id session,
+                                              request_sequence first) {
+  state.executor = executor;
+  const auto fill = [&](message::ExecuteCopy::Builder request) {
+    request.setSession(session.value);
+    request.setFirst(first.value);
+  };
+  return channel_.node().send(executor, make_frame<message::ExecuteCopy>(
+                                            channel_.make_envelope(/*overtakes=*/true), fill, 4));
+}
+
+bool client_coordinator::acknowledge(message::ReplyBatch::Reader replies,
+                                     message::Reply::Reader reply, node_id replica) {
+  return replies.getDisks() <= 1 || reply.getEntry() == 0 ||
+         acks_.enough({reply.getSequence()}, reply.getEntry(), replica, replies.getDisks());
+}
+
+}  // namespace us

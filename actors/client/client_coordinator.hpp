@@ -1,0 +1,71 @@
+#pragma once
+/// Client-side coordination of leaderless replicas (`coordinator = "client"`).
+///
+/// The client sends each write batch to all replicas and names one replica as the executor. The
+/// other replicas keep the batch as a standby copy. If the executor fails, the client tells the
+/// next executor to execute its copy. Each replica replies once the write is on its disk, and the
+/// client counts these replies until they form the write quorum.
+///
+/// The coordinator is active only while LeaderChanged lists replicas. For all other services,
+/// `choose_executor` returns none and every batch goes to the replica on the client's node.
+///
+/// Sends SubmitBatch and ExecuteCopy to the replicas.
+
+#include "actors/client/client_channel.hpp"
+#include "actors/client/owner_disks.hpp"
+
+#include <cstddef>
+#include <string>
+#include <utility>
+
+#include "messages/request.capnp.h"
+
+namespace us {
+
+class client_coordinator {
+ public:
+  /// The coordinator's state for one batch. The caller stores the state with the batch, and resets
+  /// the state when the copies at the replicas become useless.
+  struct fanout {
+    node_id executor;    ///< The replica last asked to execute the batch; none: no copies exist.
+    time_point sent_at;  ///< When the batch was last sent to all replicas.
+  };
+
+  explicit client_coordinator(client_channel channel) : channel_(std::move(channel)) {}
+
+  /// Adopts the list of the replicas that currently accept requests.
+  void update_replicas(message::LeaderChanged::Reader notice);
+
+  /// Returns the executor for a write batch of `bytes`, or none if the client does not coordinate
+  /// the batch. `leader` is the replica that currently executes the service's requests.
+  node_id choose_executor(node_id leader, std::size_t bytes) const;
+
+  /// Returns true if `replica` holds a standby copy that it has not been asked to execute yet. The
+  /// replica that the batch's frame names as executor (`frame_executor`) keeps no copy.
+  bool has_standby_copy(const fanout& state, node_id replica, node_id frame_executor) const;
+
+  /// Sends `batch` to all replicas. Returns the result of the send to `executor`.
+  [[nodiscard]] errc send_to_replicas(fanout& state, node_id executor, const frame& batch);
+
+  /// Tells `executor` to execute its standby copy of the batch that begins with request `first`.
+  [[nodiscard]] errc execute_standby_copy(fanout& state, node_id executor, session_id session,
+                                          request_sequence first);
+
+  /// Counts the successful `reply`, which is part of `replies`, as an acknowledgement by `replica`.
+  /// @returns true if the request has reached its write quorum or needs no quorum.
+  bool acknowledge(message::ReplyBatch::Reader replies, message::Reply::Reader reply,
+                   node_id replica);
+
+  /// Describes the incomplete quorum of `request` for an error message. Returns an empty string if
+  /// no replica has acknowledged the request.
+  std::string describe_quorum(request_sequence request) const { return acks_.told_of(request); }
+
+  /// Drops the acknowledgements of a completed request.
+  void forget(request_sequence request) { acks_.forget(request); }
+
+ private:
+  client_channel channel_;
+  owner_disks acks_;
+};
+
+}  // namespace us

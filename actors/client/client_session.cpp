@@ -1,0 +1,32 @@
+#include "actors/client/client_session.hpp"
+
+#include <algorithm>
+
+namespace us {
+
+void client_session::open() {
+  if (is_open()) return;
+  if (nonce_ == 0) nonce_ = channel_.node().ports.random->next() | 1;
+  if (sessionless_id_.none()) sessionless_id_ = {nonce_};
+  channel_.send_control<message::OpenSession>(
+      channel_.node().id, [this](auto request) { request.setNonce(nonce_); }, 4);
+}
+
+bool client_session::on_opened(message::SessionOpened::Reader reply) {
+  if (is_open() || reply.getNonce() != nonce_) return false;
+  id_ = {reply.getSession()};
+  newest_timestamp_ = std::max(newest_timestamp_, reply.getStamp());
+  nonce_ = 0;
+  return true;
+}
+
+void client_session::on_expired(session_id expired) {
+  if (id_ == expired) id_ = {};
+}
+
+std::uint64_t client_session::timestamp_now() const {
+  // The upper 48 bits of a timestamp are milliseconds since 1970.
+  return std::max(newest_timestamp_, static_cast<std::uint64_t>(channel_.node().date_ms()) << 16);
+}
+
+}  // namespace us

@@ -11,95 +11,111 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::vector<std::pair<node_id, std::string>> targets_of(const node_context& node,
-                                                        const std::vector<peer>& chosen) {
+std::vector<std::pair<node_id, std::string>> target_nodes(const node_context& node,
+                                                          const std::vector<peer>& configured) {
   std::vector<std::pair<node_id, std::string>> nodes;
-  for (const auto& each : chosen.empty() ? node.members : chosen)
-    nodes.emplace_back(each.id, each.name);
+  for (const auto& member : configured.empty() ? node.members : configured)
+    nodes.emplace_back(member.id, member.name);
   return nodes;
+}
+
+/// Returns true if the service itself has rejected the request, so that every node would do so.
+bool is_final_rejection(message::Reason reason) {
+  return reason == message::Reason::FAILED || reason == message::Reason::MALFORMED ||
+         reason == message::Reason::UNKNOWN_TYPE;
+}
+
+outcome routed_outcome(outcome_kind kind, message::Reply::Reader reply) {
+  auto body = reply.getBody();
+  return {kind,
+          reply.getReason(),
+          reply.hasText() ? reply.getText().cStr() : "",
+          {reinterpret_cast<const char*>(body.begin()), body.size()}};
 }
 
 }  // namespace
 
-std::set<std::uint64_t> idempotent_types(const service& of) {
+std::set<std::uint64_t> idempotent_types(const service& definition) {
   std::set<std::uint64_t> types;
-  for (const auto& each : of.requests())
-    if (each.idempotent) types.insert(each.id);
+  for (const auto& request : definition.requests())
+    if (request.idempotent) types.insert(request.id);
   return types;
 }
 
-std::shared_ptr<router> router::make(node_ptr node, caf::actor host, actor_key key, options how,
+std::shared_ptr<router> router::make(node_ptr node, caf::actor host, actor_key key, options config,
                                      outcome_callback on_outcome) {
-  const auto silence = node->timing.heartbeat_silence_max;
-  if (how.health.check_every <= duration{0}) how.health.check_every = silence / 4;
-  if (how.attempt_timeout <= duration{0}) how.attempt_timeout = silence / 2;
-  if (how.timeout.count() <= 0) how.timeout = node->timing.request_timeout;
-  std::shared_ptr<router> made{
-      new router{std::move(node), std::move(host), key, std::move(how), std::move(on_outcome)}};
-  made->start();
-  return made;
+  const auto heartbeat_timeout = node->timing.heartbeat_silence_max;
+  if (config.health.check_every <= duration{0}) config.health.check_every = heartbeat_timeout / 4;
+  if (config.attempt_timeout <= duration{0}) config.attempt_timeout = heartbeat_timeout / 2;
+  if (config.timeout.count() <= 0) config.timeout = node->timing.request_timeout;
+  std::shared_ptr<router> created{
+      new router{std::move(node), std::move(host), key, std::move(config), std::move(on_outcome)}};
+  created->run_health_checks();
+  return created;
 }
 
-router::router(node_ptr node, caf::actor host, actor_key key, options how, outcome_callback f)
-    : node_(std::move(node)),
+router::router(node_ptr node, caf::actor host, actor_key key, options config,
+               outcome_callback on_outcome)
+    : channel_(std::move(node), key, seat_key(config.service)),
       host_(std::move(host)),
-      key_(key),
-      seat_(seat_key(how.service)),
-      options_(std::move(how)),
-      on_outcome_(std::move(f)),
-      targets_(targets_of(*node_, options_.targets), options_.balancing, options_.health),
-      budget_(options_.retries, node_->ports.clock->now()),
-      latencies_(options_.hedging.share) {
-  auto counter = [this](const char* name, const char* help, metrics::labels labels) {
-    labels["service"] = options_.service;
-    return node_->metrics->make_counter(name, help, labels);
+      options_(std::move(config)),
+      on_outcome_(std::move(on_outcome)),
+      counters_(make_counters(channel_.node(), options_.service)),
+      targets_(target_nodes(channel_.node(), options_.targets), options_.balancing,
+               options_.health),
+      monitor_(channel_, options_.service, targets_, options_.health,
+               {.on_target_up = [this] { on_target_up(); },
+                .on_target_down = [this](std::size_t index) { on_target_down(index); }}),
+      calls_(channel_, targets_, monitor_, options_.idempotent),
+      budget_(options_.retries, now()),
+      latencies_(options_.hedging.share) {}
+
+router::counters router::make_counters(const node_context& node, const std::string& service_name) {
+  const auto counter = [&](const char* name, const char* help, metrics::labels labels) {
+    labels["service"] = service_name;
+    return node.metrics->make_counter(name, help, labels);
   };
   const auto* requests = "understudy_router_requests_total";
   const auto* help = "Requests that were routed, by their outcome";
-  counters_ = {counter(requests, help, {{"outcome", "done"}}),
-               counter(requests, help, {{"outcome", "rejected"}}),
-               counter(requests, help, {{"outcome", "unknown"}}),
-               counter("understudy_router_retries_total", "Requests sent to another node", {}),
-               counter("understudy_router_hedges_total", "Requests sent to a second node too", {}),
-               counter("understudy_router_ejections_total", "Nodes taken out for failures", {})};
-}
-
-void router::start() {
-  check_all();
+  return {counter(requests, help, {{"outcome", "done"}}),
+          counter(requests, help, {{"outcome", "rejected"}}),
+          counter(requests, help, {{"outcome", "unknown"}}),
+          counter("understudy_router_retries_total", "Requests sent to another node", {}),
+          counter("understudy_router_hedges_total", "Requests sent to a second node too", {})};
 }
 
 std::vector<typed_handler> router::handlers() {
   auto self = shared_from_this();
-  auto ours = [seat = seat_](const sender& from) { return from.actor == seat; };
+  const auto worker = channel_.destination();
   return {
-      on<message::ReplyBatch>([self, ours](auto replies, const sender& from) {
-        if (ours(from)) self->accept(replies, from);
+      on<message::ReplyBatch>([self, worker](auto replies, const sender& from) {
+        if (from.actor == worker) self->on_replies(replies, from.node);
       }),
-      on<message::SessionOpened>([self, ours](auto opened, const sender& from) {
-        if (ours(from)) self->session_opened(opened, from);
+      on<message::SessionOpened>([self, worker](auto reply, const sender& from) {
+        if (from.actor == worker) self->monitor_.on_session_opened(reply, from.node);
       }),
-      on<message::HealthReply>([self, ours](auto reply, const sender& from) {
-        if (ours(from)) self->health_reply(reply, from);
+      on<message::HealthReply>([self, worker](auto reply, const sender& from) {
+        if (from.actor == worker) self->monitor_.on_health_reply(reply, from.node);
       }),
-      on<message::Draining>([self, ours](auto, const sender& from) {
-        if (ours(from)) self->drains(from);
+      on<message::Draining>([self, worker](auto, const sender& from) {
+        if (from.actor == worker) self->monitor_.on_draining(from.node);
       }),
   };
 }
 
 void router::watch_members() {
-  if (auto monitor = node_->directory->find(monitor_key())) post(monitor, us::watch_members{host_});
+  if (auto heartbeats = channel_.node().directory->find(monitor_key()))
+    post(heartbeats, us::watch_members{host_});
 }
 
-void router::log(const target& about, std::string_view what) const {
-  node_->ports.log->write(severity::info, what,
-                          {{"service", options_.service}, {"node", about.name}});
+void router::on_member(const member_changed& change) {
+  monitor_.on_member(change);
 }
 
-request_sequence router::submit(const fill_request& fill, const request_options& how,
+request_sequence router::submit(const fill_request& fill, const request_options& request,
                                 std::size_t words_hint) {
-  const auto id = next_;
-  next_ = next_.next();
+  const auto id = next_id_;
+  next_id_ = next_id_.next();
   if (calls_.size() >= options_.open_max) {
     counters_.rejected.add();
     on_outcome_(id, {outcome_kind::rejected,
@@ -110,127 +126,212 @@ request_sequence router::submit(const fill_request& fill, const request_options&
   }
   budget_.add_request();
   const auto timeout =
-      how.timeout.count() > 0 ? std::min(how.timeout, options_.timeout) : options_.timeout;
-  call made;
-  made.submitted = now();
-  made.deadline = made.submitted + timeout;
-  if (options_.balancing.strategy == balancing::consistent_hash)
-    made.affinity = hash_ring::place_of(how.key);
-  const auto at = targets_.choose(made.affinity, made.submitted, *node_->ports.random);
-  std::uint64_t type = 0;
-  made.built = build(
-      at ? &targets_[*at] : nullptr,
-      [&](message::Request::Builder request) {
-        fill(request);
-        type = request.getType();
-      },
-      timeout, words_hint);
-  made.idempotent = options_.idempotent.contains(type);
-  auto& c = calls_.emplace(id, std::move(made)).first->second;
-  if (!at || !send_to(id, c, *at, true)) (void)send_somewhere(id, c);
-  watch(id, c);
+      request.timeout.count() > 0 ? std::min(request.timeout, options_.timeout) : options_.timeout;
+  const bool hashed = options_.balancing.strategy == balancing::consistent_hash;
+  const std::uint64_t affinity = hashed ? hash_ring::place_of(request.key) : 0;
+  schedule(id, calls_.start(id, fill, timeout, affinity, words_hint));
   return id;
 }
 
-/// `to`: null when there is nobody to send it to yet.
-frame router::build(const target* to, const fill_request& fill, std::chrono::milliseconds timeout,
-                    std::size_t words_hint) {
-  return make_frame<message::SubmitBatch>(
-      {0, {node_->id, key_}, seat_, {}},
-      [&](message::SubmitBatch::Builder batch) {
-        batch.setTimeoutMillis(static_cast<std::uint32_t>(timeout.count()));
-        auto request = batch.initRequests(1)[0];
-        fill(request);
-        if (to == nullptr) return;
-        batch.setSession(to->session.value);
-        batch.setFirstOpen(to->first_open().value);
-        request.setSequence(to->next.value);
-      },
-      words_hint);
+// -- Replies and outcomes
+
+void router::on_replies(message::ReplyBatch::Reader replies, node_id from) {
+  const auto target_index = targets_.find(from);
+  if (!target_index) return;
+  for (auto reply : replies.getReplies())
+    if (const auto found = calls_.find_attempt(*target_index, {reply.getSequence()}))
+      on_reply(*found, reply);
 }
 
-/// The same request for another node.
-frame router::rebuild(const frame& built, const target& to, const call& c) const {
-  opened_frame opened{built};
-  auto before = opened.body<message::SubmitBatch>();
-  const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(c.deadline - now());
-  return make_frame<message::SubmitBatch>(
-      built.head(),
-      [&](message::SubmitBatch::Builder batch) {
-        batch.setSession(to.session.value);
-        batch.setFirstOpen(to.first_open().value);
-        batch.setTimeoutMillis(static_cast<std::uint32_t>(std::max<std::int64_t>(left.count(), 1)));
-        auto requests = batch.initRequests(1);
-        requests.setWithCaveats(0, before.getRequests()[0]);
-        requests[0].setSequence(to.next.value);
-      },
-      built.size() / sizeof(capnp::word));
-}
-
-bool router::send_to(request_sequence id, call& c, std::size_t at, bool built_for_it) {
-  auto& t = targets_[at];
-  if (!built_for_it) c.built = rebuild(c.built, t, c);
-  if (node_->send(t.node, c.built) != errc::none) {
-    request_failed(at);
-    return false;
+void router::on_reply(const call_dispatcher::match& found, message::Reply::Reader reply) {
+  const auto& [id, pending, replied] = found;
+  switch (reply.getOutcome()) {
+    case message::Outcome::DONE:
+      monitor_.record_success(replied.target);
+      latencies_.add(now() - replied.sent_at);
+      return complete(id, routed_outcome(outcome_kind::done, reply));
+    case message::Outcome::REJECTED:
+      if (reply.getReason() == message::Reason::SESSION_EXPIRED) return on_session_expired(found);
+      if (is_final_rejection(reply.getReason()))
+        return complete(id, routed_outcome(outcome_kind::rejected, reply));
+      return on_attempt_rejected(found, reply.getReason());
+    case message::Outcome::REDIRECTED: return on_attempt_rejected(found, reply.getReason());
+    case message::Outcome::UNKNOWN:
+      if (!pending.idempotent) return complete(id, routed_outcome(outcome_kind::unknown, reply));
+      replied.late = true;
+      return schedule(id, pending);
   }
-  c.attempts.push_back({.target = at, .session = t.session, .sequence = t.next, .sent_at = now()});
-  t.open.emplace_hint(t.open.end(), t.next, id);
-  t.next = t.next.next();
+}
+
+/// Handles an attempt that the target will never execute. Retries the call at another target,
+/// unless another attempt is still in doubt.
+void router::on_attempt_rejected(const call_dispatcher::match& found, message::Reason reason) {
+  const auto& [id, pending, replied] = found;
+  const bool stopping = reason == message::Reason::STOPPING;
+  calls_.mark_rejected(replied);
+  if (stopping)
+    monitor_.record_stopping(replied.target);
+  else
+    monitor_.record_failure(replied.target);
+  if (pending.in_doubt()) return;
+  if (stopping) budget_.owe(now());
+  if (pending.attempts.size() >= attempts_max)
+    return complete(id, {outcome_kind::rejected, reason, "every node refused it", {}});
+  // Unless the target is stopping, the retry waits for the budget. This protects overloaded nodes.
+  if (stopping || budget_.take(now())) send_retry(id, pending);
+  schedule(id, pending);
+}
+
+/// Handles a target that has restarted or has dropped the router's session. The target may have
+/// executed the request before, so only an idempotent call continues.
+void router::on_session_expired(const call_dispatcher::match& found) {
+  const auto& [id, pending, replied] = found;
+  monitor_.on_session_expired(replied.target, replied.session);
+  if (!pending.idempotent)
+    return complete(id, {outcome_kind::unknown,
+                         message::Reason::SESSION_EXPIRED,
+                         targets_[replied.target].name + " restarted while it had the request",
+                         {}});
+  replied.late = true;
+  fail_over(id, pending);
+}
+
+void router::complete(request_sequence id, const outcome& result) {
+  calls_.remove(id);
+  switch (result.kind) {
+    case outcome_kind::done: counters_.done.add(); break;
+    case outcome_kind::rejected: counters_.rejected.add(); break;
+    case outcome_kind::unknown: counters_.unknown.add(); break;
+  }
+  on_outcome_(id, result);
+}
+
+// -- Changes of targets
+
+void router::run_health_checks() {
+  monitor_.check_all();
+  auto repeat = [weak = weak_from_this()] {
+    if (auto self = weak.lock()) self->run_health_checks();
+  };
+  channel_.node().ports.clock->after(options_.health.check_every, host_, task{std::move(repeat)});
+}
+
+/// Sends each call that awaits no timely reply and that is safe to send again.
+void router::on_target_up() {
+  for (auto& [id, pending] : calls_) {
+    if (pending.newest_open() != nullptr || (pending.in_doubt() && !pending.idempotent)) continue;
+    if (pending.attempts.size() < attempts_max && calls_.send_to_any(id, pending))
+      schedule(id, pending);
+  }
+}
+
+/// Moves the idempotent calls of a failed target to other targets.
+void router::on_target_down(std::size_t target_index) {
+  for (const auto id : calls_.calls_at(target_index)) {
+    auto* pending = calls_.find(id);
+    if (pending == nullptr || !pending->idempotent) continue;
+    for (auto& sent : pending->attempts)
+      if (sent.target == target_index) sent.late = true;
+    fail_over(id, *pending);
+  }
+}
+
+/// Retries an idempotent call at once, unless another attempt may still get a timely reply. The
+/// retry does not wait for the budget and may overdraw the budget.
+void router::fail_over(request_sequence id, call& pending) {
+  if (pending.newest_open() != nullptr || pending.attempts.size() >= attempts_max) return;
+  budget_.owe(now());
+  send_retry(id, pending);
+  schedule(id, pending);
+}
+
+// -- Retries, hedges and timeouts
+
+call_times router::current_times() const {
+  return {.attempt_timeout = options_.attempt_timeout,
+          .hedge_delay = options_.hedging.on
+                             ? hedge_delay(latencies_, options_.hedging, options_.attempt_timeout)
+                             : duration{0},
+          .again = 10ms,
+          .unsent = 50ms};
+}
+
+/// Schedules the call's next step.
+void router::schedule(request_sequence id, const call& pending) {
+  schedule_.add(id, due(pending, now(), current_times()));
+  if (const auto wakeup = schedule_.arm()) set_timer(*wakeup);
+}
+
+void router::set_timer(call_schedule::wakeup wakeup) {
+  auto fire = [weak = weak_from_this(), wakeup] {
+    if (auto self = weak.lock()) self->on_timer(wakeup);
+  };
+  channel_.node().ports.clock->after(wakeup.when - now(), host_, task{std::move(fire)});
+}
+
+void router::on_timer(call_schedule::wakeup fired) {
+  const auto fired_at = now();
+  if (const auto postponed = schedule_.on_wakeup(fired, fired_at)) return set_timer(*postponed);
+  while (const auto id = schedule_.pop_due(fired_at)) run_next_step(*id);
+  if (const auto wakeup = schedule_.arm()) set_timer(*wakeup);
+}
+
+void router::run_next_step(request_sequence id) {
+  auto* pending = calls_.find(id);
+  if (pending == nullptr) return;
+  switch (next_step(*pending, now(), current_times())) {
+    case call_step::wait: break;
+    case call_step::expire: return time_out(id, *pending);
+    case call_step::send:
+      if (pending->attempts.empty() || take_retry_token(*pending))
+        (void)calls_.send_to_any(id, *pending);
+      break;
+    case call_step::retry: retry(id, *pending); break;
+    case call_step::hedge: hedge(id, *pending); break;
+    case call_step::resend: calls_.resend(*pending); break;
+  }
+  schedule(id, *pending);
+}
+
+/// Returns true if the budget allows a retry now. An overdue call may overdraw the budget.
+bool router::take_retry_token(const call& pending) {
+  if (!overdue(pending, now())) return budget_.take(now());
+  budget_.owe(now());
   return true;
 }
 
-/// To a node that does not have it: to one that is well and never had it first, then to one that is
-/// well and was late or refused it, then to any.
-bool router::send_somewhere(request_sequence id, call& c) {
-  using tier = target_table::tier;
-  std::vector<bool> unreachable(targets_.size(), false);
-  for (const auto least : {tier::well, tier::any})
-    for (const bool only_new : {true, false})
-      for (;;) {
-        const auto not_these = [&](std::size_t other) {
-          return unreachable[other] || (only_new ? c.tried(other) : c.waits_for(other));
-        };
-        auto at = targets_.choose(c.affinity, now(), *node_->ports.random, not_these, least);
-        if (!at) break;
-        if (send_to(id, c, *at, false)) return true;
-        unreachable[*at] = true;
-      }
-  return false;
-}
-
-void router::resend(call& c) {
-  auto& a = c.attempts.back();
-  if (!a.late) request_failed(a.target);
-  a.sent_at = now();
-  ++a.sends;
-  // In the session it was numbered in: a node that lost that refuses it.
-  (void)node_->send(targets_[a.target].node, c.built);
-}
-
-/// The node is gone or leaves: what may be executed twice goes to others at once.
-void router::move_from(std::size_t at) {
-  std::vector<request_sequence> ids;
-  for (const auto& [sequence, id] : targets_[at].open) ids.push_back(id);
-  for (auto id : ids) {
-    auto found = calls_.find(id);
-    if (found == calls_.end() || !found->second.idempotent) continue;
-    auto& c = found->second;
-    for (auto& a : c.attempts) a.late = a.late || a.target == at;
-    if (c.newest_open() != nullptr || c.attempts.size() >= attempts_max) continue;
-    budget_.owe(now());
-    counters_.retries.add();
-    (void)send_somewhere(id, c);
-    watch(id, c);
+/// Counts the call's unanswered attempts as failures, and retries if the budget allows a retry.
+/// Otherwise the call's next step asks the budget again.
+void router::retry(request_sequence id, call& pending) {
+  for (auto& sent : pending.attempts) {
+    if (sent.late || sent.refused) continue;
+    sent.late = true;
+    monitor_.record_failure(sent.target);
   }
+  if (take_retry_token(pending)) send_retry(id, pending);
 }
 
-/// A node can be sent to again: to it goes what nobody has, or had in time.
-void router::send_unsent() {
-  for (auto& [id, c] : calls_) {
-    if (c.newest_open() != nullptr || (c.in_doubt() && !c.idempotent)) continue;
-    if (c.attempts.size() < attempts_max && send_somewhere(id, c)) watch(id, c);
-  }
+void router::send_retry(request_sequence id, call& pending) {
+  counters_.retries.add();
+  (void)calls_.send_to_any(id, pending);
+}
+
+void router::hedge(request_sequence id, call& pending) {
+  pending.hedged = true;
+  if (!calls_.has_untried_target(pending) || !budget_.take(now())) return;
+  counters_.hedges.add();
+  (void)calls_.send_to_any(id, pending);
+}
+
+void router::time_out(request_sequence id, const call& pending) {
+  const auto timeout =
+      std::chrono::duration_cast<std::chrono::milliseconds>(pending.deadline - pending.submitted);
+  const auto suffix = " within " + std::to_string(timeout.count()) + " ms";
+  if (pending.in_doubt())
+    complete(id, {outcome_kind::unknown, message::Reason::TIMED_OUT, "no outcome" + suffix, {}});
+  else
+    complete(
+        id, {outcome_kind::rejected, message::Reason::UNREACHABLE, "no node took it" + suffix, {}});
 }
 
 }  // namespace us

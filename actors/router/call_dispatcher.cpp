@@ -1,0 +1,151 @@
+#include "actors/router/call_dispatcher.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace us {
+
+namespace {
+
+/// Gives the batch's only request the next sequence number in the session of `receiver`.
+void number_for_target(message::SubmitBatch::Builder batch, const target& receiver) {
+  batch.setSession(receiver.session.value);
+  batch.setFirstOpen(receiver.first_open().value);
+  batch.getRequests()[0].setSequence(receiver.next.value);
+}
+
+}  // namespace
+
+call_dispatcher::call_dispatcher(client_channel channel, target_table& targets,
+                                 target_monitor& monitor,
+                                 const std::set<std::uint64_t>& idempotent_types)
+    : channel_(std::move(channel)),
+      targets_(targets),
+      monitor_(monitor),
+      idempotent_types_(idempotent_types) {}
+
+call& call_dispatcher::start(request_sequence id, const fill_request& fill,
+                             std::chrono::milliseconds timeout, std::uint64_t affinity,
+                             std::size_t words_hint) {
+  call created;
+  created.submitted = channel_.now();
+  created.deadline = created.submitted + timeout;
+  created.affinity = affinity;
+  // The target is chosen first, so that the usual call is encoded only once.
+  const auto index = targets_.choose(affinity, created.submitted, *channel_.node().ports.random);
+  const auto build = [&](message::SubmitBatch::Builder batch) {
+    batch.setTimeoutMillis(static_cast<std::uint32_t>(timeout.count()));
+    auto request = batch.initRequests(1)[0];
+    fill(request);
+    created.idempotent = idempotent_types_.contains(request.getType());
+    if (index) number_for_target(batch, targets_[*index]);
+  };
+  created.built = make_frame<message::SubmitBatch>(channel_.make_envelope(), build, words_hint);
+  auto& pending = calls_.emplace(id, std::move(created)).first->second;
+  if (!index || !send_attempt(id, pending, *index)) (void)send_to_any(id, pending);
+  return pending;
+}
+
+bool call_dispatcher::send_to_any(request_sequence id, call& pending) {
+  using tier = target_table::tier;
+  std::vector<bool> unreachable(targets_.size(), false);
+  for (const auto lowest_tier : {tier::well, tier::any})
+    for (const bool untried_only : {true, false}) {
+      const auto is_excluded = [&](std::size_t index) {
+        return unreachable[index] ||
+               (untried_only ? pending.tried(index) : pending.waits_for(index));
+      };
+      while (const auto index =
+                 targets_.choose(pending.affinity, channel_.now(), *channel_.node().ports.random,
+                                 is_excluded, lowest_tier)) {
+        pending.built = reencode(pending, targets_[*index]);
+        if (send_attempt(id, pending, *index)) return true;
+        unreachable[*index] = true;
+      }
+    }
+  return false;
+}
+
+void call_dispatcher::resend(call& pending) {
+  auto& newest = pending.attempts.back();
+  if (!newest.late) monitor_.record_failure(newest.target);
+  newest.sent_at = channel_.now();
+  ++newest.sends;
+  (void)channel_.node().send(targets_[newest.target].node, pending.built);
+}
+
+bool call_dispatcher::has_untried_target(const call& pending) {
+  const auto is_excluded = [&](std::size_t index) { return pending.tried(index); };
+  return targets_
+      .choose(pending.affinity, channel_.now(), *channel_.node().ports.random, is_excluded,
+              target_table::tier::well)
+      .has_value();
+}
+
+void call_dispatcher::mark_rejected(attempt& rejected) {
+  rejected.refused = true;
+  targets_[rejected.target].open.erase(rejected.sequence);
+}
+
+void call_dispatcher::remove(request_sequence id) {
+  const auto found = calls_.find(id);
+  for (const auto& sent : found->second.attempts) targets_[sent.target].open.erase(sent.sequence);
+  calls_.erase(found);
+}
+
+call* call_dispatcher::find(request_sequence id) {
+  const auto found = calls_.find(id);
+  return found == calls_.end() ? nullptr : &found->second;
+}
+
+std::optional<call_dispatcher::match> call_dispatcher::find_attempt(std::size_t target_index,
+                                                                    request_sequence sequence) {
+  const auto& open = targets_[target_index].open;
+  const auto found = open.find(sequence);
+  if (found == open.end()) return std::nullopt;
+  auto& pending = calls_.at(found->second);
+  auto& replied = *std::ranges::find_if(pending.attempts, [&](const attempt& sent) {
+    return sent.target == target_index && sent.sequence == sequence;
+  });
+  return match{found->second, pending, replied};
+}
+
+std::vector<request_sequence> call_dispatcher::calls_at(std::size_t target_index) const {
+  std::vector<request_sequence> ids;
+  for (const auto& [sequence, id] : targets_[target_index].open) ids.push_back(id);
+  return ids;
+}
+
+/// Returns a copy of the call's frame for `receiver`, with the remaining time as the timeout.
+frame call_dispatcher::reencode(const call& pending, const target& receiver) const {
+  opened_frame opened{pending.built};
+  auto previous = opened.body<message::SubmitBatch>();
+  const auto remaining =
+      std::chrono::duration_cast<std::chrono::milliseconds>(pending.deadline - channel_.now());
+  const auto build = [&](message::SubmitBatch::Builder batch) {
+    batch.setTimeoutMillis(
+        static_cast<std::uint32_t>(std::max<std::int64_t>(remaining.count(), 1)));
+    batch.initRequests(1).setWithCaveats(0, previous.getRequests()[0]);
+    number_for_target(batch, receiver);
+  };
+  return make_frame<message::SubmitBatch>(pending.built.head(), build,
+                                          pending.built.size() / sizeof(capnp::word));
+}
+
+/// Sends the call's frame, which must be numbered for the target. Returns false if the send fails.
+bool call_dispatcher::send_attempt(request_sequence id, call& pending, std::size_t target_index) {
+  auto& receiver = targets_[target_index];
+  if (channel_.node().send(receiver.node, pending.built) != errc::none) {
+    monitor_.record_failure(target_index);
+    return false;
+  }
+  pending.attempts.push_back({.target = target_index,
+                              .session = receiver.session,
+                              .sequence = receiver.next,
+                              .sent_at = channel_.now()});
+  receiver.open.emplace_hint(receiver.open.end(), receiver.next, id);
+  receiver.next = receiver.next.next();
+  return true;
+}
+
+}  // namespace us

@@ -1,0 +1,120 @@
+#include "actors/router/target_monitor.hpp"
+
+#include <utility>
+
+namespace us {
+
+namespace {
+
+/// A reply to any of this many recent health checks counts. On a slow link, a reply arrives after
+/// the next check has been sent.
+constexpr std::uint64_t health_check_window = 16;
+
+}  // namespace
+
+target_monitor::target_monitor(client_channel channel, std::string service, target_table& targets,
+                               const health_rules& rules, callbacks notify)
+    : channel_(std::move(channel)),
+      service_(std::move(service)),
+      targets_(targets),
+      rules_(rules),
+      notify_(std::move(notify)),
+      ejections_(channel_.node().metrics->make_counter("understudy_router_ejections_total",
+                                                       "Nodes taken out for failures",
+                                                       {{"service", service_}})) {}
+
+void target_monitor::check_all() {
+  for (std::size_t index = 0; index < targets_.size(); ++index) {
+    auto& peer = targets_[index];
+    if (peer.health.check_sent() && peer.known) report_down(index);
+    if (peer.session.none())
+      open_session(peer);
+    else
+      send_check(peer);
+  }
+}
+
+void target_monitor::on_session_opened(message::SessionOpened::Reader reply, node_id from) {
+  const auto index = targets_.find(from);
+  if (!index) return;
+  auto& peer = targets_[*index];
+  if (!peer.session.none() || reply.getNonce() != peer.nonce) return;  // A duplicate reply.
+  peer.session = {reply.getSession()};
+  peer.nonce = 0;
+  peer.check_at_open = peer.check;
+  peer.draining = false;
+  peer.health.check_answered(channel_.now());
+  // Checks that a target missed before its first session do not cause a slow start.
+  if (!std::exchange(peer.known, true)) peer.health = target_health{rules_};
+  log(peer, "target_up");
+  notify_.on_target_up();
+}
+
+void target_monitor::on_health_reply(message::HealthReply::Reader reply, node_id from) {
+  const auto index = targets_.find(from);
+  if (!index) return;
+  auto& peer = targets_[*index];
+  if (peer.check - reply.getNonce() >= health_check_window) return;
+  peer.health.check_answered(channel_.now());
+  peer.draining = reply.getDraining();
+  // A check from before the current session says nothing about the current session.
+  if (reply.getSessionKnown() || reply.getNonce() <= peer.check_at_open) return;
+  peer.session = {};
+  open_session(peer);
+}
+
+void target_monitor::on_draining(node_id from) {
+  const auto index = targets_.find(from);
+  if (!index) return;
+  log(targets_[*index], "target_drains");
+  targets_[*index].draining = true;
+  channel_.send_control<message::DrainNoted>(
+      from, [](auto) {}, 4);
+}
+
+void target_monitor::on_member(const member_changed& change) {
+  const auto index = targets_.find(change.node);
+  if (!index || change.state != member_state::suspected) return;
+  if (targets_[*index].health.suspect()) report_down(*index);
+}
+
+void target_monitor::on_session_expired(std::size_t index, session_id expired) {
+  auto& peer = targets_[index];
+  if (peer.session == expired) peer.session = {};
+  open_session(peer);
+}
+
+void target_monitor::record_failure(std::size_t index) {
+  if (!targets_.failed(index, channel_.now())) return;
+  ejections_.add();
+  log(targets_[index], "target_ejected");
+}
+
+void target_monitor::send_check(target& peer) {
+  // Nonces count up from a random start. The shift leaves room to count without an overflow.
+  peer.check = peer.check == 0 ? channel_.node().ports.random->next() >> 1 | 1 : peer.check + 1;
+  const auto fill = [&peer](message::HealthCheck::Builder check) {
+    check.setNonce(peer.check);
+    check.setSession(peer.session.value);
+  };
+  channel_.send_control<message::HealthCheck>(peer.node, fill, 8);
+}
+
+void target_monitor::open_session(target& peer) {
+  if (!peer.session.none()) return;
+  if (peer.nonce == 0) peer.nonce = channel_.node().ports.random->next() | 1;
+  channel_.send_control<message::OpenSession>(
+      peer.node, [&peer](auto request) { request.setNonce(peer.nonce); }, 8);
+}
+
+void target_monitor::report_down(std::size_t index) {
+  log(targets_[index], "target_down");
+  notify_.on_target_down(index);
+}
+
+void target_monitor::log(const target& peer, std::string_view event) const {
+  channel_.node().ports.log->write(severity::info, event,
+                                   {{"service", service_}, {"node", peer.name}});
+}
+
+}  // namespace us

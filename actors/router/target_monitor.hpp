@@ -1,0 +1,71 @@
+#pragma once
+/// Health checking for the targets of a router.
+///
+/// The monitor keeps a session open with each target. The monitor combines active health checks,
+/// the suspicions of the node's failure detector, and outlier detection by failed requests (see
+/// health.hpp). The monitor is the only writer of a target's session, health and draining state.
+/// Targets are identified by their index in the `target_table`.
+///
+/// Sends OpenSession, HealthCheck and DrainNoted. Receives SessionOpened, HealthReply and Draining,
+/// and ignores messages from nodes that are not targets.
+
+#include "actors/client/client_channel.hpp"
+#include "actors/router/targets.hpp"
+#include "runtime/health/member.hpp"
+
+#include <cstddef>
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "messages/request.capnp.h"
+#include "messages/routing.capnp.h"
+
+namespace us {
+
+class target_monitor {
+ public:
+  struct callbacks {
+    /// Runs when a target has opened a session and can receive requests.
+    std::function<void()> on_target_up;
+    /// Runs when a target has missed too many health checks or is suspected to have failed.
+    std::function<void(std::size_t index)> on_target_down;
+  };
+
+  /// `targets` and `rules` must outlive the monitor. `service` labels log lines and metrics.
+  target_monitor(client_channel channel, std::string service, target_table& targets,
+                 const health_rules& rules, callbacks notify);
+
+  /// Sends a health check to each target, or requests a session from a target that has no session.
+  /// The caller calls this function once per `health_rules::check_every`.
+  void check_all();
+
+  void on_session_opened(message::SessionOpened::Reader reply, node_id from);
+  void on_health_reply(message::HealthReply::Reader reply, node_id from);
+  void on_draining(node_id from);
+  void on_member(const member_changed& change);
+
+  /// Replaces the target's session if `expired` is still the current session.
+  void on_session_expired(std::size_t index, session_id expired);
+
+  void record_success(std::size_t index) { targets_[index].health.succeeded(); }
+  /// Records a failed or overdue request, which may eject the target.
+  void record_failure(std::size_t index);
+  /// Records that the target has rejected a request because the target is shutting down.
+  void record_stopping(std::size_t index) { targets_[index].draining = true; }
+
+ private:
+  void send_check(target& peer);
+  void open_session(target& peer);
+  void report_down(std::size_t index);
+  void log(const target& peer, std::string_view event) const;
+
+  client_channel channel_;
+  std::string service_;
+  target_table& targets_;
+  const health_rules& rules_;
+  callbacks notify_;
+  metrics::counter ejections_;
+};
+
+}  // namespace us

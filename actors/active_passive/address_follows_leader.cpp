@@ -1,6 +1,6 @@
 #include "actors/active_passive/address_follows_leader.hpp"
 
-#include "actors/active_passive/seat.hpp"
+#include "actors/active_passive/role_supervisor.hpp"
 #include "runtime/service/partition.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -47,7 +47,7 @@ class leader_watch final : public node_actor {
     look();
     dispatch_table table{{on<message::LeaderChanged>(
         [this](message::LeaderChanged::Reader changed, const us::sender& from) {
-          if (watched_ && from.node == node().id && from.actor == seat_key(service_))
+          if (watched_ && from.node == node().id && from.actor == replica_key(service_))
             choose({changed.getLeader()}, from.epoch);
         })}};
     return serve(std::move(table), {[this](const duty_changed& duty) {
@@ -58,11 +58,11 @@ class leader_watch final : public node_actor {
 
  private:
   void look() {
-    watched_ = node().directory->find(seat_key(service_));
+    watched_ = node().directory->find(replica_key(service_));
     if (!watched_) return after(interval_, [this] { look(); });
     monitor(watched_);
     (void)send_frame<message::WatchLeader>(
-        {node().id, seat_key(service_)}, {}, [](auto) {}, 4);
+        {node().id, replica_key(service_)}, {}, [](auto) {}, 4);
   }
 
   void on_down(const caf::down_msg& down) {
@@ -85,7 +85,7 @@ class leader_watch final : public node_actor {
   }
 
   void tell() {
-    if (auto seat = node().directory->find(seat_key(group_))) post(seat, choice_changed{now_});
+    if (auto group_supervisor = node().directory->find(replica_key(group_))) post(group_supervisor, choice_changed{now_});
   }
 
   std::string service_;
@@ -121,7 +121,7 @@ caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
                           return group->listener;
                         }},
                    {.name = "seat", .start = [node, group](caf::actor_system& with) {
-                      return active_passive::spawn_seat(with, node, *group);
+                      return active_passive::spawn_role_supervisor(with, node, *group);
                     }}};
   return spawn_supervisor(system, node, std::move(spec)).root;
 }

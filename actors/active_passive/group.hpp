@@ -84,7 +84,7 @@ struct group {
   std::shared_ptr<member_table> members;  ///< gets who is heard; may be null
   caf::actor listener;                    ///< hears duty_changed; may be null
   std::string directory;                  ///< of its promises, on the node's disk
-  actor_key seat;
+  actor_key supervisor_key;
 };
 using group_ptr = std::shared_ptr<const group>;
 

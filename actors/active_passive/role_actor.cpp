@@ -17,7 +17,7 @@ role_base::role_base(caf::actor_config& config, role_start start, message::Duty 
       view_(std::move(*start_.view)),
       duty_(duty) {
   ensure(view_ != nullptr);
-  speak_as(group_->seat);
+  speak_as(group_->supervisor_key);
 }
 
 void role_base::on_exit() {
@@ -155,7 +155,7 @@ void role_base::retire(role next, std::string why, us::active_passive::term with
   if (!view_) return;
   begin_ending();
   auto box = std::make_shared<std::unique_ptr<group_view>>(std::move(view_));
-  post(start_.seat, retired{next, std::move(why), with, std::move(box), unheard_});
+  post(start_.supervisor, retired{next, std::move(why), with, std::move(box), unheard_});
 }
 
 void role_base::begin_ending() {

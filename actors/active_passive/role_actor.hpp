@@ -19,7 +19,7 @@ namespace us::active_passive {
 struct role_start {
   node_ptr node;
   group_ptr group;
-  caf::actor seat;
+  caf::actor supervisor;
   view_box view;
   std::string why;  ///< why the role before it ended
   us::active_passive::term term;
@@ -59,12 +59,12 @@ class role_base : public node_actor {
 
   template <class Body, class Fill>
   void send_to(node_id to, us::epoch about, Fill&& fill) {
-    (void)send_frame<Body>({to, group_->seat}, about, std::forward<Fill>(fill), 16);
+    (void)send_frame<Body>({to, group_->supervisor_key}, about, std::forward<Fill>(fill), 16);
   }
   /// To every other member and, when `self`, to this node's own seat.
   template <class Body, class Fill>
   void broadcast(us::epoch about, Fill&& fill, bool self = false) {
-    const auto f = make_frame<Body>({0, {node().id, key()}, group_->seat, about}, fill, 16);
+    const auto f = make_frame<Body>({0, {node().id, key()}, group_->supervisor_key, about}, fill, 16);
     for (const auto& member : node().members)
       if (self || member.id != node().id) (void)node().send(member.id, f);
   }

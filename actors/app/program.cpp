@@ -2,12 +2,12 @@
 #include "actors/app/admin/admin_actor.hpp"
 #include "actors/app/admin/gateway.hpp"
 #include "actors/app/app.hpp"
-#include "actors/leader_follower/seat.hpp"
-#include "actors/leader_leader/seat.hpp"
-#include "actors/leaderless/seat.hpp"
+#include "actors/leader_follower/role_supervisor.hpp"
+#include "actors/leader_leader/leader.hpp"
+#include "actors/leaderless/replica.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "actors/router/router_actor.hpp"
-#include "actors/stateless/seat.hpp"
+#include "actors/stateless/worker.hpp"
 #include "runtime/health/heartbeat_monitor.hpp"
 #include "runtime/node/data_watch.hpp"
 #include "runtime/node/id_keeper.hpp"
@@ -86,12 +86,12 @@ using plan_ptr = std::shared_ptr<plan>;
 
 caf::actor start_stateless(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
                            const service& of, const partition_id&) {
-  return spawn_stateless_seat(system, node, of, plan->limits.frame_bytes);
+  return spawn_stateless_worker(system, node, of, plan->limits.frame_bytes);
 }
 
 caf::actor start_follower(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
                           const service& of, const partition_id& partition) {
-  return spawn_seat(system, node,
+  return spawn_replica(system, node,
                     group{.service = of,
                           .partition = partition,
                           .monitor = plan->monitor,
@@ -133,7 +133,7 @@ multi_writer::group group_of(const plan& plan, const service& of, const partitio
 
 caf::actor start_leader(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
                         const service& of, const partition_id& partition) {
-  return leader_leader::spawn_seat(system, node, group_of(*plan, of, partition));
+  return leader_leader::spawn_replica(system, node, group_of(*plan, of, partition));
 }
 
 caf::actor start_owner(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
@@ -142,21 +142,21 @@ caf::actor start_owner(caf::actor_system& system, const node_ptr& node, const pl
   auto group = group_of(*plan, of, partition);
   group.clients_coordinate = how.clients_coordinate;
   group.read_lease = how.read_lease;
-  return leaderless::spawn_seat(system, node, std::move(group), how.replicas);
+  return leaderless::spawn_replica(system, node, std::move(group), how.replicas);
 }
 
-struct seat_kind {
+struct replica_factory {
   replication_pattern pattern;
   decltype(&start_stateless) start;
 };
-constexpr seat_kind seats[]{{replication_pattern::none, start_stateless},
+constexpr replica_factory replica_factories[]{{replication_pattern::none, start_stateless},
                             {replication_pattern::leader_follower, start_follower},
                             {replication_pattern::leader_leader, start_leader},
                             {replication_pattern::leaderless, start_owner}};
 
-child_spec seat_child(const node_ptr& node, const plan_ptr& plan, const service& of,
+child_spec replica_child(const node_ptr& node, const plan_ptr& plan, const service& of,
                       const partition_id& partition) {
-  const auto* kind = std::ranges::find(seats, plan->replication(of.name()), &seat_kind::pattern);
+  const auto* kind = std::ranges::find(replica_factories, plan->replication(of.name()), &replica_factory::pattern);
   return {.name = "seat " + group_name(of.name(), partition),
           .start = [node, plan, of, partition, start = kind->start](caf::actor_system& system) {
             return start(system, node, plan, of, partition);
@@ -178,11 +178,11 @@ child_spec router_child(const node_ptr& node, const service& of) {
           }};
 }
 
-child_spec gateway_child(const node_ptr& node, const std::string& name, actor_key seat,
+child_spec gateway_child(const node_ptr& node, const std::string& name, actor_key target,
                          bool final_refusals, const partitioning& how) {
   return {.name = "gateway " + name,
-          .start = [node, name, seat, final_refusals, how](caf::actor_system& system) {
-            return spawn_gateway(system, node, name, seat, final_refusals, how);
+          .start = [node, name, target, final_refusals, how](caf::actor_system& system) {
+            return spawn_gateway(system, node, name, target, final_refusals, how);
           }};
 }
 
@@ -228,7 +228,7 @@ supervisor_spec serving(const node_ptr& node, const plan_ptr& plan) {
   for (const auto& service : application.services) {
     const auto count = plan->partitions(service.name());
     for (std::uint32_t i = 0; i < count; ++i)
-      spec.children.push_back(seat_child(node, plan, service, {i, count}));
+      spec.children.push_back(replica_child(node, plan, service, {i, count}));
   }
   for (const auto& service : plan->services)
     if (service.addresses) spec.children.push_back(address_child(node, plan, service));

@@ -84,8 +84,8 @@ partitioned_client::part& partitioned_client::of(std::uint32_t partition) {
   auto& found = at->second;
   if (!made) return found;
   auto how = options_;
-  if (how.seat.none()) how.seat = seat_key(how.service, {partition, partitions_});
-  seats_.emplace(how.seat, partition);
+  if (how.target.none()) how.target = replica_key(how.service, {partition, partitions_});
+  partition_by_replica_.emplace(how.target, partition);
   found.client = service_client::make(
       node_, host_, key_, how,
       [weak = weak_from_this(), partition](request_sequence its, const outcome& what) {
@@ -108,8 +108,8 @@ std::vector<typed_handler> partitioned_client::handlers() {
 
 /// Answers of seats that this client never asked are for other clients of the same host.
 void partitioned_client::pass(const frame& f, const sender& from) {
-  const auto at = seats_.find(from.actor);
-  if (at == seats_.end()) return;
+  const auto at = partition_by_replica_.find(from.actor);
+  if (at == partition_by_replica_.end()) return;
   // By index: a callback may ask another partition for the first time.
   for (std::size_t i = 0; i < parts_.at(at->second).handlers.size(); ++i)
     if (const auto handler = parts_.at(at->second).handlers[i]; handler.type == f.type())

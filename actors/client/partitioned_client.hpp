@@ -88,7 +88,7 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   std::uint32_t partitions_;
   outcome_callback on_outcome_;
   std::unordered_map<std::uint32_t, part> parts_;
-  std::unordered_map<actor_key, std::uint32_t> seats_;
+  std::unordered_map<actor_key, std::uint32_t> partition_by_replica_;
   std::unordered_map<request_sequence, gathering> gathering_;
   request_sequence next_{1};
   std::size_t open_ = 0;

@@ -45,7 +45,7 @@ bool rejection_is_conclusive(const pending_batch& batch) {
 std::shared_ptr<service_client> service_client::make(node_ptr node, caf::actor host, actor_key key,
                                                      options config, outcome_callback on_outcome) {
   if (config.timeout.count() <= 0) config.timeout = node->timing.request_timeout;
-  if (config.seat.none()) config.seat = seat_key(config.service);
+  if (config.target.none()) config.target = replica_key(config.service);
   std::shared_ptr<service_client> client{new service_client{
       std::move(node), std::move(host), key, std::move(config), std::move(on_outcome)}};
   client->watch_leader();
@@ -56,7 +56,7 @@ std::shared_ptr<service_client> service_client::make(node_ptr node, caf::actor h
 
 service_client::service_client(node_ptr node, caf::actor host, actor_key key, options config,
                                outcome_callback on_outcome)
-    : channel_(std::move(node), key, config.seat),
+    : channel_(std::move(node), key, config.target),
       host_(std::move(host)),
       options_(std::move(config)),
       on_outcome_(std::move(on_outcome)),

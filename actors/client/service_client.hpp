@@ -76,7 +76,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
     std::string service;
     /// The local actor that receives the batches, such as a router (`router_key`). None selects the
     /// service's replica.
-    actor_key seat{};
+    actor_key target{};
     /// The maximum number of requests without an outcome.
     std::size_t open_max = 100'000;
     /// The request timeout. 0 selects the node's `request_timeout`.

@@ -72,7 +72,7 @@ struct group {
   partition_id partition = {};  ///< of the service
   std::string name = {};        ///< "kv", or "kv/5": see group_name()
   std::string directory = {};   ///< of the change log, on the node's disk
-  actor_key seat = {};
+  actor_key replica = {};
   caf::actor monitor = {};  ///< heartbeat monitor of this node; may be null in tests
   group_limits limits = {};
   acknowledge_policy acknowledge{};

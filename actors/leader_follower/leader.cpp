@@ -51,7 +51,7 @@ void lead_read_point(leader_actor* self, message::ReadPoint::Reader ask, const s
   const auto commit = self->store().commit;
   const auto index = std::max(commit, self->state.first_own);
   const auto answer = make_frame<message::ReadPointReply>(
-      {0, {self->node().id, self->group().seat}, from.actor, self->epoch(), true},
+      {0, {self->node().id, self->group().replica}, from.actor, self->epoch(), true},
       [&](message::ReadPointReply::Builder reply) {
         reply.setNonce(ask.getNonce());
         reply.setTimeMillis(self->group_ms());

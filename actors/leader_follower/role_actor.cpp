@@ -68,7 +68,7 @@ role_base::role_base(caf::actor_config& config, role_start start, role what)
       store_(std::move(*start_.store)) {
   ensure(store_ != nullptr);
   store_->members.begin_with(founders_of(node(), *group_, store_->standing));
-  speak_as(group_->seat);
+  speak_as(group_->replica);
   learn_members();
   show(*this);
 }
@@ -80,7 +80,7 @@ role_base::~role_base() {
 void role_base::on_exit() {
   node_actor::on_exit();
   hide(*this);
-  if (group_) node().directory->restore(group_->seat, handle());
+  if (group_) node().directory->restore(group_->replica, handle());
   store_.reset();
   start_ = {};
   group_.reset();
@@ -126,7 +126,7 @@ void role_base::retire(role next, std::string why, frame pending, bool transfer)
   if (!pending.empty()) ending_as_->pending.push_back(std::move(pending));
   hand_on(ending_as_->pending);
   attach_log([this] { finish_when_idle(); });
-  node().directory->restore(group_->seat, handle());  // what is the seat's own goes there again
+  node().directory->restore(group_->replica, handle());  // what is the seat's own goes there again
   // The rest comes from there and is dropped, and its client asks again: kept for as long as the
   // disk may take, a request could be executed after its answer had been given and lost.
   become(serve({}, {[](const member_changed&) {}, [](wind_down) {}}, [this](const frame& f) {
@@ -156,7 +156,7 @@ void role_base::finish_when_idle() {
   hide(*this);  // before the store goes: what is looked at has one
   if (log().idle())
     last.store = std::make_shared<std::unique_ptr<replica_store>>(std::move(store_));
-  post(start_.seat, std::move(last));
+  post(start_.supervisor, std::move(last));
   quit();
 }
 
@@ -175,7 +175,7 @@ void role_base::announce(node_id leader, std::string why) {
     store_->led = epoch();
     store_->vote_took = {};
   }
-  post(start_.seat, leads{leader, epoch(), std::move(why)});
+  post(start_.supervisor, leads{leader, epoch(), std::move(why)});
 }
 
 void role_base::attach_losses() {
@@ -192,7 +192,7 @@ caf::behavior role_base::serve_role(dispatch_table table, role_functions functio
   attach_losses();
   // What is the seat's own goes back to it: frames for the seat come straight to its role.
   table.add(on_frame<message::WatchLeader>(
-      [seat = start_.seat](const frame& f, const us::sender&) { post(seat, f); }));
+      [supervisor = start_.supervisor](const frame& f, const us::sender&) { post(supervisor, f); }));
   table.add(answer_standing(this));
   table.add(refuse_transfer(this));  // unless the role has taken it already
   table.add(on<message::StatusRequest>(

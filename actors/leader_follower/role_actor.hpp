@@ -23,7 +23,7 @@ namespace us {
 struct role_start {
   node_ptr node;
   group_ptr group;
-  caf::actor seat;
+  caf::actor supervisor;
   std::shared_ptr<std::unique_ptr<replica_store>> store;
   std::string why;        ///< why the role before it ended
   bool transfer = false;  ///< candidate: the leader asked for this election
@@ -90,18 +90,18 @@ class role_base : public node_actor, public inspected {
   /// wait until a large value is through.
   template <class Body, class Fill>
   void send_to(node_id to, Fill&& fill, std::size_t words_hint = 16) {
-    (void)node().send(to, make_frame<Body>(to_seat(true), std::forward<Fill>(fill), words_hint));
+    (void)node().send(to, make_frame<Body>(replica_envelope(true), std::forward<Fill>(fill), words_hint));
   }
   template <class Body, class Fill>
   void broadcast(const std::vector<node_id>& to, Fill&& fill) {
-    const auto f = make_frame<Body>(to_seat(true), fill, 16);
+    const auto f = make_frame<Body>(replica_envelope(true), fill, 16);
     for (const auto other : to)
       if (other != node().id) (void)node().send(other, f);
   }
 
   /// Of a frame to the same group's seat on another node.
-  envelope to_seat(bool overtakes = false) const {
-    return {0, {node().id, group_->seat}, group_->seat, epoch(), overtakes};
+  envelope replica_envelope(bool overtakes = false) const {
+    return {0, {node().id, group_->replica}, group_->replica, epoch(), overtakes};
   }
 
   /// The store stays here until release_store() was called as often: what is on its way to the disk

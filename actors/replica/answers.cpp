@@ -27,10 +27,10 @@ std::size_t bytes_of(const request_answer& a) {
   return 88 + a.text.size() + a.bytes().size();
 }
 
-frame encode(const address& seat, const sender& to, us::epoch epoch, const answered_batch& batch,
+frame encode(const address& replica, const sender& to, us::epoch epoch, const answered_batch& batch,
              std::span<const request_answer* const> answers, std::size_t bytes) {
   return make_frame<message::ReplyBatch>(
-      {0, seat, to.actor, epoch, true},
+      {0, replica, to.actor, epoch, true},
       [&](message::ReplyBatch::Builder reply) {
         reply.setSession(batch.session.value);
         reply.setIndex(batch.index.value);
@@ -53,7 +53,7 @@ std::string owners_have_text(std::size_t have, std::size_t needed) {
   return std::to_string(have) + " of " + std::to_string(needed) + " owners have it on their disks";
 }
 
-std::vector<frame> encode_answers(const address& seat, const sender& to, us::epoch epoch,
+std::vector<frame> encode_answers(const address& replica, const sender& to, us::epoch epoch,
                                   const answered_batch& batch,
                                   const std::vector<request_answer>& answers,
                                   std::size_t bytes_max) {
@@ -76,13 +76,13 @@ std::vector<frame> encode_answers(const address& seat, const sender& to, us::epo
     const bool done = order[i]->outcome == message::Outcome::DONE;
     if (done && i > begin && part + more > bytes_max) {
       frames.push_back(
-          encode(seat, to, epoch, batch, std::span{order}.subspan(begin, i - begin), part));
+          encode(replica, to, epoch, batch, std::span{order}.subspan(begin, i - begin), part));
       begin = i;
       part = 0;
     }
     part += more;
   }
-  frames.push_back(encode(seat, to, epoch, batch, std::span{order}.subspan(begin), part));
+  frames.push_back(encode(replica, to, epoch, batch, std::span{order}.subspan(begin), part));
   return frames;
 }
 

@@ -55,7 +55,7 @@ struct answered_batch {
 /// A ReplyBatch from `seat` to who sent the batch; or several, of about `bytes_max` each, when
 /// there is more to tell. The first has all that is no outcome: clients count what refused them by
 /// frame.
-std::vector<frame> encode_answers(const address& seat, const sender& to, us::epoch epoch,
+std::vector<frame> encode_answers(const address& replica, const sender& to, us::epoch epoch,
                                   const answered_batch& batch,
                                   const std::vector<request_answer>& answers,
                                   std::size_t bytes_max);

@@ -13,10 +13,10 @@ constexpr std::size_t watchers_max = 1024;
 
 }  // namespace
 
-frame opened_session(const address& seat, const sender& client, us::epoch epoch,
+frame opened_session(const address& replica, const sender& client, us::epoch epoch,
                      std::uint64_t nonce, session_id session) {
   return make_frame<message::SessionOpened>(
-      {0, seat, client.actor, epoch},
+      {0, replica, client.actor, epoch},
       [&](message::SessionOpened::Builder opened) {
         opened.setNonce(nonce);
         opened.setSession(session.value);

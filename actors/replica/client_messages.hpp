@@ -16,7 +16,7 @@ namespace us {
 class node_actor;
 
 /// SessionOpened, from `seat`.
-frame opened_session(const address& seat, const sender& client, us::epoch epoch,
+frame opened_session(const address& replica, const sender& client, us::epoch epoch,
                      std::uint64_t nonce, session_id session);
 /// Opens a session that lives in that table, and tells its client.
 void open_session(node_actor& self, answer_table& in, message::OpenSession::Reader request,

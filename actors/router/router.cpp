@@ -56,7 +56,7 @@ std::shared_ptr<router> router::make(node_ptr node, caf::actor host, actor_key k
 
 router::router(node_ptr node, caf::actor host, actor_key key, options config,
                outcome_callback on_outcome)
-    : channel_(std::move(node), key, seat_key(config.service)),
+    : channel_(std::move(node), key, replica_key(config.service)),
       host_(std::move(host)),
       options_(std::move(config)),
       on_outcome_(std::move(on_outcome)),

@@ -90,8 +90,8 @@ simulated_client::simulated_client(sim::node& at, std::string service, unsigned 
 }
 
 simulated_client::simulated_client(sim::node& at, std::string service, unsigned number,
-                                   actor_key seat)
-    : at_(at), service_(std::move(service)), number_(number), seat_(seat) {}
+                                   actor_key target)
+    : at_(at), service_(std::move(service)), number_(number), target_(target) {}
 
 simulated_client::~simulated_client() {
   if (connection_) connection_->open.clear();
@@ -110,7 +110,7 @@ void simulated_client::connect() {
     return caf::actor_cast<caf::actor>(system.spawn<client_actor<connection>>(
         context, connection_,
         service_client::options{
-            .service = service_, .seat = seat_, .final_refusals = !seat_.none()},
+            .service = service_, .target = target_, .final_refusals = !target_.none()},
         partitions_.count, name));
   });
 }

@@ -93,7 +93,7 @@ class simulated_client {
   simulated_client(sim::node& at, std::string service, unsigned number,
                    partitioning partitions = {});
   /// Of a seat that is not the service's, and whose refusals are final: a singleton's proxy.
-  simulated_client(sim::node& at, std::string service, unsigned number, actor_key seat);
+  simulated_client(sim::node& at, std::string service, unsigned number, actor_key target);
   /// Calls that are still open stay so, and tell nobody.
   ~simulated_client();
   simulated_client(simulated_client&&) = delete;
@@ -134,7 +134,7 @@ class simulated_client {
   sim::node& at_;
   std::string service_;
   unsigned number_;
-  actor_key seat_;  ///< none: the service's
+  actor_key target_;  ///< none: the service's
   partitioning partitions_;
   std::uint64_t connections_ = 0;
   std::shared_ptr<connection> connection_;

@@ -261,9 +261,9 @@ void simulated_cluster::ask_to_lead(std::string_view name, std::uint32_t partiti
   const auto from = leader(partition);
   const auto at = from.empty() ? nullptr : sim_.node(from).context();
   if (!at) return;
-  const auto seat = seat_key(service_, {partition, partitions_.count});
+  const auto target = replica_key(service_, {partition, partitions_.count});
   const auto asked = make_frame<message::TransferRequest>(
-      {0, {at->id, {}}, seat, {}},
+      {0, {at->id, {}}, target, {}},
       [&](message::TransferRequest::Builder request) { request.setNode(node_id_of(name).value); });
   sim_.node(from).call([&] { (void)at->send(at->id, asked); });
 }

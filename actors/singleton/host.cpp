@@ -176,13 +176,13 @@ void host::crashed(const std::string& why) {
 
 /// The seat lets another node have it. Later this one may try again.
 void host::give_up(const std::string& why) {
-  const auto tell_seat = [this](std::string failing) {
-    if (auto seat = node().directory->find(seat_key(singleton_.name)))
-      post(seat, active_passive::health_changed{std::move(failing)});
+  const auto report_health = [this](std::string failing) {
+    if (auto group_supervisor = node().directory->find(replica_key(singleton_.name)))
+      post(group_supervisor, active_passive::health_changed{std::move(failing)});
   };
-  tell_seat("its instance crashes too often: " + why);
+  report_health("its instance crashes too often: " + why);
   window_ = supervision::restart_window{singleton_.restarts};
-  after(singleton_.cool_down, [tell_seat] { tell_seat({}); });
+  after(singleton_.cool_down, [report_health] { report_health({}); });
 }
 
 /// Watches the tenure, which is renewed from outside.

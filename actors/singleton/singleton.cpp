@@ -1,6 +1,6 @@
 #include "actors/singleton/singleton.hpp"
 
-#include "actors/active_passive/seat.hpp"
+#include "actors/active_passive/role_supervisor.hpp"
 #include "actors/singleton/host.hpp"
 #include "actors/singleton/instance_owner.hpp"
 #include "actors/singleton/proxy.hpp"
@@ -40,11 +40,11 @@ child_spec host_child(const node_ptr& node, const parts_ptr& all) {
           }};
 }
 
-child_spec seat_child(const node_ptr& node, const parts_ptr& all) {
+child_spec role_supervisor_child(const node_ptr& node, const parts_ptr& all) {
   return {.name = "seat",
           .start =
               [node, all](caf::actor_system& system) {
-                return active_passive::spawn_seat(system, node, group_of(*all));
+                return active_passive::spawn_role_supervisor(system, node, group_of(*all));
               },
           .drain_timeout = all->how.drain + std::chrono::seconds{2}};
 }
@@ -57,7 +57,7 @@ child_spec life_child(const node_ptr& node, const parts_ptr& all) {
                 supervisor_spec spec;
                 spec.name = "life of " + all->of.name;
                 spec.strategy = strategy::rest_for_one;
-                spec.children = {host_child(node, all), seat_child(node, all)};
+                spec.children = {host_child(node, all), role_supervisor_child(node, all)};
                 return spawn_supervisor(system, node, std::move(spec)).root;
               },
           .drain_timeout = all->how.drain + std::chrono::seconds{3}};

@@ -70,8 +70,8 @@ guard_node::~guard_node() {
 
 caf::actor guard_node::start() {
   network_->start(node(), [node = node()](us::node_id refused) {
-    if (auto seat = node->directory->find(us::seat_key(group_name)))
-      us::post(seat, us::active_passive::peer_refused{refused});
+    if (auto group_supervisor = node->directory->find(us::replica_key(group_name)))
+      us::post(group_supervisor, us::active_passive::peer_refused{refused});
   });
   auto root = make_program(settings_, name_, {owner_, hooks_, std::make_shared<us::live_prober>()})(
       system_.actors(), node());
@@ -100,14 +100,14 @@ void guard_node::answer(us::http_request request, const us::http_reply& reply) c
 
 us::http_response guard_node::change(const std::string& path) const {
   namespace ap = us::active_passive;
-  const auto seat = node()->directory->find(us::seat_key(group_name));
-  if (!seat) return us::error_response(503, "the node is not serving");
+  const auto group_supervisor = node()->directory->find(us::replica_key(group_name));
+  if (!group_supervisor) return us::error_response(503, "the node is not serving");
   if (path == "/api/v1/handover")
-    us::post(seat, ap::hand_over_now{});
+    us::post(group_supervisor, ap::hand_over_now{});
   else if (path == "/api/v1/maintenance/on")
-    us::post(seat, ap::maintenance_changed{true});
+    us::post(group_supervisor, ap::maintenance_changed{true});
   else if (path == "/api/v1/maintenance/off")
-    us::post(seat, ap::maintenance_changed{false});
+    us::post(group_supervisor, ap::maintenance_changed{false});
   else
     return us::error_response(404, "no such path");
   return {202, "{\"status\":\"asked\"}"};

@@ -1,4 +1,4 @@
-#include "actors/active_passive/seat.hpp"
+#include "actors/active_passive/role_supervisor.hpp"
 #include "actors/app/admin/admin_actor.hpp"
 #include "apps/guard/guard_node.hpp"
 #include "apps/guard/guardian.hpp"
@@ -58,7 +58,7 @@ us::supervisor_spec spec_of(const us::node_ptr& node, const plan_ptr& plan) {
                                                         plan->settings.checks, plan->guardian);
                              }});
   spec.children.push_back({.name = "seat", .start = [node, plan](caf::actor_system& system) {
-                             return spawn_seat(system, node, make_group(node, *plan));
+                             return spawn_role_supervisor(system, node, make_group(node, *plan));
                            }});
   spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
                              return us::spawn_id_keeper(system, node);

@@ -59,21 +59,21 @@ class guardian final : public us::node_actor {
       failing_.erase(change.target);
     else
       failing_[change.target] = change.why;
-    tell_seat();
+    report_health();
   }
 
-  void tell_seat() {
+  void report_health() {
     us::active_passive::health_changed health;
     if (!failing_.empty())
       health.failing = "check " + failing_.begin()->first + ": " + failing_.begin()->second;
-    if (auto seat = node().directory->find(us::seat_key(group_name)))
-      us::post(seat, std::move(health));
+    if (auto group_supervisor = node().directory->find(us::replica_key(group_name)))
+      us::post(group_supervisor, std::move(health));
   }
 
   void on_duty(const duty_changed& duty) {
     count_duty(*node().metrics, duty);
     // A seat that was started anew knows nothing of the checks.
-    if (!failing_.empty()) tell_seat();
+    if (!failing_.empty()) report_health();
     if (duty.now == role::claimant || std::exchange(told_, duty.now) == duty.now) return;
     switch (duty.now) {
       case role::active: return run("active", settings_.hooks.active, duty);

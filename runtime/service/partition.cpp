@@ -19,7 +19,7 @@ std::string group_name(std::string_view service, const partition_id& of) {
   return of.only() ? name : name + "/" + std::to_string(of.index);
 }
 
-actor_key seat_key(std::string_view service, const partition_id& of) {
+actor_key replica_key(std::string_view service, const partition_id& of) {
   const auto name = "seat/" + group_name(service, of);
   if (of.only()) return actor_key_of(name);
   const auto count = mutant(bug::partition_count_not_in_key) ? 0U : of.count;

@@ -33,7 +33,7 @@ std::string group_name(std::string_view service, const partition_id& of);
 /// Under which the seat of a service, or of one of its partitions, is listed on every node. With
 /// another number of partitions it is another key: nodes that disagree about the number do not take
 /// each other's messages.
-actor_key seat_key(std::string_view service, const partition_id& of = {});
+actor_key replica_key(std::string_view service, const partition_id& of = {});
 
 /// The partition of a key: XXH3 (64 bits) of its bytes with the seed 0x706172746974696f, times the
 /// number of partitions, the upper 64 bits of the product.

@@ -56,13 +56,13 @@ struct script {
   std::atomic<std::uint64_t> heard{0};  ///< requests, once each
 };
 
-class fake_seat final : public us::node_actor {
+class fake_replica final : public us::node_actor {
  public:
-  fake_seat(caf::actor_config& config, us::node_ptr node, std::shared_ptr<script> says)
+  fake_replica(caf::actor_config& config, us::node_ptr node, std::shared_ptr<script> says)
       : node_actor(config, std::move(node)), says_(std::move(says)) {}
 
   caf::behavior make_behavior() override {
-    listen_as(us::seat_key("things"));
+    listen_as(us::replica_key("things"));
     us::dispatch_table table{{
         us::on<us::message::StatusRequest>([this](auto, const us::sender& from) { tell(from); }),
         us::on<us::message::OpenSession>(
@@ -172,7 +172,7 @@ struct AdminApi : testing::Test {
   std::shared_ptr<script> says = std::make_shared<script>();
   us::node_ptr node = make_node();
   std::vector<caf::actor> actors{
-      system.spawn<fake_seat>(node, says), us::spawn_gateway(system, node, "things"),
+      system.spawn<fake_replica>(node, says), us::spawn_gateway(system, node, "things"),
       us::spawn_admin(system, node, {us::shown_service{"things"}}, members)};
   us::admin_api api{node, {things()}, {us::service_config{.name = "things"}}};
   std::unique_ptr<us::http_server> server;
@@ -196,7 +196,7 @@ struct AdminApi : testing::Test {
   // An actor is listed in its first turn.
   void SetUp() override {
     serve(api);
-    for (auto key : {us::seat_key("things"), us::gateway_key("things"), us::admin_key()})
+    for (auto key : {us::replica_key("things"), us::gateway_key("things"), us::admin_key()})
       while (!node->directory->find(key)) std::this_thread::yield();
   }
 

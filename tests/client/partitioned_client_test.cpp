@@ -16,9 +16,9 @@ namespace {
 constexpr std::uint32_t partitions = 3;
 
 /// Opens sessions at once, and keeps the batches that it is sent.
-class partition_seat final : public node_actor {
+class partition_replica final : public node_actor {
  public:
-  partition_seat(caf::actor_config& config, node_ptr node, std::uint32_t partition,
+  partition_replica(caf::actor_config& config, node_ptr node, std::uint32_t partition,
                  std::vector<frame>* batches, std::size_t* watches)
       : node_actor(config, std::move(node)),
         partition_(partition),
@@ -27,7 +27,7 @@ class partition_seat final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(seat_key("things", {partition_, partitions}));
+    listen_as(replica_key("things", {partition_, partitions}));
     return serve(dispatch_table{{
         on<message::OpenSession>([this](message::OpenSession::Reader open, const us::sender& from) {
           send_frame<message::SessionOpened>(from.where(), {}, [&](auto opened) {
@@ -87,7 +87,7 @@ class PartitionedClient : public testing::Test {
  protected:
   PartitionedClient() {
     for (std::uint32_t i = 0; i < partitions; ++i)
-      actors_.push_back(at_.system().spawn<partition_seat>(at_.node(), i, &batches_[i], &watches_));
+      actors_.push_back(at_.system().spawn<partition_replica>(at_.node(), i, &batches_[i], &watches_));
     actors_.push_back(at_.system().spawn<partitioned_host>(at_.node(), &client_, &ended_));
     at_.run();
   }
@@ -117,13 +117,13 @@ class PartitionedClient : public testing::Test {
   /// Answers all of the newest batch that a partition got. `reply`: of each.
   void answer(std::uint32_t partition, message::Outcome what, const std::string& text = {},
               std::uint64_t index = 0) {
-    const auto seat = seat_key("things", {partition, partitions});
+    const auto replica = replica_key("things", {partition, partitions});
     opened_frame opened{batches_.at(partition).back()};
     const auto batch = opened.body<message::SubmitBatch>();
     caf::anon_send(
         actors_.back(),
         make_frame<message::ReplyBatch>(
-            {0, {at_.node()->id, seat}, actor_key_of("partitioned_host"), {}},
+            {0, {at_.node()->id, replica}, actor_key_of("partitioned_host"), {}},
             [&](message::ReplyBatch::Builder to) {
               to.setSession(batch.getSession());
               to.setIndex(index);

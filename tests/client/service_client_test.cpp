@@ -17,14 +17,14 @@ namespace us::test {
 namespace {
 
 /// Keeps what the client sends to its seat.
-class recording_seat final : public node_actor {
+class recording_replica final : public node_actor {
  public:
-  recording_seat(caf::actor_config& config, node_ptr node, std::vector<frame>* into)
+  recording_replica(caf::actor_config& config, node_ptr node, std::vector<frame>* into)
       : node_actor(config, std::move(node)), into_(into) {}
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(seat_key("things"));
+    listen_as(replica_key("things"));
     return serve({}, {}, [this](const frame& f) { into_->push_back(f); });
   }
 
@@ -58,21 +58,21 @@ class host final : public node_actor {
 class ServiceClient : public testing::Test {
  protected:
   ServiceClient() {
-    seat_ = at_.system().spawn<recording_seat>(at_.node(), &frames_);
+    replica_ = at_.system().spawn<recording_replica>(at_.node(), &frames_);
     at_.run();
     host_ = at_.system().spawn<host>(at_.node(), &client_, &ended_);
     at_.run();
   }
   ~ServiceClient() override {
     client_.reset();
-    for (auto& each : {host_, seat_}) caf::anon_send_exit(each, caf::exit_reason::kill);
+    for (auto& each : {host_, replica_}) caf::anon_send_exit(each, caf::exit_reason::kill);
     at_.run();
   }
 
   template <class Body, class Fill>
   void answer(Fill&& fill, const std::string& from = "a") {
-    const auto seat = seat_key("things");
-    caf::anon_send(host_, make_frame<Body>({0, {node_id_of(from), seat}, actor_key_of("host"), {}},
+    const auto replica = replica_key("things");
+    caf::anon_send(host_, make_frame<Body>({0, {node_id_of(from), replica}, actor_key_of("host"), {}},
                                            std::forward<Fill>(fill)));
     at_.run();
   }
@@ -165,7 +165,7 @@ class ServiceClient : public testing::Test {
   std::vector<frame> frames_;
   outcomes ended_;
   std::shared_ptr<service_client> client_;
-  caf::actor seat_, host_;
+  caf::actor replica_, host_;
 };
 
 // Two requests are under way when the session is gone. The one that was refused for it was

@@ -5,7 +5,7 @@ understudy_test(kv_test LABEL unit
 understudy_test(kv_walks_sim_test LABEL sim SOURCES walks_sim_test.cpp
   LINK understudy::kv_service understudy::simulation)
 if(TARGET us_app)
-  understudy_test(kv_gateway_test LABEL unit SOURCES fake_seat.cpp gateway_test.cpp
+  understudy_test(kv_gateway_test LABEL unit SOURCES fake_replica.cpp gateway_test.cpp
     LINK understudy::kv_service understudy::app)
 endif()
 # Compares with a real redis-server; skips when none is installed.
@@ -15,7 +15,7 @@ understudy_test(kv_redis_differential_test LABEL unit
   LINK understudy::kv_service)
 find_library(HIREDIS_LIBRARY hiredis REQUIRED)
 understudy_test(kv_redis_edge_test LABEL unit
-  SOURCES edge_node.cpp fake_seat.cpp idle_clients.cpp raw_client.cpp redis_edge_load_test.cpp
+  SOURCES edge_node.cpp fake_replica.cpp idle_clients.cpp raw_client.cpp redis_edge_load_test.cpp
           redis_edge_test.cpp redis_errors_test.cpp redis_pipelines_test.cpp
   LINK understudy::kv_frontend ${HIREDIS_LIBRARY})
 understudy_benchmark(kv_commands_bench SOURCES commands_bench.cpp

@@ -59,7 +59,7 @@ edge_node::edge_node(redis_options options, const std::string& host,
   node->loop = system_.loop();
   node_ = node;
   caf::actor_config config{system_.loop()};
-  seat_ = system_.actors().spawn_class<fake_seat, caf::no_spawn_options>(config, node_, script_);
+  replica_ = system_.actors().spawn_class<fake_replica, caf::no_spawn_options>(config, node_, script_);
   on_loop([] {});  // the seat is listed before the edge looks for it
   auto started = redis_frontend(options).start(system_.actors(), node_, {host, 0}, {});
   if (!started) throw std::runtime_error{started.error().text};
@@ -69,15 +69,15 @@ edge_node::edge_node(redis_options options, const std::string& host,
 
 edge_node::~edge_node() {
   stop_edge();
-  caf::anon_send_exit(seat_, caf::exit_reason::user_shutdown);
+  caf::anon_send_exit(replica_, caf::exit_reason::user_shutdown);
 }
 
 void edge_node::read_disk(bool reads) {
-  const auto key = us::opening_key(us::seat_key("kv"));
+  const auto key = us::opening_key(us::replica_key("kv"));
   if (reads)
-    node_->directory->add(key, seat_);
+    node_->directory->add(key, replica_);
   else
-    node_->directory->remove(key, seat_);
+    node_->directory->remove(key, replica_);
 }
 
 void edge_node::ask_edge_to_stop() {
@@ -100,7 +100,7 @@ void edge_node::stop_edge() {
 
 void edge_node::on_loop(std::function<void()> f) {
   std::promise<void> done;
-  caf::anon_send(seat_, us::task{[&] {
+  caf::anon_send(replica_, us::task{[&] {
                    f();
                    done.set_value();
                  }});

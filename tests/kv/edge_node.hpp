@@ -3,7 +3,7 @@
 
 #include "apps/kv/frontend/redis_frontend.hpp"
 #include "runtime/live/live_system.hpp"
-#include "tests/kv/fake_seat.hpp"
+#include "tests/kv/fake_replica.hpp"
 
 #include <caf/actor.hpp>
 
@@ -42,7 +42,7 @@ class edge_node {
   ~edge_node();
 
   std::uint16_t port() const { return port_; }
-  seat_script& seat() { return *script_; }
+  replica_script& replica() { return *script_; }
   waiting_log& log() { return *log_; }
   /// As if the replica read its disk, or no longer. Before the first command.
   void read_disk(bool reads);
@@ -57,9 +57,9 @@ class edge_node {
  private:
   us::live_system system_;
   std::shared_ptr<waiting_log> log_ = std::make_shared<waiting_log>();
-  std::shared_ptr<seat_script> script_ = std::make_shared<seat_script>();
+  std::shared_ptr<replica_script> script_ = std::make_shared<replica_script>();
   us::node_ptr node_;
-  caf::actor seat_;
+  caf::actor replica_;
   caf::actor edge_;
   std::uint16_t port_ = 0;
 };

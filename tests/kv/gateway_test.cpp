@@ -3,7 +3,7 @@
 #include "apps/kv/commands/call.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_random.hpp"
-#include "tests/kv/fake_seat.hpp"
+#include "tests/kv/fake_replica.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
@@ -25,11 +25,11 @@ class no_lines final : public us::log_sink {
 class Gateway : public testing::Test {
  protected:
   Gateway() {
-    for (auto key : {us::seat_key("kv"), us::gateway_key("kv")})
+    for (auto key : {us::replica_key("kv"), us::gateway_key("kv")})
       while (!node_->directory->find(key)) std::this_thread::yield();
   }
   ~Gateway() override {
-    for (auto& actor : {seat_, gateway_}) caf::anon_send_exit(actor, caf::exit_reason::kill);
+    for (auto& actor : {replica_, gateway_}) caf::anon_send_exit(actor, caf::exit_reason::kill);
   }
 
   us::call_outcome ask(const std::vector<std::string>& command) {
@@ -45,7 +45,7 @@ class Gateway : public testing::Test {
     return outcome.get();
   }
 
-  std::shared_ptr<seat_script> script_ = std::make_shared<seat_script>();
+  std::shared_ptr<replica_script> script_ = std::make_shared<replica_script>();
 
  private:
   us::node_ptr make_node() {
@@ -66,7 +66,7 @@ class Gateway : public testing::Test {
   caf::actor_system_config config_;
   caf::actor_system system_{config_};
   us::node_ptr node_ = make_node();
-  caf::actor seat_ = system_.spawn<fake_seat>(node_, script_);
+  caf::actor replica_ = system_.spawn<fake_replica>(node_, script_);
   caf::actor gateway_ =
       us::spawn_gateway(system_, node_, "kv", {}, false, us::divided(make_service(), 1));
 };

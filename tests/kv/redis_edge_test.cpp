@@ -69,14 +69,14 @@ TEST(RedisEdge, MakesManyRequestsOfACommandAboutAllKeys) {
   for (int i = 0; i < count; ++i) commands += "SET k" + std::to_string(i) + " v\r\n";
   client.send(commands + "ECHO all\r\n");
   (void)client.read_until("$3\r\nall\r\n");
-  const auto before = node.seat().batches().size();
+  const auto before = node.replica().batches().size();
   client.send("SET first v\r\nKEYS *\r\nSET last v\r\nKEYS *t\r\nRANDOMKEY\r\nECHO end\r\n");
   const auto replies = client.read_until("$3\r\nend\r\n");
   EXPECT_TRUE(replies.starts_with("+OK\r\n*20001\r\n$"));
   const auto second = replies.substr(replies.find("+OK\r\n*2\r\n"));
   EXPECT_NE(second.find("$5\r\nfirst\r\n"), std::string::npos);
   EXPECT_NE(second.find("$4\r\nlast\r\n"), std::string::npos);
-  EXPECT_GT(node.seat().batches().size() - before, 2u * count / us::walk_budget::one_turn);
+  EXPECT_GT(node.replica().batches().size() - before, 2u * count / us::walk_budget::one_turn);
 }
 
 TEST(RedisEdge, GivesAVeryLongListOfKeysOutInParts) {
@@ -106,24 +106,24 @@ TEST(RedisEdge, CollectsWhatAllClientsAskInOneTurnIntoOneBatch) {
     const auto replies = client.read_until("\r\n");
     EXPECT_EQ(std::count(replies.begin(), replies.end(), ':'), 2);
   }
-  EXPECT_EQ(node.seat().batches(), std::vector<std::size_t>{64});
+  EXPECT_EQ(node.replica().batches(), std::vector<std::size_t>{64});
 }
 
 TEST(RedisEdge, KeepsWhatAClientSendsBehindItsCommandsUnderWay) {
   edge_node node;
   raw_client one{node.port()};
   raw_client other{node.port()};
-  node.seat().hold();
+  node.replica().hold();
   one.send("SET k 1\r\n");
-  ASSERT_TRUE(node.seat().wait_for_requests(1));
+  ASSERT_TRUE(node.replica().wait_for_requests(1));
   one.send("INCR k\r\nPING\r\n");
   EXPECT_EQ(ask(other, "PING\r\n"), "+PONG\r\n");
   other.send("GET k\r\n");
-  ASSERT_TRUE(node.seat().wait_for_requests(2));
-  EXPECT_EQ(node.seat().batches(), (std::vector<std::size_t>{1, 1}));
-  node.seat().release();
+  ASSERT_TRUE(node.replica().wait_for_requests(2));
+  EXPECT_EQ(node.replica().batches(), (std::vector<std::size_t>{1, 1}));
+  node.replica().release();
   EXPECT_EQ(one.read_until("+PONG\r\n"), "+OK\r\n:2\r\n+PONG\r\n");
-  EXPECT_EQ(node.seat().batches(), (std::vector<std::size_t>{1, 1, 1}));
+  EXPECT_EQ(node.replica().batches(), (std::vector<std::size_t>{1, 1, 1}));
 }
 
 TEST(RedisEdge, RefusesClientsBeyondItsBoundAndTakesThemAgainLater) {
@@ -185,47 +185,47 @@ TEST(RedisEdge, AClientThatReadsGetsMoreThanTheBoundOfWhatWaits) {
 
 TEST(RedisEdge, RepliesGoToWhoAskedThoughTheSocketsNumberIsUsedAgain) {
   edge_node node;
-  node.seat().hold();
+  node.replica().hold();
   {
     raw_client gone{node.port()};
     gone.send("SET k secret\r\nGET k\r\n");
-    ASSERT_TRUE(node.seat().wait_for_requests(2));
+    ASSERT_TRUE(node.replica().wait_for_requests(2));
   }
   std::vector<raw_client> fresh;
   for (int i = 0; i < 8; ++i) {
     fresh.emplace_back(node.port());
     ASSERT_EQ(ask(fresh.back(), "PING\r\n"), "+PONG\r\n");
   }
-  node.seat().release();
+  node.replica().release();
   for (auto& client : fresh) EXPECT_EQ(ask(client, "ECHO x\r\n"), "$1\r\nx\r\n" + client.read(0));
 }
 
 TEST(RedisEdge, AnswersAClientThatEndedItsSideWhileItsCommandsWereUnderWay) {
   edge_node node;
-  node.seat().hold();
+  node.replica().hold();
   raw_client client{node.port()};
   client.send("SET k v\r\nGET k\r\n");
   client.end_sending();
-  ASSERT_TRUE(node.seat().wait_for_requests(2));
+  ASSERT_TRUE(node.replica().wait_for_requests(2));
   raw_client other{node.port()};
   for (int i = 0; i < 3; ++i) ASSERT_EQ(ask(other, "PING\r\n"), "+PONG\r\n");
-  node.seat().release();
+  node.replica().release();
   EXPECT_EQ(client.read_to_end(), "+OK\r\n$1\r\nv\r\n");
 }
 
 TEST(RedisEdge, StopsReadingWhileManyCommandsHaveNoOutcome) {
   edge_node node{{.in_flight_max = 10}};
   std::vector<raw_client> clients;
-  node.seat().hold();
+  node.replica().hold();
   for (int i = 0; i < 40; ++i) {
     clients.emplace_back(node.port());
     clients.back().send("INCR n\r\n");
   }
-  ASSERT_TRUE(node.seat().wait_for_requests(11));
+  ASSERT_TRUE(node.replica().wait_for_requests(11));
   raw_client edge_only{node.port()};
-  const auto batches = node.seat().batches();
+  const auto batches = node.replica().batches();
   EXPECT_LE(std::accumulate(batches.begin(), batches.end(), std::size_t{0}), 11u);
-  node.seat().release();
+  node.replica().release();
   for (auto& client : clients) EXPECT_TRUE(client.read_until("\r\n").starts_with(":"));
   EXPECT_EQ(ask(edge_only, "PING\r\n"), "+PONG\r\n");
 }
@@ -252,17 +252,17 @@ TEST(RedisEdge, ServesEveryClientWhileItHoldsThemBackAgainAndAgain) {
 
 TEST(RedisEdge, AnswersWhatIsUnderWayBeforeItStops) {
   edge_node node;
-  node.seat().hold();
+  node.replica().hold();
   raw_client client{node.port()};
   raw_client idle{node.port()};
   ASSERT_EQ(ask(idle, "PING\r\n"), "+PONG\r\n");
   client.send("SET k v\r\n");
-  ASSERT_TRUE(node.seat().wait_for_requests(1));
+  ASSERT_TRUE(node.replica().wait_for_requests(1));
   client.send("GET k\r\n");
   ASSERT_EQ(ask(idle, "PING\r\n"), "+PONG\r\n");
   node.ask_edge_to_stop();
   EXPECT_EQ(idle.read_to_end(), "");
-  node.seat().release();
+  node.replica().release();
   EXPECT_EQ(client.read_to_end(),
             "+OK\r\n-TRYAGAIN this node is stopping; the command was not executed\r\n");
   EXPECT_TRUE(node.wait_for_edge());
@@ -302,12 +302,12 @@ TEST(RedisEdge, AsksForTheModeOfTheConnection) {
       "n\r\n"
       "CLIENT ACKNOWLEDGE\r\n");
   EXPECT_EQ(one.read_until("$3\r\nall\r\n"), ":1\r\n+OK\r\n:2\r\n:3\r\n+OK\r\n:4\r\n$3\r\nall\r\n");
-  EXPECT_EQ(node.seat().batches(), (std::vector<std::size_t>{1, 2, 1}));
-  EXPECT_EQ(node.seat().modes(), (std::vector<mode>{mode::SERVICE, mode::ASYNC, mode::ALL}));
+  EXPECT_EQ(node.replica().batches(), (std::vector<std::size_t>{1, 2, 1}));
+  EXPECT_EQ(node.replica().modes(), (std::vector<mode>{mode::SERVICE, mode::ASYNC, mode::ALL}));
   EXPECT_EQ(ask(one, "CLIENT ACKNOWLEDGE some\r\n"), "-ERR syntax error\r\n");
   EXPECT_EQ(ask(one, "RESET\r\n"), "+RESET\r\n");
   EXPECT_EQ(ask(one, "INCR n\r\n"), ":5\r\n");
-  EXPECT_EQ(node.seat().modes().back(), mode::SERVICE);
+  EXPECT_EQ(node.replica().modes().back(), mode::SERVICE);
 }
 
 // Commands that write are still the leader's, and none overtakes another of the same client.
@@ -320,7 +320,7 @@ TEST(RedisEdge, AsksForReadsOfTheAgeThatTheConnectionTakes) {
       "CLIENT READS\r\n");
   EXPECT_EQ(one.read_until("$5\r\nlocal\r\n"),
             "+OK\r\n+OK\r\n$1\r\n1\r\n+OK\r\n$1\r\n2\r\n+OK\r\n$1\r\n2\r\n$5\r\nlocal\r\n");
-  EXPECT_EQ(node.seat().reads(),
+  EXPECT_EQ(node.replica().reads(),
             (std::vector<std::string>{"leader", "bounded 50000 after 1", "leader",
                                       "bounded 50000 after 3", "local after 0"}));
   EXPECT_EQ(ask(one, "CLIENT READS sometimes\r\n").substr(0, 23), "-ERR CLIENT READS takes");
@@ -341,8 +341,8 @@ TEST(RedisEdge, KeepsClientsOfDifferentModesApart) {
   });
   EXPECT_EQ(two.read_until("\r\n"), ":1\r\n");
   EXPECT_EQ(one.read_until(":2\r\n"), ":1\r\n:2\r\n");
-  const auto batches = node.seat().batches();
-  const auto modes = node.seat().modes();
+  const auto batches = node.replica().batches();
+  const auto modes = node.replica().modes();
   ASSERT_EQ(batches.size(), 2u);
   for (std::size_t i = 0; i < 2; ++i) EXPECT_EQ(batches[i], modes[i] == mode::QUORUM ? 2u : 1u);
 }

@@ -12,7 +12,7 @@ TEST(RedisEdge, SaysWhatBecameOfACommandThatWasNotDone) {
   using us::message::Reason;
   edge_node node;
   raw_client client{node.port()};
-  const std::pair<seat_script::answer, std::string> cases[] = {
+  const std::pair<replica_script::answer, std::string> cases[] = {
       {{Outcome::REJECTED, Reason::NO_LEADER, "no leader"},
        "-TRYAGAIN no leader; the command was not executed\r\n"},
       {{Outcome::REJECTED, Reason::OVERLOADED, "too much"},
@@ -25,7 +25,7 @@ TEST(RedisEdge, SaysWhatBecameOfACommandThatWasNotDone) {
        "(no answer)\r\n"},
   };
   for (const auto& [outcome, reply] : cases) {
-    node.seat().answer_with(outcome);
+    node.replica().answer_with(outcome);
     EXPECT_EQ(ask(client, "SET k v\r\n"), reply);
   }
   // The last outcome, of commands that change nothing.
@@ -34,7 +34,7 @@ TEST(RedisEdge, SaysWhatBecameOfACommandThatWasNotDone) {
   for (const auto* command : {"GET k\r\n", "SCAN 0\r\n", "KEYS *\r\n"})
     EXPECT_EQ(ask(client, command), harmless);
   EXPECT_EQ(ask(client, "GETDEL k\r\n").substr(0, 9), "-UNKNOWN ");
-  node.seat().answer_with(std::nullopt);
+  node.replica().answer_with(std::nullopt);
   EXPECT_EQ(ask(client, "SET k v\r\n"), "+OK\r\n");
 }
 

@@ -72,7 +72,7 @@ TEST(RedisPipelines, ALargeValueIsInABatchOfItsOwn) {
   });
   EXPECT_EQ(small.read_until("\r\n"), "$-1\r\n");
   EXPECT_EQ(large.read_until("\r\n"), "+OK\r\n");
-  EXPECT_EQ(node.seat().batches(), (std::vector<std::size_t>{1, 1}));
+  EXPECT_EQ(node.replica().batches(), (std::vector<std::size_t>{1, 1}));
 }
 
 TEST(RedisPipelines, ExecutesATransactionAsOneRequest) {
@@ -82,7 +82,7 @@ TEST(RedisPipelines, ExecutesATransactionAsOneRequest) {
   one.send("WATCH n\r\nMULTI\r\nINCR n\r\nGET n\r\nEXEC\r\n");
   EXPECT_EQ(one.read_until("$1\r\n1\r\n"),
             "+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n$1\r\n1\r\n");
-  EXPECT_EQ(node.seat().batches(), (std::vector<std::size_t>{1, 1}));
+  EXPECT_EQ(node.replica().batches(), (std::vector<std::size_t>{1, 1}));
   EXPECT_EQ(line_for(one, "WATCH n\r\n"), "+OK\r\n");
   EXPECT_EQ(line_for(other, "INCR n\r\n"), ":2\r\n");
   one.send("MULTI\r\nINCR n\r\nEXEC\r\nGET n\r\n");
@@ -94,8 +94,8 @@ TEST(RedisPipelines, SaysWhenTheOutcomeOfATransactionIsNotKnown) {
   raw_client client{node.port()};
   client.send("MULTI\r\nINCR n\r\n");
   EXPECT_EQ(client.read_until("+QUEUED\r\n"), "+OK\r\n+QUEUED\r\n");
-  node.seat().answer_with(
-      seat_script::answer{us::message::Outcome::UNKNOWN, us::message::Reason::TIMED_OUT, "late"});
+  node.replica().answer_with(
+      replica_script::answer{us::message::Outcome::UNKNOWN, us::message::Reason::TIMED_OUT, "late"});
   EXPECT_TRUE(line_for(client, "EXEC\r\n").starts_with("-UNKNOWN the outcome is not known"));
   EXPECT_EQ(line_for(client, "EXEC\r\n"), "-ERR EXEC without MULTI\r\n");
 }

@@ -24,12 +24,12 @@ TEST(Candidate, TakesOverTheNewerEpochForWhichItIsRefused) {
   auto store = store_with(std::make_unique<fake_log>());
   const auto* log = store->log.get();
   auto kept = std::make_shared<retired>();
-  auto seat = at.system().spawn(listen_to_role, kept);
+  auto replica = at.system().spawn(listen_to_role, kept);
   auto role =
-      at.system().spawn<candidate_actor>(start_alone(at, std::move(store), seat), candidate);
+      at.system().spawn<candidate_actor>(start_alone(at, std::move(store), replica), candidate);
   at.run();
   caf::anon_send(role, make_frame<message::VoteReply>(
-                           {0, {node_id_of("b"), lone_seat_key()}, lone_seat_key(), {5}},
+                           {0, {node_id_of("b"), lone_replica_key()}, lone_replica_key(), {5}},
                            [](message::VoteReply::Builder reply) {
                              reply.setForEpoch(1);
                              reply.setPreVote(true);
@@ -38,7 +38,7 @@ TEST(Candidate, TakesOverTheNewerEpochForWhichItIsRefused) {
   EXPECT_EQ(kept->next, us::role::follower);
   EXPECT_EQ(log->vote().epoch, epoch{5});
   EXPECT_TRUE(log->vote().candidate.none()) << "no vote is cast in it yet";
-  caf::anon_send_exit(seat, caf::exit_reason::kill);
+  caf::anon_send_exit(replica, caf::exit_reason::kill);
   at.run();
 }
 
@@ -64,11 +64,11 @@ TEST(Candidate, HandsOnARequestForItsVoteWhenItGivesWay) {
   auto log = std::make_unique<busy_log>();
   auto& disk = *log;
   auto kept = std::make_shared<retired>();
-  auto seat = at.system().spawn(listen_to_role, kept);
-  auto role = at.system().spawn<candidate_actor>(start_alone(at, store_with(std::move(log)), seat),
+  auto replica = at.system().spawn(listen_to_role, kept);
+  auto role = at.system().spawn<candidate_actor>(start_alone(at, store_with(std::move(log)), replica),
                                                  candidate);
   at.run();
-  const envelope from_rival{0, {node_id_of("b"), lone_seat_key()}, lone_seat_key(), {1}};
+  const envelope from_rival{0, {node_id_of("b"), lone_replica_key()}, lone_replica_key(), {1}};
   caf::anon_send(role, make_frame<message::VoteReply>(from_rival, [](auto) {}));
   const auto request = make_frame<message::VoteRequest>(from_rival, [](auto) {});
   caf::anon_send(role, request);
@@ -79,7 +79,7 @@ TEST(Candidate, HandsOnARequestForItsVoteWhenItGivesWay) {
   EXPECT_EQ(kept->next, us::role::follower);
   ASSERT_EQ(kept->pending.size(), 1u);
   EXPECT_EQ(kept->pending.front().type(), request.type());
-  caf::anon_send_exit(seat, caf::exit_reason::kill);
+  caf::anon_send_exit(replica, caf::exit_reason::kill);
   at.run();
 }
 
@@ -119,7 +119,7 @@ TEST(Candidate, DoesNotStandAgainBeforeItsOwnVoteIsDurable) {
   };
   EXPECT_FALSE(asked().empty());
   caf::anon_send(role, make_frame<message::VoteReply>(
-                           {0, {node_id_of("b"), lone_seat_key()}, lone_seat_key(), {}},
+                           {0, {node_id_of("b"), lone_replica_key()}, lone_replica_key(), {}},
                            [](message::VoteReply::Builder reply) {
                              reply.setForEpoch(1);
                              reply.setPreVote(true);
@@ -152,7 +152,7 @@ TEST(Candidate, AsksAgainSoonThoughItSkippedEpochs) {
   auto role = at.system().spawn<candidate_actor>(start_alone(at, std::move(store)), candidate);
   at.run();
   caf::anon_send(role, make_frame<message::VoteReply>(
-                           {0, {node_id_of("b"), lone_seat_key()}, lone_seat_key(), {}},
+                           {0, {node_id_of("b"), lone_replica_key()}, lone_replica_key(), {}},
                            [](message::VoteReply::Builder reply) {
                              reply.setForEpoch(1);
                              reply.setPreVote(true);
@@ -174,14 +174,14 @@ class AskedToStand : public testing::Test {
   AskedToStand() {
     auto log = std::make_unique<slow_vote_log>();
     disk_ = log.get();
-    seat_ = at_.system().spawn(listen_to_role, kept_);
-    auto start = start_alone(at_, store_with(std::move(log)), seat_);
+    replica_ = at_.system().spawn(listen_to_role, kept_);
+    auto start = start_alone(at_, store_with(std::move(log)), replica_);
     start.transfer = true;
     role_ = at_.system().spawn<candidate_actor>(std::move(start), candidate);
     at_.run();
   }
   ~AskedToStand() override {
-    for (auto& each : {role_, seat_}) caf::anon_send_exit(each, caf::exit_reason::kill);
+    for (auto& each : {role_, replica_}) caf::anon_send_exit(each, caf::exit_reason::kill);
     at_.run();
   }
   std::size_t asked() {
@@ -189,7 +189,7 @@ class AskedToStand : public testing::Test {
   }
   void vote_of(const std::string& voter) {
     caf::anon_send(role_, make_frame<message::VoteReply>(
-                              {0, {node_id_of(voter), lone_seat_key()}, lone_seat_key(), {1}},
+                              {0, {node_id_of(voter), lone_replica_key()}, lone_replica_key(), {1}},
                               [](message::VoteReply::Builder reply) {
                                 reply.setForEpoch(1);
                                 reply.setGranted(true);
@@ -204,7 +204,7 @@ class AskedToStand : public testing::Test {
   manual_node at_;
   slow_vote_log* disk_ = nullptr;
   std::shared_ptr<retired> kept_ = std::make_shared<retired>();
-  caf::actor seat_;
+  caf::actor replica_;
   caf::actor role_;
 };
 

@@ -161,7 +161,7 @@ class Execution : public ::testing::Test {
            .partition = {},
            .name = "register",
            .directory = "register/log",
-           .seat = {9},
+           .replica = {9},
            .monitor = {},
            .limits = {}};
   sender from{node_id_of("a"), {5}, {1}};

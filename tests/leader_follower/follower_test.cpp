@@ -65,7 +65,7 @@ class Follower : public testing::Test {
     const auto previous_epoch = log_->last_epoch();
     const auto bytes = encode_entry(previous.next(), made_in.value_or(now), {}).bytes;
     caf::anon_send(role_, make_frame<message::AppendRequest>(
-                              {0, {node_id_of(leader), seat_key_}, seat_key_, now},
+                              {0, {node_id_of(leader), replica_key_}, replica_key_, now},
                               [&](message::AppendRequest::Builder request) {
                                 request.setPreviousIndex(previous.value);
                                 request.setPreviousEpoch(previous_epoch.value);
@@ -93,7 +93,7 @@ class Follower : public testing::Test {
     caf::anon_send(
         role_,
         make_frame<message::SnapshotChunk>(
-            {0, {node_id_of(leader), seat_key_}, seat_key_, now},
+            {0, {node_id_of(leader), replica_key_}, replica_key_, now},
             [&](message::SnapshotChunk::Builder chunk) {
               chunk.setIndex(id.index.value);
               chunk.setEntryEpoch(id.epoch.value);
@@ -130,7 +130,7 @@ class Follower : public testing::Test {
   void ask_for_vote(const std::string& candidate, epoch now, bool transfer = false) {
     caf::anon_send(
         role_, make_frame<message::VoteRequest>(
-                   {0, {node_id_of(candidate), seat_key_}, seat_key_, now},
+                   {0, {node_id_of(candidate), replica_key_}, replica_key_, now},
                    [&](message::VoteRequest::Builder request) { request.setTransfer(transfer); }));
     at_.run();
   }
@@ -148,7 +148,7 @@ class Follower : public testing::Test {
   sim::disk_image image_{sim::random_stream{1}};
   std::shared_ptr<sim::disk_access> access_ = std::make_shared<sim::disk_access>(image_);
   manual_node at_;
-  const actor_key seat_key_ = lone_seat_key();
+  const actor_key replica_key_ = lone_replica_key();
   slow_log* log_ = nullptr;
   caf::actor role_;
 };
@@ -210,7 +210,7 @@ TEST_F(Follower, LeavesASnapshotThatEntriesWereFasterThan) {
 // one all the same.
 TEST_F(Follower, LeavesToItsSeatWhatIsTheSeatsOwnOnceItEnds) {
   auto watched = std::make_shared<int>(0);
-  auto seat = at_.system().spawn(
+  auto replica = at_.system().spawn(
       [](caf::event_based_actor*, const std::shared_ptr<int>& count) -> caf::behavior {
         return {[count](const frame& f) {
           *count += f.type() == capnp::typeId<message::WatchLeader>();
@@ -218,18 +218,18 @@ TEST_F(Follower, LeavesToItsSeatWhatIsTheSeatsOwnOnceItEnds) {
       },
       watched);
   auto& directory = *at_.node()->directory;
-  directory.add(seat_key_, seat);
-  directory.divert(seat_key_, role_);
+  directory.add(replica_key_, replica);
+  directory.divert(replica_key_, role_);
   append("b", {1}, 1, false);
   log_->hangs = true;
-  const address from{node_id_of("b"), seat_key_};
-  caf::anon_send(role_, make_frame<message::LeadNow>({0, from, seat_key_, {1}}, [](auto) {}));
+  const address from{node_id_of("b"), replica_key_};
+  caf::anon_send(role_, make_frame<message::LeadNow>({0, from, replica_key_, {1}}, [](auto) {}));
   at_.run();
   EXPECT_TRUE(directory.deliver(
-      make_frame<message::WatchLeader>({0, {at_.node()->id, {}}, seat_key_, {}}, [](auto) {})));
+      make_frame<message::WatchLeader>({0, {at_.node()->id, {}}, replica_key_, {}}, [](auto) {})));
   at_.run();
   EXPECT_EQ(*watched, 1);
-  caf::anon_send_exit(seat, caf::exit_reason::kill);
+  caf::anon_send_exit(replica, caf::exit_reason::kill);
   at_.run();
 }
 
@@ -245,9 +245,9 @@ class OlderFollower : public Follower {
 TEST_F(OlderFollower, IsAdmittedWithTheVoteThatAnotherHas) {
   log_->store_vote({{3}, node_id_of("c")}, [] {});
   append("b", {3}, 1, false);
-  const address from{node_id_of("b"), seat_key_};
+  const address from{node_id_of("b"), replica_key_};
   caf::anon_send(role_, make_frame<message::Admitted>(
-                            {0, from, seat_key_, {3}},
+                            {0, from, replica_key_, {3}},
                             [](message::Admitted::Builder admitted) { admitted.setDisk(7); }));
   at_.run();
   EXPECT_EQ(log_->vote().candidate, node_id_of("c"));
@@ -274,7 +274,7 @@ TEST_F(PromisingFollower, VotesForNobodyUntilItsPromiseIsOver) {
 TEST_F(PromisingFollower, StandsInNobodysNameButItsPresentLeaders) {
   const auto asks_it_to_lead = [this](const std::string& leader, epoch when) {
     caf::anon_send(role_, make_frame<message::LeadNow>(
-                              {0, {node_id_of(leader), seat_key_}, seat_key_, when}, [](auto) {}));
+                              {0, {node_id_of(leader), replica_key_}, replica_key_, when}, [](auto) {}));
     at_.run();
   };
   const auto follows = [this] {

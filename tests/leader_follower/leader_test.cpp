@@ -61,7 +61,7 @@ class Leader : public testing::Test {
   };
   void hears(const std::string& follower, const answer& told) {
     caf::anon_send(role_, make_frame<message::AppendReply>(
-                              {0, {node_id_of(follower), seat_key_}, seat_key_, {1}},
+                              {0, {node_id_of(follower), replica_key_}, replica_key_, {1}},
                               [&](message::AppendReply::Builder reply) {
                                 reply.setMatch(told.match);
                                 reply.setRound(told.round);
@@ -84,7 +84,7 @@ class Leader : public testing::Test {
     });
   }
   session_id open_session() {
-    caf::anon_send(role_, make_frame<message::OpenSession>({0, client_, seat_key_, {}},
+    caf::anon_send(role_, make_frame<message::OpenSession>({0, client_, replica_key_, {}},
                                                            [](auto open) { open.setNonce(1); }));
     at_.run();
     for (const auto& follower : {"b", "c"})
@@ -98,7 +98,7 @@ class Leader : public testing::Test {
   void submit(session_id session, std::uint64_t sequence, message::Acknowledge when,
               const std::string& key) {
     caf::anon_send(role_, make_frame<message::SubmitBatch>(
-                              {0, client_, seat_key_, {}}, [&](message::SubmitBatch::Builder b) {
+                              {0, client_, replica_key_, {}}, [&](message::SubmitBatch::Builder b) {
                                 b.setSession(session.value);
                                 b.setFirstOpen(1);
                                 b.setAcknowledge(when);
@@ -143,7 +143,7 @@ class Leader : public testing::Test {
   static constexpr std::uint64_t newest_round = 3;
   manual_node at_;
   replica_store* store_ = nullptr;
-  const actor_key seat_key_ = lone_seat_key();
+  const actor_key replica_key_ = lone_replica_key();
   const address client_{node_id_of("c"), actor_key_of("client")};
   caf::actor role_;
 };
@@ -302,7 +302,7 @@ TEST_F(Leader, AnswersALocalReadOnceItsStateIsExact) {
   store_->complete = store_->log->last_index();
   ASSERT_LT(store_->applied, store_->complete);
   at_.network().sent.clear();
-  caf::anon_send(role_, make_frame<message::SubmitBatch>({0, client_, seat_key_, {}},
+  caf::anon_send(role_, make_frame<message::SubmitBatch>({0, client_, replica_key_, {}},
                                                          [](message::SubmitBatch::Builder b) {
                                                            b.setReads(message::Reads::LOCAL);
                                                            b.initRequests(1)[0].setSequence(1);

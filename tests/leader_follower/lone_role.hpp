@@ -18,24 +18,24 @@ inline std::unique_ptr<replica_store> store_with(std::unique_ptr<change_log> log
   return store;
 }
 
-inline actor_key lone_seat_key() {
+inline actor_key lone_replica_key() {
   return actor_key_of("seat/lists");
 }
 
 inline role_start start_alone(const manual_node& at, std::unique_ptr<replica_store> store,
-                              caf::actor seat = {}, const acknowledge_policy& acknowledge = {},
+                              caf::actor replica = {}, const acknowledge_policy& acknowledge = {},
                               service what = service{"lists"}) {
   auto of = std::make_shared<const group>(group{.service = std::move(what),
                                                 .partition = {},
                                                 .name = "lists",
                                                 .directory = "lists/log",
-                                                .seat = lone_seat_key(),
+                                                .replica = lone_replica_key(),
                                                 .monitor = {},
                                                 .limits = {},
                                                 .acknowledge = acknowledge});
   return {at.node(),
           std::move(of),
-          std::move(seat),
+          std::move(replica),
           std::make_shared<std::unique_ptr<replica_store>>(std::move(store)),
           "",
           false};

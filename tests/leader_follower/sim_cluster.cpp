@@ -3,7 +3,7 @@
 #include "actors/leader_follower/disk/standing.hpp"
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/role_actor.hpp"
-#include "actors/leader_follower/seat.hpp"
+#include "actors/leader_follower/role_supervisor.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/health/heartbeat_monitor.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -24,26 +24,26 @@ using namespace std::chrono_literals;
 
 using monitor_ptr = std::shared_ptr<caf::actor>;
 
-child_spec seat_child(const node_ptr& node, const monitor_ptr& monitor, const group& of) {
+child_spec replica_child(const node_ptr& node, const monitor_ptr& monitor, const group& of) {
   const auto& partition = of.partition;
   return {.name = partition.only() ? "seat" : "seat " + std::to_string(partition.index),
           .start = [node, monitor, of](caf::actor_system& system) {
             auto watched = of;
             watched.monitor = *monitor;
-            return spawn_seat(system, node, std::move(watched));
+            return spawn_replica(system, node, std::move(watched));
           }};
 }
 
-child_spec seats_child(const node_ptr& node, const monitor_ptr& monitor, const group& common,
+child_spec replicas_child(const node_ptr& node, const monitor_ptr& monitor, const group& common,
                        std::uint32_t partitions) {
-  if (partitions == 1) return seat_child(node, monitor, common);
+  if (partitions == 1) return replica_child(node, monitor, common);
   return {.name = "seats", .start = [node, monitor, common, partitions](caf::actor_system& system) {
             supervisor_spec spec;
             spec.name = "seats";
             for (std::uint32_t i = 0; i < partitions; ++i) {
               auto of = common;
               of.partition = {i, partitions};
-              spec.children.push_back(seat_child(node, monitor, of));
+              spec.children.push_back(replica_child(node, monitor, of));
             }
             return spawn_supervisor(system, node, std::move(spec)).root;
           }};
@@ -66,7 +66,7 @@ node_program program_with(const cluster_options& how, group_limits limits,
                                *monitor = spawn_heartbeat_monitor(with, node, nullptr);
                                return *monitor;
                              }});
-    spec.children.push_back(seats_child(node, monitor, common, partitions));
+    spec.children.push_back(replicas_child(node, monitor, common, partitions));
     return spawn_supervisor(system, node, std::move(spec)).root;
   };
 }

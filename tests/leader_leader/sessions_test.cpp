@@ -114,7 +114,7 @@ frame hostile_addition(const address& from, std::int64_t now_ms, std::uint64_t s
                        std::uint64_t once) {
   const std::string mark(76, '.');
   const auto sound = make_frame<message::SubmitBatch>(
-      {0, from, seat_key("counter"), {}}, [&](message::SubmitBatch::Builder batch) {
+      {0, from, replica_key("counter"), {}}, [&](message::SubmitBatch::Builder batch) {
         batch.setSession(77);
         batch.setFirstOpen(1);
         batch.setBorn(static_cast<std::uint64_t>(now_ms) << 16);
@@ -151,7 +151,7 @@ TEST(LeaderLeaderSessions, ARequestThatCannotBeCopiedIsRefused) {
   auto& node = cluster.node("a");
   for (const std::uint64_t sequence : {1, 2}) {
     node.call([&] {
-      post(node.context()->directory->find(seat_key("counter")),
+      post(node.context()->directory->find(replica_key("counter")),
            hostile_addition({node_id_of("b"), actor_key{99}}, node.context()->date_ms(), sequence,
                             sequence - 1));
     });

@@ -1,6 +1,6 @@
 #include "tests/router/routed_cluster.hpp"
 
-#include "actors/stateless/seat.hpp"
+#include "actors/stateless/worker.hpp"
 #include "runtime/health/heartbeat_monitor.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -123,7 +123,7 @@ caf::actor routed_cluster::start(caf::actor_system& system, const node_ptr& node
          }});
   else
     spec.children.push_back({.name = "seat", .start = [node, count = executions_](auto& with) {
-                               return spawn_stateless_seat(with, node,
+                               return spawn_stateless_worker(with, node,
                                                            echo_service(node->name, count));
                              }});
   return spawn_supervisor(system, node, std::move(spec)).root;

@@ -127,9 +127,9 @@ TEST(Partitions, KeepWhatTheyAcknowledged) {
 // A node with another number of partitions in its configuration has other actor keys, so the groups
 // ignore its messages.
 TEST(Partitions, OfAnotherNumberAreNoMembersOfTheirGroups) {
-  EXPECT_NE(seat_key("counter", {0, 4}), seat_key("counter", {0, 8}));
-  EXPECT_NE(seat_key("counter", {0, 4}), seat_key("counter"));
-  EXPECT_EQ(seat_key("counter", {0, 1}), seat_key("counter"));
+  EXPECT_NE(replica_key("counter", {0, 4}), replica_key("counter", {0, 8}));
+  EXPECT_NE(replica_key("counter", {0, 4}), replica_key("counter"));
+  EXPECT_EQ(replica_key("counter", {0, 1}), replica_key("counter"));
 }
 
 }  // namespace

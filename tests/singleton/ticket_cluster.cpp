@@ -169,7 +169,7 @@ bool ticket_cluster::settles(const std::string& node, duration limit) {
 void ticket_cluster::hand_over() {
   auto& at = sim_.node(lives_on());
   at.call([&] {
-    post(at.context()->directory->find(seat_key("tickets")), active_passive::hand_over_now{});
+    post(at.context()->directory->find(replica_key("tickets")), active_passive::hand_over_now{});
   });
 }
 

@@ -123,7 +123,7 @@ TEST(ActivePassiveNews, AHandOverToOneThatGivesUpItsClaimIsTaken) {
   at_each_step(how, [](sim_group& group, int step) {
     const auto hand_over = [&group] {
       group.tell_now("b", make_frame<message::HandOver>(
-                              {0, {node_id_of("a"), seat_key("vip")}, seat_key("vip"), epoch{9}},
+                              {0, {node_id_of("a"), replica_key("vip")}, replica_key("vip"), epoch{9}},
                               [](message::HandOver::Builder to) { to.setInOrder(true); }, 16));
     };
     group.sim().network().cut("a", "b");

@@ -27,7 +27,7 @@ node_program program_of(const std::shared_ptr<const sim_group_options>& how, add
                                    at != how->priorities.end())
                                  made.priority = at->second;
                                if (!made.witness) made.owner = board.make_owner(node);
-                               return active_passive::spawn_seat(with, node, std::move(made));
+                               return active_passive::spawn_role_supervisor(with, node, std::move(made));
                              }});
     return spawn_supervisor(system, node, std::move(spec)).root;
   };

@@ -1,7 +1,7 @@
 #pragma once
 /// A simulated active-passive group under a board that knows who holds its address.
 
-#include "actors/active_passive/seat.hpp"
+#include "actors/active_passive/role_supervisor.hpp"
 #include "actors/client/service_client.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_address_owner.hpp"
@@ -63,8 +63,8 @@ void sim_group::tell(const std::string& node, Message message) {
 template <class Message>
 void sim_group::tell_now(const std::string& node, Message message) {
   const auto running = sim_.node(node).context();
-  if (const auto seat = running ? running->directory->find(seat_key("vip")) : nullptr)
-    post(seat, std::move(message));
+  if (const auto replica = running ? running->directory->find(replica_key("vip")) : nullptr)
+    post(replica, std::move(message));
 }
 
 }  // namespace us::test

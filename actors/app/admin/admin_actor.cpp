@@ -65,26 +65,26 @@ class admin_actor final : public node_actor {
     waiting_.push_back(query.into);
     if (waiting_.size() > 1) return;
     answers_.clear();
-    seats_.clear();
+    unqueried_replicas_.clear();
     for (const auto& service : services_)
       for (std::uint32_t i = 0; i < service.partitions; ++i)
-        seats_.push_back(seat_key(service.name, {i, service.partitions}));
-    missing_ = seats_.size();
+        unqueried_replicas_.push_back(replica_key(service.name, {i, service.partitions}));
+    missing_ = unqueried_replicas_.size();
     if (missing_ == 0) return answer();
-    ask_seats();
+    send_status_requests();
     after(patience, [this, round = round_] {
       if (round == round_) answer();
     });
   }
 
   /// A few at a time: a node may have thousands, and clients' requests come between.
-  void ask_seats() {
-    for (std::size_t i = 0; i < asked_at_once && !seats_.empty(); ++i) {
-      send_frame<message::StatusRequest>({node().id, seats_.back()}, {},
+  void send_status_requests() {
+    for (std::size_t i = 0; i < asked_at_once && !unqueried_replicas_.empty(); ++i) {
+      send_frame<message::StatusRequest>({node().id, unqueried_replicas_.back()}, {},
                                          [this](auto request) { request.setNonce(round_); });
-      seats_.pop_back();
+      unqueried_replicas_.pop_back();
     }
-    if (!seats_.empty()) after({}, [this] { ask_seats(); });
+    if (!unqueried_replicas_.empty()) after({}, [this] { send_status_requests(); });
   }
 
   void take(const frame& f, const us::sender& from) {
@@ -108,10 +108,10 @@ class admin_actor final : public node_actor {
   void transfer(const ask_leader& what) {
     const auto number = ++transfers_;
     asked_.emplace(number, transfer_asked{what});
-    const us::address seat{node().id, seat_key(what.service, what.partition)};
+    const us::address replica{node().id, replica_key(what.service, what.partition)};
     (void)send_frame<message::WatchLeader>(
-        seat, {}, [](auto) {}, 4);
-    (void)send_frame<message::TransferRequest>(seat, {},
+        replica, {}, [](auto) {}, 4);
+    (void)send_frame<message::TransferRequest>(replica, {},
                                                [&](message::TransferRequest::Builder request) {
                                                  request.setNode(what.to.id.value);
                                                  request.setNumber(number);
@@ -149,7 +149,7 @@ class admin_actor final : public node_actor {
     for (auto at = asked_.begin(); at != asked_.end();) {
       const auto now = at++;
       auto& s = now->second;
-      if (from.actor != seat_key(s.what.service, s.what.partition)) continue;
+      if (from.actor != replica_key(s.what.service, s.what.partition)) continue;
       s.leader = leader;
       if (s.begun && leader == s.what.to.id)
         finish(now, change_outcome::kind::done,
@@ -177,7 +177,7 @@ class admin_actor final : public node_actor {
   time_point started_;
   std::uint64_t round_ = 1;
   std::map<std::string, service_view> answers_;
-  std::vector<actor_key> seats_;  ///< to be asked
+  std::vector<actor_key> unqueried_replicas_;  ///< to be asked
   std::size_t missing_ = 0;       ///< that have not answered yet
   std::vector<decltype(collect_view::into)> waiting_;
   std::uint64_t transfers_ = 0;

@@ -332,9 +332,9 @@ http_response admin_api::move(std::string_view target) const {
     return error_response(404, "there is no singleton " + std::string{name});
   if (!node_->directory->find(singletons::instance_key(name)))
     return error_response(409, std::string{name} + " does not live on this node");
-  auto seat = node_->directory->find(seat_key(name));
-  if (!seat) return error_response(503, "the node is not serving");
-  us::post(seat, active_passive::hand_over_now{});
+  auto group_supervisor = node_->directory->find(replica_key(name));
+  if (!group_supervisor) return error_response(503, "the node is not serving");
+  us::post(group_supervisor, active_passive::hand_over_now{});
   return {202, "{\"status\":\"asked\"}"};
 }
 

@@ -163,10 +163,10 @@ actor_key gateway_key(const std::string& service) {
 }
 
 caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string service,
-                         actor_key seat, bool final_refusals, partitioning partitions) {
+                         actor_key target, bool final_refusals, partitioning partitions) {
   return system.spawn<gateway>(std::move(node),
                                service_client::options{.service = std::move(service),
-                                                       .seat = seat,
+                                                       .target = target,
                                                        .open_max = open_max,
                                                        .final_refusals = final_refusals},
                                std::move(partitions));

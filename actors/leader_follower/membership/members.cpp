@@ -89,7 +89,7 @@ judged_change judge(leader_actor* self, const asked_change& asked) {
 
 frame reply(leader_actor* self, const asked_change& asked, const judged_change& judged) {
   return make_frame<message::MembersReply>(
-      {0, {self->node().id, self->group().seat}, asked.from.actor, self->epoch()},
+      {0, {self->node().id, self->group().replica}, asked.from.actor, self->epoch()},
       [&](message::MembersReply::Builder answer) {
         answer.setNonce(asked.nonce);
         answer.setOutcome(outcome_of(judged.verdict));

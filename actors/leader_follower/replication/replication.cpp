@@ -90,7 +90,7 @@ encoded encode(leader_actor* self, log_index previous, std::vector<log_entry> en
     copied -= entry.bytes->size();
   }
   auto request = make_frame<message::AppendRequest>(
-      self->to_seat(overtakes),
+      self->replica_envelope(overtakes),
       [&](message::AppendRequest::Builder to) {
         to.setPreviousIndex(previous.value);
         to.setPreviousEpoch(previous_epoch->value);

@@ -84,7 +84,7 @@ std::vector<frame> execute_all(role_base* self, const Base& base,
                                              answers_too_long));
     bytes += answers.back().body.size();
   }
-  return encode_answers({self->node().id, self->group().seat}, from, self->epoch(), known, answers,
+  return encode_answers({self->node().id, self->group().replica}, from, self->epoch(), known, answers,
                         self->group().limits.entry_bytes);
 }
 
@@ -212,7 +212,7 @@ void refuse(role_base* self, const frame& batch, const sender& from, message::Re
   for (auto request : asked.getRequests())
     answers.push_back(refused({request.getSequence()}, reason, text));
   send(self, from,
-       encode_answers({self->node().id, self->group().seat}, from, self->epoch(),
+       encode_answers({self->node().id, self->group().replica}, from, self->epoch(),
                       {{asked.getSession()}, {}, {}}, answers, self->group().limits.entry_bytes));
 }
 

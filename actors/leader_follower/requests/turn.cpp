@@ -70,7 +70,7 @@ gated_reply turn::execute(message::SubmitBatch::Reader batch, const sender& from
   // What is only read is there for every follower already, or waits for its own write's answer.
   const auto gated = when == acknowledgement::all && !writes ? acknowledgement::quorum : when;
   return {gate, 0, from.where(),
-          encode_answers({node_.id, group_.seat}, from, epoch, {session, gate, {}}, answers,
+          encode_answers({node_.id, group_.replica}, from, epoch, {session, gate, {}}, answers,
                          group_.limits.entry_bytes),
           gated};
 }
@@ -213,7 +213,7 @@ gated_reply turn::open_session(message::OpenSession::Reader request, const sende
   if (sessions_opened_ == sessions_a_turn_max) return {};
   const session_id session{(next.value << 16) | ++sessions_opened_};
   ahead_.add(session_mark{session, {1}}, next);
-  auto answer = opened_session({node_.id, group_.seat}, from, epoch, request.getNonce(), session);
+  auto answer = opened_session({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
   // Whatever the mode: a session that were lost would take its requests' identities along.
   return {next, 0, from.where(), {std::move(answer)}, acknowledgement::quorum};
 }

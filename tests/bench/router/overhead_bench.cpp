@@ -2,7 +2,7 @@
 // node, its loop, the same seat; rounds alternate, the best of each kind counts. usage:
 // router_overhead_bench [REQUESTS per round=100000]
 #include "actors/router/router.hpp"
-#include "actors/stateless/seat.hpp"
+#include "actors/stateless/worker.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_random.hpp"
 #include "runtime/live/live_system.hpp"
@@ -94,7 +94,7 @@ class direct_driver final : public driver {
   }
 
  private:
-  us::address to() const { return {node().id, seat_key("echo")}; }
+  us::address to() const { return {node().id, replica_key("echo")}; }
   std::uint64_t session_ = 0;
 };
 
@@ -155,7 +155,7 @@ double measure(live_system& system, const node_ptr& node, round what) {
 void compare(std::size_t window, std::uint64_t requests) {
   live_system system;
   auto node = make_node(system);
-  auto seat = spawn_stateless_seat(system.actors(), node, test::echo_service("a", nullptr));
+  auto replica = spawn_stateless_worker(system.actors(), node, test::echo_service("a", nullptr));
   double direct = 1e12;
   double routed = 1e12;
   for (int i = 0; i < 5; ++i) {
@@ -164,7 +164,7 @@ void compare(std::size_t window, std::uint64_t requests) {
   }
   std::printf("window %3zu: direct %5.0f ns, routed %5.0f ns, overhead %5.0f ns (%.2f times)\n",
               window, direct, routed, routed - direct, routed / direct);
-  caf::anon_send_exit(seat, caf::exit_reason::kill);
+  caf::anon_send_exit(replica, caf::exit_reason::kill);
 }
 
 }  // namespace

@@ -20,11 +20,11 @@ namespace us {
 
 /// Starts the group's seat on the node: opens the store, then begins as follower. Name, directory
 /// and seat follow from service and partition; the limits are given as those of the whole service.
-caf::actor spawn_seat(caf::actor_system& system, const node_ptr& node, group of);
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group of);
 
-class seat final : public node_actor {
+class role_supervisor final : public node_actor {
  public:
-  seat(caf::actor_config& config, node_ptr node, group_ptr group);
+  role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group);
 
   void on_exit() override;
 

@@ -22,7 +22,7 @@
 #include "actors/leaderless/misdirected_requests.hpp"
 #include "actors/leaderless/owner_states.hpp"
 #include "actors/leaderless/unshared_entries.hpp"
-#include "actors/multi_writer/seat.hpp"
+#include "actors/multi_writer/replica_base.hpp"
 
 #include <memory>
 #include <set>
@@ -31,12 +31,12 @@
 namespace us::leaderless {
 
 /// `replicas`: how many nodes own each partition; 0: all.
-caf::actor spawn_seat(caf::actor_system& system, const node_ptr& node, multi_writer::group of,
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group of,
                       std::size_t replicas);
 
-class owner_seat final : public multi_writer::seat {
+class replica final : public multi_writer::replica_base {
  public:
-  owner_seat(caf::actor_config& config, node_ptr node, multi_writer::group of);
+  replica(caf::actor_config& config, node_ptr node, multi_writer::group of);
 
   const char* name() const override { return "leaderless owner"; }
   void on_exit() override;
@@ -85,9 +85,9 @@ class owner_seat final : public multi_writer::seat {
   time_point yields_until_{};  ///< other owners execute if they can
 };
 
-class passing_seat final : public node_actor {
+class proxy final : public node_actor {
  public:
-  passing_seat(caf::actor_config& config, node_ptr node, multi_writer::group of);
+  proxy(caf::actor_config& config, node_ptr node, multi_writer::group of);
 
   const char* name() const override { return "leaderless way to the owners"; }
 

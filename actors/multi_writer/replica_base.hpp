@@ -28,11 +28,11 @@
 
 namespace us::multi_writer {
 
-class seat : public node_actor, private inspected {
+class replica_base : public node_actor, private inspected {
  public:
   static constexpr duration drain_max = std::chrono::seconds{1};
 
-  seat(caf::actor_config& config, node_ptr node, group of);
+  replica_base(caf::actor_config& config, node_ptr node, group of);
 
   void on_exit() override;
 

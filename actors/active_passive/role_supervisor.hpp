@@ -22,11 +22,11 @@
 
 namespace us::active_passive {
 
-caf::actor spawn_seat(caf::actor_system& system, const node_ptr& node, group of);
+caf::actor spawn_role_supervisor(caf::actor_system& system, const node_ptr& node, group of);
 
-class seat final : public node_actor {
+class role_supervisor final : public node_actor {
  public:
-  seat(caf::actor_config& config, node_ptr node, group_ptr group);
+  role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group);
 
   void on_exit() override;
   const char* name() const override { return "active-passive seat"; }

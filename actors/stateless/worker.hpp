@@ -28,14 +28,14 @@
 namespace us {
 
 /// `frame_bytes`: the longest frame that links carry.
-caf::actor spawn_stateless_seat(caf::actor_system& system, const node_ptr& node, service of,
+caf::actor spawn_stateless_worker(caf::actor_system& system, const node_ptr& node, service of,
                                 std::size_t frame_bytes = 64u << 20);
 
-class stateless_seat final : public node_actor {
+class stateless_worker final : public node_actor {
  public:
   static constexpr duration drain_max = std::chrono::milliseconds{500};
 
-  stateless_seat(caf::actor_config& config, node_ptr node, service of, std::size_t frame_bytes);
+  stateless_worker(caf::actor_config& config, node_ptr node, service of, std::size_t frame_bytes);
 
   const char* name() const override { return "stateless seat"; }
   void on_exit() override;

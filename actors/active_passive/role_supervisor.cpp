@@ -1,4 +1,4 @@
-#include "actors/active_passive/seat.hpp"
+#include "actors/active_passive/role_supervisor.hpp"
 
 #include "actors/active_passive/active.hpp"
 #include "actors/active_passive/aside.hpp"
@@ -14,20 +14,20 @@
 
 namespace us::active_passive {
 
-caf::actor spawn_seat(caf::actor_system& system, const node_ptr& node, group of) {
-  of.seat = seat_key(of.name);
+caf::actor spawn_role_supervisor(caf::actor_system& system, const node_ptr& node, group of) {
+  of.supervisor_key = replica_key(of.name);
   if (of.directory.empty()) of.directory = of.name;
-  return system.spawn<seat>(node, std::make_shared<const group>(std::move(of)));
+  return system.spawn<role_supervisor>(node, std::make_shared<const group>(std::move(of)));
 }
 
-seat::seat(caf::actor_config& config, node_ptr node, group_ptr group)
+role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group)
     : node_actor(config, std::move(node)), group_(std::move(group)) {
   set_down_handler([this](const caf::down_msg& down) { on_role_down(down); });
   // While the promises are being read there is no role; opened() ends the seat then.
   when_stopped([this] { change([](conditions& c) { c.stopping = true; }); });
 }
 
-void seat::on_exit() {
+void role_supervisor::on_exit() {
   node_actor::on_exit();
   if (role_) caf::anon_send_exit(role_, caf::exit_reason::kill);
   role_ = nullptr;  // it holds its seat
@@ -41,8 +41,8 @@ void seat::on_exit() {
   granter_.reset();
 }
 
-caf::behavior seat::make_behavior() {
-  listen_as(group_->seat);
+caf::behavior role_supervisor::make_behavior() {
+  listen_as(group_->supervisor_key);
   own_.witness = group_->witness;
   if (!group_->chosen_by.empty()) own_.choice = {false, group_->chosen_by + " is not known yet"};
   if (group_->owner) {
@@ -76,7 +76,7 @@ caf::behavior seat::make_behavior() {
                [this](const frame& f) { pass(f); });
 }
 
-void seat::open() {
+void role_supervisor::open() {
   run_job(
       lane::log,
       [disk = node().ports.disk, directory = group_->directory] {
@@ -85,7 +85,7 @@ void seat::open() {
       [this](const result<kept_promise>& kept) { opened(kept); });
 }
 
-void seat::opened(const result<kept_promise>& kept) {
+void role_supervisor::opened(const result<kept_promise>& kept) {
   if (own_.stopping) return quit();
   if (!kept) {
     node().ports.log->write(severity::event, group_->name + ": " + kept.error().text);
@@ -102,7 +102,7 @@ void seat::opened(const result<kept_promise>& kept) {
         {});
 }
 
-void seat::start(role next, view_box view, std::string why, const term& with) {
+void role_supervisor::start(role next, view_box view, std::string why, const term& with) {
   (*view)->own = own_;
   epoch_ = std::max((*view)->newest, with.epoch);
   role_start start{shared_node(), group_, handle(), std::move(view), why, with};
@@ -132,11 +132,11 @@ void seat::start(role next, view_box view, std::string why, const term& with) {
   for (auto& news : std::exchange(kept_, {})) post(role_, std::move(news));
 }
 
-void seat::tell_listener(const std::string& why) {
+void role_supervisor::tell_listener(const std::string& why) {
   if (group_->listener) post(group_->listener, duty_changed{group_->name, role_now_, epoch_, why});
 }
 
-void seat::on_retired(const retired& last) {
+void role_supervisor::on_retired(const retired& last) {
   if (!legal(role_now_, last.next))
     return fail("no transition from " + to_string(role_now_) + " to " + to_string(last.next));
   next_ = last;
@@ -144,7 +144,7 @@ void seat::on_retired(const retired& last) {
 }
 
 // A role is replaced only once it is down: until then it could still send.
-void seat::on_role_down(const caf::down_msg& down) {
+void role_supervisor::on_role_down(const caf::down_msg& down) {
   if (!role_ || down.source != role_.address()) return;
   role_ = nullptr;
   if (!next_) {
@@ -160,7 +160,7 @@ void seat::on_role_down(const caf::down_msg& down) {
   start(last.next, std::move(last.view), std::move(last.why), last.term);
 }
 
-void seat::on_address(const address_event& event) {
+void role_supervisor::on_address(const address_event& event) {
   if (event.kind == address_event_kind::link_down)
     change([&](conditions& c) { c.link_down = event.why; });
   else if (event.kind == address_event_kind::link_up)
@@ -169,23 +169,23 @@ void seat::on_address(const address_event& event) {
     tell_role(local_message{address_told{event}});
 }
 
-void seat::change(const std::function<void(conditions&)>& how) {
+void role_supervisor::change(const std::function<void(conditions&)>& how) {
   how(own_);
   if (role_) post(role_, own_);
 }
 
-void seat::pass(const frame& f) {
+void role_supervisor::pass(const frame& f) {
   if (f.type() == capnp::typeId<message::Beat>()) note_beat(f);
   tell_role(local_message{f});
 }
 
-void seat::tell_role(local_message news) {
+void role_supervisor::tell_role(local_message news) {
   if (role_ && !next_) return post(role_, std::move(news));
   keep(kept_, std::move(news));
 }
 
 /// For status: who is active, and who is heard.
-void seat::note_beat(const frame& f) {
+void role_supervisor::note_beat(const frame& f) {
   const auto from = f.head().from.node;
   if (from == node().id || !node().is_member(from)) return;
   opened_frame opened{f};
@@ -207,7 +207,7 @@ void seat::note_beat(const frame& f) {
   group_->members->put(member);
 }
 
-void seat::watch_members() {
+void role_supervisor::watch_members() {
   const auto silence = group_->timing.silence();
   for (auto& [id, member] : members_) {
     if (member.state != member_state::alive || now() - *member.last_heard < silence) continue;
@@ -217,7 +217,7 @@ void seat::watch_members() {
   after(silence, [this] { watch_members(); });
 }
 
-void seat::reply_status(const us::sender& from) {
+void role_supervisor::reply_status(const us::sender& from) {
   (void)send_frame<message::ServiceStatus>(
       from.where(), epoch_,
       [this](message::ServiceStatus::Builder status) {

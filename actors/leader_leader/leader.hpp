@@ -6,20 +6,20 @@
 /// that finds only nodes of another cluster takes no requests: its data directory may be theirs.
 
 #include "actors/leader_leader/holding.hpp"
-#include "actors/multi_writer/seat.hpp"
+#include "actors/multi_writer/replica_base.hpp"
 
 #include <memory>
 #include <string>
 
 namespace us::leader_leader {
 
-caf::actor spawn_seat(caf::actor_system& system, const node_ptr& node, multi_writer::group of);
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group of);
 
-class seat final : public multi_writer::seat {
+class leader final : public multi_writer::replica_base {
  public:
   static constexpr duration begin_max = std::chrono::seconds{1};
 
-  using multi_writer::seat::seat;
+  using multi_writer::replica_base::replica_base;
 
   const char* name() const override { return "leader-leader seat"; }
   void on_exit() override;

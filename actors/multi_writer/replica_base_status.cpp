@@ -1,6 +1,6 @@
 // What a seat tells of itself: to people, and to the simulation.
 #include "actors/multi_writer/reporting.hpp"
-#include "actors/multi_writer/seat.hpp"
+#include "actors/multi_writer/replica_base.hpp"
 #include "runtime/ensure.hpp"
 
 #include <xxhash.h>
@@ -11,7 +11,7 @@
 
 namespace us::multi_writer {
 
-std::string seat::why_waiting() const {
+std::string replica_base::why_waiting() const {
   if (phase_ != phase::catching_up) return {};
   if (auto why = why_staying_out(); !why.empty()) return why;
   if (store_->begun()) return {};
@@ -30,7 +30,7 @@ std::string seat::why_waiting() const {
 }
 
 /// Not at once: when a cluster starts, the others come in a moment.
-void seat::complain() {
+void replica_base::complain() {
   constexpr duration patience = std::chrono::seconds{3};
   const auto why = why_waiting();
   if (why == waits_ || now() - since_ < patience) return;
@@ -40,7 +40,7 @@ void seat::complain() {
     node().ports.log->write(severity::event, node().name + ": " + why);
 }
 
-void seat::report(const us::sender& to) {
+void replica_base::report(const us::sender& to) {
   (void)send_frame<message::ServiceStatus>(
       to.where(), {},
       [this](message::ServiceStatus::Builder status) {
@@ -66,7 +66,7 @@ void seat::report(const us::sender& to) {
 
 // -- for the simulation
 
-replica_view seat::view() const {
+replica_view replica_base::view() const {
   replica_view now{.service = name_,
                    .role = phase_ == phase::leading ? "leader" : "catching up",
                    .epoch = {1},
@@ -82,14 +82,14 @@ replica_view seat::view() const {
   return now;
 }
 
-void seat::check_invariants() const {
+void replica_base::check_invariants() const {
   const auto& applied = store_->records().applied();
   ensure(applied.covers(store_->on_disk()));
   ensure(store_->contents().last() == store_->log().last_index());
   ensure(applied.covers(store_->contents().missing()));
 }
 
-std::uint64_t seat::state_digest() const {
+std::uint64_t replica_base::state_digest() const {
   std::uint64_t sum = 0;
   walk_budget all{std::numeric_limits<std::size_t>::max()};
   const auto& records = store_->records();
@@ -100,7 +100,7 @@ std::uint64_t seat::state_digest() const {
   return sum;
 }
 
-std::uint64_t seat::record_bytes() const {
+std::uint64_t replica_base::record_bytes() const {
   std::uint64_t sum = 0;
   walk_budget all{std::numeric_limits<std::size_t>::max()};
   const auto& records = store_->records();

@@ -1,4 +1,4 @@
-#include "tests/kv/fake_seat.hpp"
+#include "tests/kv/fake_replica.hpp"
 
 #include "actors/client/service_client.hpp"
 
@@ -21,7 +21,7 @@ std::string reads_of(message::SubmitBatch::Reader batch) {
   return "bounded " + std::to_string(batch.getStaleMicros()) + after;
 }
 
-void fill_fixed(message::Reply::Builder reply, const seat_script::answer& fixed) {
+void fill_fixed(message::Reply::Builder reply, const replica_script::answer& fixed) {
   reply.setOutcome(fixed.outcome);
   reply.setReason(fixed.reason);
   reply.setText(fixed.text.c_str());
@@ -29,12 +29,12 @@ void fill_fixed(message::Reply::Builder reply, const seat_script::answer& fixed)
 
 }  // namespace
 
-void seat_script::hold() {
+void replica_script::hold() {
   std::lock_guard lock{mutex_};
   held_ = true;
 }
 
-void seat_script::release() {
+void replica_script::release() {
   std::function<void()> wake;
   {
     std::lock_guard lock{mutex_};
@@ -44,36 +44,36 @@ void seat_script::release() {
   wake();
 }
 
-void seat_script::answer_with(std::optional<answer> fixed) {
+void replica_script::answer_with(std::optional<answer> fixed) {
   std::lock_guard lock{mutex_};
   fixed_ = std::move(fixed);
 }
 
-std::vector<std::size_t> seat_script::batches() const {
+std::vector<std::size_t> replica_script::batches() const {
   std::lock_guard lock{mutex_};
   return batches_;
 }
 
-bool seat_script::wait_for_requests(std::size_t count) const {
+bool replica_script::wait_for_requests(std::size_t count) const {
   std::unique_lock lock{mutex_};
   return changed_.wait_for(lock, std::chrono::seconds{60}, [&] { return requests_ >= count; });
 }
 
-std::vector<message::Acknowledge> seat_script::modes() const {
+std::vector<message::Acknowledge> replica_script::modes() const {
   std::lock_guard lock{mutex_};
   return modes_;
 }
 
-std::vector<std::string> seat_script::reads() const {
+std::vector<std::string> replica_script::reads() const {
   std::lock_guard lock{mutex_};
   return reads_;
 }
 
-fake_seat::fake_seat(caf::actor_config& config, node_ptr node, std::shared_ptr<seat_script> script)
+fake_replica::fake_replica(caf::actor_config& config, node_ptr node, std::shared_ptr<replica_script> script)
     : node_actor(config, std::move(node)), script_(std::move(script)) {}
 
-caf::behavior fake_seat::make_behavior() {
-  listen_as(seat_key("kv"));
+caf::behavior fake_replica::make_behavior() {
+  listen_as(replica_key("kv"));
   {
     std::lock_guard lock{script_->mutex_};
     // Weak: the script outlives the actors.
@@ -95,7 +95,7 @@ caf::behavior fake_seat::make_behavior() {
   }});
 }
 
-void fake_seat::take(const frame& batch, const us::sender& from) {
+void fake_replica::take(const frame& batch, const us::sender& from) {
   opened_frame opened{batch};
   const auto submitted = opened.body<message::SubmitBatch>();
   const auto count = submitted.getRequests().size();
@@ -115,12 +115,12 @@ void fake_seat::take(const frame& batch, const us::sender& from) {
     answer(batch, from.where());
 }
 
-void fake_seat::answer_held() {
+void fake_replica::answer_held() {
   for (const auto& [batch, to] : std::exchange(held_, {})) answer(batch, to);
 }
 
-void fake_seat::answer(const frame& batch, const us::address& to) {
-  std::optional<seat_script::answer> fixed;
+void fake_replica::answer(const frame& batch, const us::address& to) {
+  std::optional<replica_script::answer> fixed;
   {
     std::lock_guard lock{script_->mutex_};
     fixed = script_->fixed_;

@@ -1,4 +1,4 @@
-#include "actors/leader_leader/seat.hpp"
+#include "actors/leader_leader/leader.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -6,13 +6,13 @@
 
 namespace us::leader_leader {
 
-caf::actor spawn_seat(caf::actor_system& system, const node_ptr& node, multi_writer::group of) {
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group of) {
   for (const auto& each : node->members) of.replicas.push_back(each.id);
-  return system.spawn<seat>(node, std::move(of));
+  return system.spawn<leader>(node, std::move(of));
 }
 
 /// Clients ask again for what comes before this node may lead.
-void seat::take_request(const frame& f, const us::sender& from) {
+void leader::take_request(const frame& f, const us::sender& from) {
   if (!takes_requests()) return;
   if (f.type() != capnp::typeId<message::SubmitBatch>()) return execute(f, from);
   if (!holding_)
@@ -24,18 +24,18 @@ void seat::take_request(const frame& f, const us::sender& from) {
   holding_->take(f, from);
 }
 
-void seat::heard() {
+void leader::heard() {
   if (holding_) holding_->look();
 }
 
-void seat::beaten() {
+void leader::beaten() {
   look_for_strangers();
   heard();
 }
 
 /// Until it has met a node of its own cluster, one that refuses it is reason enough not to begin.
 /// While it takes requests, a majority has to: a single one may itself be wrong.
-void seat::look_for_strangers() {
+void leader::look_for_strangers() {
   const auto unmet = others().unmet();
   if (unmet.size() + 1 < of().replicas.size()) return apart_.clear();
   std::size_t strangers = 0;
@@ -52,20 +52,20 @@ void seat::look_for_strangers() {
   if (takes_requests()) step_back();
 }
 
-void seat::on_exit() {
+void leader::on_exit() {
   holding_.reset();
-  multi_writer::seat::on_exit();
+  multi_writer::replica_base::on_exit();
 }
 
-node_id seat::leader() const {
+node_id leader::leader() const {
   return takes_requests() ? node().id : node_id{};
 }
 
-bool seat::may_begin(const multi_writer::exchange::standing& others, duration waited) const {
+bool leader::may_begin(const multi_writer::exchange::standing& others, duration waited) const {
   return apart_.empty() && (waited >= begin_max || (others.caught_up && others.every));
 }
 
-bool seat::keeps_up() const {
+bool leader::keeps_up() const {
   return others().first_of_heard();
 }
 

@@ -1,4 +1,4 @@
-#include "actors/stateless/seat.hpp"
+#include "actors/stateless/worker.hpp"
 
 #include "actors/replica/client_messages.hpp"
 #include "actors/replica/upkeep.hpp"
@@ -40,12 +40,12 @@ class no_records final : public request_records {
 
 }  // namespace
 
-caf::actor spawn_stateless_seat(caf::actor_system& system, const node_ptr& node, service of,
+caf::actor spawn_stateless_worker(caf::actor_system& system, const node_ptr& node, service of,
                                 std::size_t frame_bytes) {
-  return system.spawn<stateless_seat>(node, std::move(of), frame_bytes);
+  return system.spawn<stateless_worker>(node, std::move(of), frame_bytes);
 }
 
-stateless_seat::stateless_seat(caf::actor_config& config, node_ptr node, service of,
+stateless_worker::stateless_worker(caf::actor_config& config, node_ptr node, service of,
                                std::size_t frame_bytes)
     : node_actor(config, std::move(node)),
       service_(std::move(of)),
@@ -54,20 +54,20 @@ stateless_seat::stateless_seat(caf::actor_config& config, node_ptr node, service
   when_stopped([this] { drain(); });
 }
 
-void stateless_seat::on_exit() {
+void stateless_worker::on_exit() {
   node_actor::on_exit();
   routers_.clear();
 }
 
-caf::behavior stateless_seat::make_behavior() {
-  listen_as(seat_key(service_.name()));
+caf::behavior stateless_worker::make_behavior() {
+  listen_as(replica_key(service_.name()));
   keep_up(*this, service_, service_.name(), [this](const service::upkeep& work) {
     no_records none{node().date_ms()};
     return std::optional{us::execute(work, none, *node().ports.pulse)};
   });
   return serve(dispatch_table{
-      {on<message::SubmitBatch>(std::bind_front(&stateless_seat::execute, this)),
-       on<message::HealthCheck>(std::bind_front(&stateless_seat::check, this)),
+      {on<message::SubmitBatch>(std::bind_front(&stateless_worker::execute, this)),
+       on<message::HealthCheck>(std::bind_front(&stateless_worker::check, this)),
        on<message::OpenSession>([this](auto request, const us::sender& from) {
          if (!stopping()) open_session(*this, answers_, request, from);
        }),
@@ -81,7 +81,7 @@ caf::behavior stateless_seat::make_behavior() {
        })}});
 }
 
-void stateless_seat::execute(message::SubmitBatch::Reader batch, const us::sender& from) {
+void stateless_worker::execute(message::SubmitBatch::Reader batch, const us::sender& from) {
   const session_id session{batch.getSession()};
   answers_.advance(session, {batch.getFirstOpen()});
   std::vector<request_answer> all;
@@ -99,7 +99,7 @@ void stateless_seat::execute(message::SubmitBatch::Reader batch, const us::sende
     (void)node().send(from.node, part);
 }
 
-std::optional<answer_table::answer> stateless_seat::execute_one(session_id session,
+std::optional<answer_table::answer> stateless_worker::execute_one(session_id session,
                                                                 message::Request::Reader request) {
   const request_sequence sequence{request.getSequence()};
   const auto [fresh, known] = answers_.judge(session, sequence);
@@ -112,14 +112,14 @@ std::optional<answer_table::answer> stateless_seat::execute_one(session_id sessi
   return what;
 }
 
-answer_table::answer stateless_seat::run(message::Request::Reader request) {
+answer_table::answer stateless_worker::run(message::Request::Reader request) {
   no_records none{node().date_ms()};
   auto ended = us::execute(service_, request, none, *node().ports.pulse, frame_bytes_ / 8 * 5);
   if (ended.refused) return refused(ended.refused->reason, std::move(ended.refused->text));
   return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(ended.reply)};
 }
 
-void stateless_seat::check(message::HealthCheck::Reader check, const us::sender& from) {
+void stateless_worker::check(message::HealthCheck::Reader check, const us::sender& from) {
   if (routers_.size() < routers_max || routers_.contains(from.where()))
     routers_[from.where()] = now();
   (void)send_frame<message::HealthReply>(
@@ -132,7 +132,7 @@ void stateless_seat::check(message::HealthCheck::Reader check, const us::sender&
       8);
 }
 
-void stateless_seat::report(const us::sender& to) {
+void stateless_worker::report(const us::sender& to) {
   (void)send_frame<message::ServiceStatus>(
       to.where(), {},
       [this](message::ServiceStatus::Builder status) {
@@ -144,7 +144,7 @@ void stateless_seat::report(const us::sender& to) {
 
 // -- draining
 
-void stateless_seat::drain() {
+void stateless_worker::drain() {
   for (const auto& [router, heard] : routers_) {
     if (now() - heard > router_silence_max) continue;
     to_note_.insert(router);
@@ -156,7 +156,7 @@ void stateless_seat::drain() {
 }
 
 /// What is in the mailbox now is answered, even if only with a refusal; then it ends.
-void stateless_seat::drained() {
+void stateless_worker::drained() {
   if (std::exchange(stopped_, true)) return;
   at_end_of_turn([this] { quit(); });
 }

@@ -1,4 +1,4 @@
-#include "actors/leaderless/seat.hpp"
+#include "actors/leaderless/replica.hpp"
 
 #include "actors/client/service_client.hpp"
 #include "actors/leaderless/owner_table.hpp"
@@ -41,7 +41,7 @@ std::vector<node_id> sent_by_clients_of(const multi_writer::group& of, const own
 
 }  // namespace
 
-caf::actor spawn_seat(caf::actor_system& system, const node_ptr& node, multi_writer::group of,
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group of,
                       std::size_t replicas) {
   std::vector<node_id> nodes;
   std::vector<std::string> names;
@@ -53,31 +53,31 @@ caf::actor spawn_seat(caf::actor_system& system, const node_ptr& node, multi_wri
   of.strict = true;
   of.table = digest(make_table(std::move(names), replicas, of.partition.count));
   if (std::ranges::find(of.replicas, node->id) == of.replicas.end())
-    return system.spawn<passing_seat>(node, std::move(of));
-  return system.spawn<owner_seat>(node, std::move(of));
+    return system.spawn<proxy>(node, std::move(of));
+  return system.spawn<replica>(node, std::move(of));
 }
 
 // -- an owner
 
-owner_seat::owner_seat(caf::actor_config& config, node_ptr node, multi_writer::group with)
-    : multi_writer::seat(config, std::move(node), std::move(with)),
+replica::replica(caf::actor_config& config, node_ptr node, multi_writer::group with)
+    : multi_writer::replica_base(config, std::move(node), std::move(with)),
       owner_states_(*this, of().replicas, of().table, [this] { executor_changed(); }),
       misdirected_(of().limits.unanswered_bytes),
       copies_(of().limits.unanswered_bytes) {}
 
-caf::behavior owner_seat::make_behavior() {
+caf::behavior replica::make_behavior() {
   watch_members(*this);
-  return multi_writer::seat::make_behavior();
+  return multi_writer::replica_base::make_behavior();
 }
 
-void owner_seat::on_exit() {
+void replica::on_exit() {
   owner_states_.leave();  // the node may live on, and nobody shall wait for its answers
   asking_.reset();
   asking_every_.reset();
-  multi_writer::seat::on_exit();
+  multi_writer::replica_base::on_exit();
 }
 
-std::vector<typed_handler> owner_seat::more_frames() {
+std::vector<typed_handler> replica::more_frames() {
   return {on<message::OwnerState>([this](auto state, const us::sender& from) {
             const bool executes = state.getAbility() == owner_states::ability::EXECUTES;
             if (state.getEnded())
@@ -101,7 +101,7 @@ std::vector<typed_handler> owner_seat::more_frames() {
           })};
 }
 
-local_handlers owner_seat::more_handlers() {
+local_handlers replica::more_handlers() {
   return {[this](const member_changed& change) {
     // `unknown`: it may be dead, so the next owner goes on, and yet it counts as one that is
     // reached.
@@ -112,7 +112,7 @@ local_handlers owner_seat::more_handlers() {
   }};
 }
 
-void owner_seat::take_request(const frame& f, const us::sender& from) {
+void replica::take_request(const frame& f, const us::sender& from) {
   owner_states_.used();
   const auto named = executor_named_by(f);
   if (named.none() || named == node().id) return take_here(f, from);
@@ -122,19 +122,19 @@ void owner_seat::take_request(const frame& f, const us::sender& from) {
 }
 
 /// Tells clients whose requests others have executed that the entries are on this disk, too.
-void owner_seat::tell_of_copies() {
+void replica::tell_of_copies() {
   const auto executed = take_executed();
   if (!takes_requests()) return;
   for (const auto& each : copies_.with(executed))
     execute(each.batch, each.from, {.entries_only = true});
 }
 
-std::vector<node_id> owner_seat::sent_by_clients() const {
+std::vector<node_id> replica::sent_by_clients() const {
   return sent_by_clients_of(of(), owner_states_);
 }
 
 /// Clients ask again for what nobody takes now.
-void owner_seat::take_here(const frame& f, const us::sender& from) {
+void replica::take_here(const frame& f, const us::sender& from) {
   misdirected_.asked_by(from.node);
   if (takes_requests()) {
     const auto by = answers(f);
@@ -151,7 +151,7 @@ void owner_seat::take_here(const frame& f, const us::sender& from) {
 }
 
 /// The other owner may have executed some of them meanwhile.
-void owner_seat::take_strays() {
+void replica::take_strays() {
   if (!takes_requests()) return;
   auto next = misdirected_.take(now(), executes_);
   if (!next.request.empty()) asking().ask_all();
@@ -161,7 +161,7 @@ void owner_seat::take_strays() {
 
 /// This owner: opening a session, and reads that ask for no more than what it has. What their
 /// client has seen elsewhere is on a majority's disks: whoever executes requests knows it.
-owner_seat::answerer owner_seat::answers(const frame& f) const {
+replica::answerer replica::answers(const frame& f) const {
   if (f.type() != capnp::typeId<message::SubmitBatch>()) return answerer::this_one;
   opened_frame opened{f};
   auto batch = opened.body<message::SubmitBatch>();
@@ -179,7 +179,7 @@ owner_seat::answerer owner_seat::answers(const frame& f) const {
   return fresh ? answerer::this_one : answerer::executor;
 }
 
-std::unique_ptr<leaderless::asking> owner_seat::make_asking(bool every) {
+std::unique_ptr<leaderless::asking> replica::make_asking(bool every) {
   return std::make_unique<leaderless::asking>(
       *this, of(), every, others(),
       [this](const frame& f, const us::sender& from, const std::optional<refusal>& instead) {
@@ -187,17 +187,17 @@ std::unique_ptr<leaderless::asking> owner_seat::make_asking(bool every) {
       });
 }
 
-leaderless::asking& owner_seat::asking() {
+leaderless::asking& replica::asking() {
   if (!asking_) asking_ = make_asking(false);
   return *asking_;
 }
 
-leaderless::asking& owner_seat::asking_every() {
+leaderless::asking& replica::asking_every() {
   if (!asking_every_) asking_every_ = make_asking(true);
   return *asking_every_;
 }
 
-void owner_seat::look_at_answers() {
+void replica::look_at_answers() {
   for (auto* each : {asking_.get(), asking_every_.get()})
     if (each != nullptr) each->heard();
 }
@@ -206,7 +206,7 @@ void owner_seat::look_at_answers() {
 /// is all only if so many of them are asked that one of each majority is left among them. One that
 /// has its disk begins when the others would have noticed that it is an older one; or alone, and
 /// then it can only say so.
-bool owner_seat::may_begin(const multi_writer::exchange::standing& known, duration waited) const {
+bool replica::may_begin(const multi_writer::exchange::standing& known, duration waited) const {
   if (others().doubted() || !tail_settled_) return false;
   if (!own().begun() && known.begun == 0 && !owner_states_.table_agreed()) return false;
   if (!own().begun())
@@ -218,7 +218,7 @@ bool owner_seat::may_begin(const multi_writer::exchange::standing& known, durati
   return others().heard() + 1 < of().majority() && patient;
 }
 
-std::string owner_seat::why_staying_out() const {
+std::string replica::why_staying_out() const {
   if (own().begun()) return {};
   if (const auto other = owner_states_.of_another_table(); !other.none())
     return "the configuration files of " + node().name + " and " + node().name_of(other) +
@@ -231,7 +231,7 @@ std::string owner_seat::why_staying_out() const {
 
 /// Where nobody takes requests, nobody has gone on. For others it waits as long as one that lives
 /// may be silent.
-void owner_seat::look_at_tail() {
+void replica::look_at_tail() {
   if (tail_settled_) return;
   if (opened_ == time_point{}) opened_ = now();
   const auto all = others().all_have();
@@ -248,7 +248,7 @@ void owner_seat::look_at_tail() {
     tail_settled_ = true;
 }
 
-void owner_seat::heard() {
+void replica::heard() {
   if (others().doubted() && own().begun()) doubt_disk();
   look_at_tail();
   if (tail_settled_) others().give();
@@ -256,17 +256,17 @@ void owner_seat::heard() {
   look_at_answers();
 }
 
-void owner_seat::disk_has_more() {
+void replica::disk_has_more() {
   look_at_answers();
 }
 
 /// It cannot tell whether a request that is under way was executed, so that one would end unknown.
-void owner_seat::took_records() {
+void replica::took_records() {
   if (!mutant(bug::executes_right_after_records)) yields_until_ = now() + yields_for;
   changed();
 }
 
-void owner_seat::beaten() {
+void replica::beaten() {
   if (!own().begun()) owner_states_.seek_agreement();
   look_at_tail();
   if (tail_settled_) others().give();
@@ -279,11 +279,11 @@ void owner_seat::beaten() {
     if (each != nullptr) each->beat();
 }
 
-void owner_seat::changed() {
+void replica::changed() {
   owner_states_.become(able());
 }
 
-owner_states::ability owner_seat::able() const {
+owner_states::ability replica::able() const {
   if (!takes_requests()) return owner_states::ability::NONE;
   // It cannot take what it lacks, and without that it answers nothing: the next owner can.
   if (own().log().full() && others().behind()) return owner_states::ability::NONE;
@@ -294,12 +294,12 @@ owner_states::ability owner_seat::able() const {
   return can ? owner_states::ability::EXECUTES : owner_states::ability::REFUSES;
 }
 
-std::string owner_seat::why_refusing() const {
+std::string replica::why_refusing() const {
   const auto reached = others().serving() + 1;
   return reached < of().majority() ? too_few_text(of().majority(), of(), reached) : std::string{};
 }
 
-void owner_seat::executor_changed() {
+void replica::executor_changed() {
   const bool executes = leader() == node().id;
   if (std::exchange(executes_, executes) != executes) {
     misdirected_.forget_insistence();
@@ -317,13 +317,13 @@ void owner_seat::executor_changed() {
 
 // -- a node that is no owner
 
-passing_seat::passing_seat(caf::actor_config& config, node_ptr node, multi_writer::group of)
+proxy::proxy(caf::actor_config& config, node_ptr node, multi_writer::group of)
     : node_actor(config, std::move(node)),
       group_(std::move(of)),
       owner_states_(*this, group_.replicas, group_.table, [this] { watchers_.tell(leading()); }) {}
 
-caf::behavior passing_seat::make_behavior() {
-  listen_as(seat_key(group_.service.name(), group_.partition));
+caf::behavior proxy::make_behavior() {
+  listen_as(replica_key(group_.service.name(), group_.partition));
   watch_members(*this);
   after(passing_beat, [this] { beat(); });
   const auto pass = [this](const frame& f, const us::sender& from) { pass_on(f, from); };
@@ -342,7 +342,7 @@ caf::behavior passing_seat::make_behavior() {
       {[this](const member_changed& change) { owner_states_.heard(change); }});
 }
 
-known_leader passing_seat::leading() const {
+known_leader proxy::leading() const {
   const auto executes = owner_states_.executor();
   return {.leader = executes,
           .why = executes.none() ? no_owner : "",
@@ -350,19 +350,19 @@ known_leader passing_seat::leading() const {
           .owners = sent_by_clients_of(group_, owner_states_)};
 }
 
-void passing_seat::beat() {
+void proxy::beat() {
   owner_states_.beat();
   after(passing_beat, [this] { beat(); });
 }
 
 /// Another node's requests come here only if the configurations differ: they are dropped.
-void passing_seat::pass_on(const frame& f, const us::sender& from) {
+void proxy::pass_on(const frame& f, const us::sender& from) {
   if (from.node != node().id) return;
   owner_states_.used();
   if (const auto to = owner_states_.executor(); !to.none()) (void)node().send(to, f);
 }
 
-void passing_seat::report(const us::sender& to) {
+void proxy::report(const us::sender& to) {
   (void)send_frame<message::ServiceStatus>(
       to.where(), {},
       [this](message::ServiceStatus::Builder status) {

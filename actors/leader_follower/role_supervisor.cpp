@@ -1,4 +1,4 @@
-#include "actors/leader_follower/seat.hpp"
+#include "actors/leader_follower/role_supervisor.hpp"
 
 #include "actors/client/opening.hpp"
 #include "actors/leader_follower/candidate.hpp"
@@ -23,23 +23,23 @@ constexpr std::uint64_t epochs_skipped_max = 1023;
 
 }  // namespace
 
-caf::actor spawn_seat(caf::actor_system& system, const node_ptr& node, group of) {
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group of) {
   of.name = group_name(of.service.name(), of.partition);
   of.directory = log_directory(of.service.name(), of.partition);
-  of.seat = seat_key(of.service.name(), of.partition);
+  of.replica = replica_key(of.service.name(), of.partition);
   of.limits = share_of(of.limits, of.partition.count);
-  return system.spawn<seat>(node, std::make_shared<const group>(std::move(of)));
+  return system.spawn<role_supervisor>(node, std::make_shared<const group>(std::move(of)));
 }
 
-seat::seat(caf::actor_config& config, node_ptr node, group_ptr group)
+role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group)
     : node_actor(config, std::move(node)), group_(std::move(group)) {
   set_down_handler([this](const caf::down_msg& down) { on_role_down(down); });
   when_stopped([this] { wind_down_role(); });
 }
 
-void seat::on_exit() {
+void role_supervisor::on_exit() {
   node_actor::on_exit();
-  node().directory->remove(opening_key(group_->seat), handle());
+  node().directory->remove(opening_key(group_->replica), handle());
   count_led(false);
   if (role_) caf::anon_send_exit(role_, caf::exit_reason::kill);
   role_ = nullptr;  // it holds its seat
@@ -48,8 +48,8 @@ void seat::on_exit() {
   closing_.reset();
 }
 
-caf::behavior seat::make_behavior() {
-  listen_as(group_->seat);
+caf::behavior role_supervisor::make_behavior() {
+  listen_as(group_->replica);
   open();
   dispatch_table table{{on<message::WatchLeader>([this](auto, const us::sender& from) {
     watchers_.add(from, {.leader = leader_.leader, .epoch = leader_.epoch, .why = leader_.why});
@@ -60,8 +60,8 @@ caf::behavior seat::make_behavior() {
                [this](const frame& f) { pass(f); });
 }
 
-void seat::open() {
-  node().directory->add(opening_key(group_->seat), handle());
+void role_supervisor::open() {
+  node().directory->add(opening_key(group_->replica), handle());
   run_job(
       lane::log,
       [ports = node().ports, of = group_]() -> result<std::unique_ptr<replica_store>> {
@@ -77,8 +77,8 @@ void seat::open() {
       [this](auto store) { opened(std::move(store)); });
 }
 
-void seat::opened(result<std::unique_ptr<replica_store>> store) {
-  node().directory->remove(opening_key(group_->seat), handle());
+void role_supervisor::opened(result<std::unique_ptr<replica_store>> store) {
+  node().directory->remove(opening_key(group_->replica), handle());
   if (stopping()) return store ? close(std::move(*store)) : quit();
   if (!store) {
     node().ports.log->write(severity::event, node().name + " cannot use its change log of " +
@@ -101,7 +101,7 @@ void seat::opened(result<std::unique_ptr<replica_store>> store) {
         false);
 }
 
-void seat::start(role next, store_box store, std::string why, bool transfer) {
+void role_supervisor::start(role next, store_box store, std::string why, bool transfer) {
   role_start with{shared_node(), group_, handle(), std::move(store), std::move(why), transfer};
   role_now_ = next;
   node().ports.log->write(
@@ -124,10 +124,10 @@ void seat::start(role next, store_box store, std::string why, bool transfer) {
   }
   monitor(role_);
   for (auto& f : std::exchange(kept_, {})) post(role_, std::move(f));
-  node().directory->divert(group_->seat, role_);
+  node().directory->divert(group_->replica, role_);
 }
 
-void seat::on_retired(const retired& last) {
+void role_supervisor::on_retired(const retired& last) {
   if (!stopping() && !legal(role_now_, last.next))
     return fail("no transition from " + to_string(role_now_) + " to " + to_string(last.next));
   // Whoever listens must not take this node for the leader until the next role hears of one.
@@ -136,7 +136,7 @@ void seat::on_retired(const retired& last) {
 }
 
 // A role is replaced only once it is down: until then the store could still be in use.
-void seat::on_role_down(const caf::down_msg& down) {
+void role_supervisor::on_role_down(const caf::down_msg& down) {
   if (!role_ || down.source != role_.address()) return;
   role_ = nullptr;
   if (!next_ || !next_->store) {
@@ -155,7 +155,7 @@ void seat::on_role_down(const caf::down_msg& down) {
   start(last.next, std::move(last.store), std::move(last.why), last.transfer);
 }
 
-void seat::wind_down_role() {
+void role_supervisor::wind_down_role() {
   if (role_)
     post(role_, wind_down{});
   else if (next_)
@@ -165,7 +165,7 @@ void seat::wind_down_role() {
 
 /// Notes that everything is synced, so that the next start need not mistrust it. If that cannot be
 /// noted, it does mistrust it, which costs time and is safe.
-void seat::close(std::unique_ptr<replica_store> store) {
+void role_supervisor::close(std::unique_ptr<replica_store> store) {
   if (!store || store->standing.boot == 0) return quit();
   closing_ = std::move(store);
   auto& log = *closing_->log;
@@ -182,18 +182,18 @@ void seat::close(std::unique_ptr<replica_store> store) {
   });
 }
 
-void seat::pass(const frame& f) {
+void role_supervisor::pass(const frame& f) {
   if (role_ && !next_) return post(role_, f);
   if (kept_.size() < kept_max) kept_.push_back(f);
 }
 
-void seat::on_leads(const leads& now) {
+void role_supervisor::on_leads(const leads& now) {
   leader_ = now;
   count_led(now.leader == node().id);
   watchers_.tell({.leader = now.leader, .epoch = now.epoch, .why = now.why});
 }
 
-void seat::count_led(bool leading) {
+void role_supervisor::count_led(bool leading) {
   if (leading == std::exchange(leading_, leading) || !node().metrics) return;
   node()
       .metrics

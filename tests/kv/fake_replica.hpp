@@ -20,7 +20,7 @@
 namespace kv::test {
 
 /// What the test and the seat tell each other; the seat runs on another thread.
-class seat_script {
+class replica_script {
  public:
   struct answer {
     us::message::Outcome outcome;
@@ -44,7 +44,7 @@ class seat_script {
   bool wait_for_requests(std::size_t count) const;
 
  private:
-  friend class fake_seat;
+  friend class fake_replica;
   mutable std::mutex mutex_;
   mutable std::condition_variable changed_;
   std::vector<std::size_t> batches_;
@@ -56,9 +56,9 @@ class seat_script {
   std::function<void()> wake_;
 };
 
-class fake_seat final : public us::node_actor {
+class fake_replica final : public us::node_actor {
  public:
-  fake_seat(caf::actor_config& config, us::node_ptr node, std::shared_ptr<seat_script> script);
+  fake_replica(caf::actor_config& config, us::node_ptr node, std::shared_ptr<replica_script> script);
 
  protected:
   caf::behavior make_behavior() override;
@@ -68,7 +68,7 @@ class fake_seat final : public us::node_actor {
   void answer(const us::frame& batch, const us::address& to);
   void answer_held();
 
-  std::shared_ptr<seat_script> script_;
+  std::shared_ptr<replica_script> script_;
   us::service service_ = make_service();
   map_view view_;
   std::vector<std::pair<us::frame, us::address>> held_;

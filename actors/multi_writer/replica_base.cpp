@@ -1,4 +1,4 @@
-#include "actors/multi_writer/seat.hpp"
+#include "actors/multi_writer/replica_base.hpp"
 
 #include "actors/client/service_client.hpp"
 #include "actors/multi_writer/reporting.hpp"
@@ -12,12 +12,12 @@
 
 namespace us::multi_writer {
 
-seat::seat(caf::actor_config& config, node_ptr node, group of)
+replica_base::replica_base(caf::actor_config& config, node_ptr node, group of)
     : node_actor(config, std::move(node)), group_(std::move(of)), name_(group_.name()) {
   when_stopped([this] { stop(); });
 }
 
-void seat::on_exit() {
+void replica_base::on_exit() {
   node_actor::on_exit();
   hide(*this);
   losing_.reset();
@@ -27,8 +27,8 @@ void seat::on_exit() {
   store_.reset();
 }
 
-caf::behavior seat::make_behavior() {
-  listen_as(seat_key(group_.service.name(), group_.partition));
+caf::behavior replica_base::make_behavior() {
+  listen_as(replica_key(group_.service.name(), group_.partition));
   open(&store::open);
   // What comes before the store is open, or before this node may lead, is asked for again.
   dispatch_table table{
@@ -82,14 +82,14 @@ caf::behavior seat::make_behavior() {
 
 // -- beginning
 
-void seat::open(opening how) {
+void replica_base::open(opening how) {
   run_job(
       lane::log,
       [how, ports = node().ports, name = node().name, of = group_] { return how(ports, name, of); },
       [this](auto store) { opened(std::move(store)); });
 }
 
-void seat::opened(result<std::unique_ptr<multi_writer::store>> store) {
+void replica_base::opened(result<std::unique_ptr<multi_writer::store>> store) {
   if (phase_ == phase::ending) return quit();
   if (!store && store.error().code == errc::corrupted) {
     phase_ = phase::damaged;
@@ -131,7 +131,7 @@ void seat::opened(result<std::unique_ptr<multi_writer::store>> store) {
 
 /// Not while nobody else has the records: should all logs read wrongly at once, a person has to
 /// decide which of them is given up.
-void seat::rebuild_if_possible(message::ReplicaHas::Reader has, const us::sender& from) {
+void replica_base::rebuild_if_possible(message::ReplicaHas::Reader has, const us::sender& from) {
   const auto& all = group_.replicas;
   if (phase_ != phase::damaged || !has.getBegun()) return;
   if (std::ranges::find(all, from.node) == all.end()) return;
@@ -144,7 +144,7 @@ void seat::rebuild_if_possible(message::ReplicaHas::Reader has, const us::sender
   open(&store::open_anew);
 }
 
-void seat::beat() {
+void replica_base::beat() {
   const auto number = ++beats_;
   exchange_->beat();
   if (!store_->records_on_disk()) exchange_->forget_offers();
@@ -177,14 +177,14 @@ void seat::beat() {
 
 /// The next beat comes at once if it would come late, and something is new. `asked`: by a client:
 /// there is no rest soon.
-void seat::wake(bool asked) {
+void replica_base::wake(bool asked) {
   if (asked && exchange_) exchange_->rouse();
   if (!rests_ || (phase_ == phase::leading && exchange_->rests())) return;
   rests_ = false;
   beat();
 }
 
-void seat::begin_if_possible() {
+void replica_base::begin_if_possible() {
   if (phase_ != phase::catching_up || founding_ || !store_->records_on_disk()) return;
   const auto others = exchange_->judge();
   if (!may_begin(others, now() - since_)) return;
@@ -197,7 +197,7 @@ void seat::begin_if_possible() {
 }
 
 /// Its directory is new, and it has what the others have.
-void seat::found(const exchange::standing& others) {
+void replica_base::found(const exchange::standing& others) {
   const bool majority_new = group_.replicas.size() - others.begun >= group_.majority();
   if (store_->records().applied().empty()) {
     // One event for all partitions that have the same replicas.
@@ -220,7 +220,7 @@ void seat::found(const exchange::standing& others) {
   });
 }
 
-void seat::begin() {
+void replica_base::begin() {
   phase_ = phase::leading;
   exchange_->serve(true);
   node().ports.log->write(severity::event, node().name + " takes requests of " + name_);
@@ -238,19 +238,19 @@ void seat::begin() {
 }
 
 /// One that may lack what it had confirmed would break the promise of every majority with it.
-void seat::count_as_new(const std::string& why) {
+void replica_base::count_as_new(const std::string& why) {
   node().ports.log->write(
       severity::event, node().name + " may lack what its disk once had of " + name_ + ": " + why +
                            ". It takes part again once it has what the others have");
   store_->begin_again();
 }
 
-void seat::doubt_disk() {
+void replica_base::doubt_disk() {
   count_as_new("an older copy of the disk was put back, as the others remember");
   step_back();
 }
 
-void seat::step_back() {
+void replica_base::step_back() {
   exchange_->serve(false);
   phase_ = phase::catching_up;
   since_ = now();
@@ -261,7 +261,7 @@ void seat::step_back() {
 // -- all records
 
 /// Piece by piece, so that neither the clients nor the disk wait for all of it.
-void seat::copy_records() {
+void replica_base::copy_records() {
   copying_ = store_->copying() || store_->copy_due();
   if (!copying_) return;
   if (store_->log().full()) return after(std::chrono::seconds{1}, [this] { copy_records(); });
@@ -274,7 +274,7 @@ void seat::copy_records() {
   after(std::chrono::duration_cast<duration>(pause), [this] { copy_records(); });
 }
 
-void seat::take_records(message::RecordsPart::Reader part, const us::sender& from) {
+void replica_base::take_records(message::RecordsPart::Reader part, const us::sender& from) {
   if (!transfer_->take(part, from)) return;
   requests_->end_turn();
   const auto bytes = transfer_->bytes();
@@ -299,13 +299,13 @@ void seat::take_records(message::RecordsPart::Reader part, const us::sender& fro
 
 // -- leading
 
-void seat::cut_log(log_index first, const std::string& why) {
+void replica_base::cut_log(log_index first, const std::string& why) {
   if (!store_->log().idle()) return;
   store_->log().truncate_after(first.previous());
   fail(name_ + " begins anew on " + node().name + ": " + why);
 }
 
-void seat::execute(const frame& f, const us::sender& from, const requests::terms& how) {
+void replica_base::execute(const frame& f, const us::sender& from, const requests::terms& how) {
   opened_frame opened{f};
   if (f.head().type == capnp::typeId<message::OpenSession>())
     return requests_->open_session(opened.body<message::OpenSession>(), from);
@@ -313,7 +313,7 @@ void seat::execute(const frame& f, const us::sender& from, const requests::terms
   end_turn_soon();
 }
 
-void seat::end_turn_soon() {
+void replica_base::end_turn_soon() {
   if (std::exchange(turn_ends_, true)) return;
   at_end_of_turn([this] {
     turn_ends_ = false;
@@ -325,25 +325,25 @@ void seat::end_turn_soon() {
 
 /// An open turn answers at its end, after its entries have left. So the disks work while the
 /// answers are written to the clients' sockets. A seat that ends may not see the end of its turn.
-void seat::answer() {
+void replica_base::answer() {
   if (!turn_ends_ || phase_ == phase::ending) requests_->answer();
 }
 
-void seat::disks_have_more() {
+void replica_base::disks_have_more() {
   exchange_->durable();
   disk_has_more();
   answer();
   may_end();
 }
 
-void seat::conflict(const versions::conflict& met) {
+void replica_base::conflict(const versions::conflict& met) {
   losing_->met(met.key, met.late);
   count_conflict(node(), group_, met);
 }
 
 // -- ending
 
-void seat::stop() {
+void replica_base::stop() {
   const auto before = std::exchange(phase_, phase::ending);
   if (before == phase::damaged) return quit();
   if (before == phase::opening) return;
@@ -355,7 +355,7 @@ void seat::stop() {
   may_end();
 }
 
-void seat::may_end() {
+void replica_base::may_end() {
   if (phase_ != phase::ending || !store_) return;
   const auto peers = exchange_->peers();
   const auto has = [this](const auto& each) {

@@ -21,7 +21,7 @@ namespace us {
 
 /// A way in for clients of one protocol, e.g. Redis: an actor per node that listens where
 /// the node's configuration key `key` says and is a service_client of the service.
-struct edge {
+struct frontend {
   std::string key;  ///< in [[node]]
   std::string service;
   /// Starts it, with the configuration of its service. Errors (port in use) are one line for a
@@ -43,7 +43,7 @@ struct own_actor {
 struct app {
   std::string name;
   std::vector<service> services = {};
-  std::vector<edge> edges = {};
+  std::vector<frontend> frontends = {};
   /// Actors of which one lives in the cluster; set by [singleton.NAME].
   std::vector<singleton> singletons = {};
   std::vector<own_actor> actors = {};

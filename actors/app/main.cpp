@@ -31,9 +31,9 @@ config_language language_of(const app& application) {
     if (const auto* request = service.without_place())
       language.undivided[service.name()] = request->request.getShortDisplayName().cStr();
   }
-  for (const auto& edge : application.edges) {
-    language.edge_keys.push_back(edge.key);
-    if (edge.open) language.open_edge_keys.push_back(edge.key);
+  for (const auto& frontend : application.frontends) {
+    language.frontend_keys.push_back(frontend.key);
+    if (frontend.open) language.public_frontend_keys.push_back(frontend.key);
   }
   for (const auto& singleton : application.singletons)
     language.singletons.push_back(singleton.name);

@@ -30,7 +30,7 @@ using std::chrono::seconds;
 /// What the actors of one node are made from.
 struct plan {
   app application;
-  std::map<std::string, endpoint> edges;
+  std::map<std::string, endpoint> frontends;
   std::vector<service_config> services;      ///< those that are configured
   std::vector<singleton_config> singletons;  ///< likewise
   address_owners owners;
@@ -197,7 +197,7 @@ child_spec singleton_child(const node_ptr& node, const plan_ptr& plan, const sin
       .drain_timeout = how.drain + seconds{4}};
 }
 
-child_spec edge_child(const node_ptr& node, const plan_ptr& plan, const edge& of,
+child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const frontend& of,
                       const endpoint& where) {
   const auto* found = plan->find(of.service);
   const auto how = found != nullptr ? *found : service_config{};
@@ -244,9 +244,9 @@ supervisor_spec serving(const node_ptr& node, const plan_ptr& plan) {
   for (const auto& singleton : application.singletons)
     spec.children.push_back(
         gateway_child(node, singleton.name, singleton_key(singleton.name), true, {}));
-  for (const auto& edge : application.edges)
-    if (auto at = plan->edges.find(edge.key); at != plan->edges.end())
-      spec.children.push_back(edge_child(node, plan, edge, at->second));
+  for (const auto& frontend : application.frontends)
+    if (auto at = plan->frontends.find(frontend.key); at != plan->frontends.end())
+      spec.children.push_back(frontend_child(node, plan, frontend, at->second));
   for (const auto& own : application.actors) spec.children.push_back(own_child(node, own));
   spec.children.push_back(admin_child(node, plan));  // last: once it is listed, the node is up
   return spec;
@@ -374,13 +374,13 @@ node_program make_program(const app& application, const cluster_config& config,
           each.name() + " cannot have partitions: it does not say which records its request " +
           unplaced->request.getShortDisplayName().cStr() + " touches; add touches()"};
   }
-  std::map<std::string, std::map<std::string, endpoint>> edges;
-  for (const auto& node : config.nodes) edges[node.name] = node.edges;
-  return [application, edges, services = config.services, singletons = config.singletons,
+  std::map<std::string, std::map<std::string, endpoint>> frontends;
+  for (const auto& node : config.nodes) frontends[node.name] = node.frontends;
+  return [application, frontends, services = config.services, singletons = config.singletons,
           limits = limits_of(config.log, config.link), rocks = rocks_for(config), owners, names,
           priorities = priorities_of(config), addresses = addresses_of(config),
           existing = config.existing](caf::actor_system& system, const node_ptr& node) {
-    auto at = edges.find(node->name);
+    auto at = frontends.find(node->name);
     auto plan = std::make_shared<us::plan>();
     plan->application = application;
     plan->services = services;
@@ -392,7 +392,7 @@ node_program make_program(const app& application, const cluster_config& config,
     plan->rocks = rocks;
     plan->owners = owners;
     plan->shown = names;
-    if (at != edges.end()) plan->edges = at->second;
+    if (at != frontends.end()) plan->frontends = at->second;
     return spawn_supervisor(system, node, root_of(node, plan)).root;
   };
 }

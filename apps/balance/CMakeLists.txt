@@ -1,3 +1,3 @@
-understudy_library(balance_parts SOURCES balance_config.cpp dns_edge.cpp
+understudy_library(balance_parts SOURCES balance_config.cpp dns_frontend.cpp
                    LINK understudy::app tomlplusplus::tomlplusplus)
 understudy_executable(balance SOURCES main.cpp LINK understudy::balance_parts)

@@ -56,11 +56,11 @@ void read_name_servers(const us::toml_reader& file, const us::cluster_config& cl
   const auto given = zone.table("ns");
   std::vector<std::string> known;
   for (const auto& node : cluster.nodes)
-    if (node.edges.contains("dns")) known.push_back(node.name);
+    if (node.frontends.contains("dns")) known.push_back(node.name);
   if (known.empty()) file.fail("node", "no node has a key dns: nobody would answer");
   if (given) given->allow(known);
   for (const auto& name : known) {
-    auto address = cluster.find_node(name)->edges.at("dns").host;
+    auto address = cluster.find_node(name)->frontends.at("dns").host;
     if (given) address = given->text_or(name, address);
     if (address == "localhost") address = "127.0.0.1";
     if (address == "0.0.0.0" || address == "::" || !is_address(address))

@@ -112,9 +112,9 @@ void read_node(const toml_reader& from, us::node_checks& checks, config& into) {
   node_settings own;
   own.paths.push_back(node.address);
   if (from.has("second_address")) {
-    node.edges["second_address"] =
+    node.frontends["second_address"] =
         us::read_endpoint(from.place("second_address"), from.text("second_address"));
-    own.paths.push_back(node.edges["second_address"]);
+    own.paths.push_back(node.frontends["second_address"]);
   }
   checks.add(from, node);
   own.witness = from.boolean_or("witness", false);

@@ -7,7 +7,7 @@ int main(int argc, char** argv) {
   return us::main(argc, argv, [] {
     return us::app{.name = "kv",
                    .services = {kv::make_service()},
-                   .edges = {kv::redis_frontend()},
+                   .frontends = {kv::redis_frontend()},
                    .about = "a store for Redis clients that keeps answering when a node dies"};
   });
 }

@@ -41,7 +41,7 @@ void check_virtual(const toml_reader& from, const std::vector<ip_prefix>& addres
   for (const auto& node : nodes) {
     check(node.name, "address", node.address);
     check(node.name, "admin", node.admin);
-    for (const auto& [key, where] : node.edges) check(node.name, key, where);
+    for (const auto& [key, where] : node.frontends) check(node.name, key, where);
   }
 }
 

@@ -188,7 +188,7 @@ bool any_follows_a_leader(const cluster_config& config) {
 node_config read_node(const toml_reader& from, const config_language& language, bool interface) {
   std::vector<std::string> known{"name", "address", "admin", "data", "priority"};
   if (interface) known.emplace_back("interface");
-  known.insert(known.end(), language.edge_keys.begin(), language.edge_keys.end());
+  known.insert(known.end(), language.frontend_keys.begin(), language.frontend_keys.end());
   from.allow(known);
   node_config node;
   node.name = from.text("name");
@@ -199,13 +199,13 @@ node_config read_node(const toml_reader& from, const config_language& language, 
   if (node.data.empty()) from.fail("data", "must be a directory, is empty");
   node.priority = static_cast<unsigned>(from.integer_or("priority", 0, 100, node.priority));
   node.interface = from.text_or("interface", "");
-  for (const auto& key : language.edge_keys)
-    if (from.has(key)) node.edges[key] = read_endpoint(from.place(key), from.text(key));
+  for (const auto& key : language.frontend_keys)
+    if (from.has(key)) node.frontends[key] = read_endpoint(from.place(key), from.text(key));
   return node;
 }
 
 void read_nodes(const toml_reader& file, const config_language& language, cluster_config& into) {
-  node_checks checks{into.insecure, language.open_edge_keys};
+  node_checks checks{into.insecure, language.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
     into.nodes.push_back(read_node(from, language, any_follows_a_leader(into)));
     checks.add(from, into.nodes.back());

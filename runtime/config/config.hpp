@@ -44,7 +44,7 @@ struct node_config {
   std::string data;                       ///< directory; relative to the working directory
   unsigned priority = 1;                  ///< to lead, 0 to 100; 0: never does
   std::string interface;                  ///< holds addresses that follow a leader; empty: none
-  std::map<std::string, endpoint> edges;  ///< by the app's key ("redis")
+  std::map<std::string, endpoint> frontends;  ///< by the app's key ("redis")
 };
 
 enum class failover_pattern { active_passive, active_active };
@@ -121,9 +121,9 @@ class toml_reader;
 /// The keys and tables that an app adds to the configuration.
 struct config_language {
   std::vector<std::string> services;   ///< names that [service.NAME] may have
-  std::vector<std::string> edge_keys;  ///< keys of [[node]] that hold the app's endpoints
+  std::vector<std::string> frontend_keys;  ///< keys of [[node]] that hold the app's endpoints
   std::vector<std::string>
-      open_edge_keys{};                   ///< those of them that may be beyond loopback as they are
+      public_frontend_keys{};                   ///< those of them that may be beyond loopback as they are
   std::vector<std::string> singletons{};  ///< names that [singleton.NAME] may have
   /// Services that cannot have partitions, with one of their requests that does not say where it
   /// belongs.

@@ -44,7 +44,7 @@ void node_checks::add(const toml_reader& from, const node_config& node) {
                              "; name one address of this machine");
   add_listener(from, node, "address", node.address);
   if (node.admin.port != 0) add_listener(from, node, "admin", node.admin);
-  for (const auto& [key, where] : node.edges) add_listener(from, node, key, where);
+  for (const auto& [key, where] : node.frontends) add_listener(from, node, key, where);
   add_data(from, node);
 }
 

@@ -8,7 +8,7 @@ namespace us {
 namespace {
 
 /// Before and after a kind's name: no text that people use as a key begins so.
-constexpr char edge = '\0';
+constexpr char name_delimiter = '\0';
 
 }  // namespace
 
@@ -30,7 +30,7 @@ void record_kinds::name(capnp::StructSchema type, std::string name) {
 }
 
 std::string record_kinds::kind::prefix() const {
-  return name.empty() ? std::string{} : edge + name + edge;
+  return name.empty() ? std::string{} : name_delimiter + name + name_delimiter;
 }
 
 std::string record_kinds::mistake() const {
@@ -54,13 +54,13 @@ std::string record_kinds::mistake() const {
 }
 
 std::string kind_view::whole(std::string_view key) const {
-  if (prefix_.empty() && key.starts_with(edge))
+  if (prefix_.empty() && key.starts_with(name_delimiter))
     throw std::invalid_argument{"a key that begins with a zero byte belongs to a named kind"};
   return prefix_ + std::string{key};
 }
 
 bool kind_view::has(std::string_view whole) const {
-  return prefix_.empty() ? !whole.starts_with(edge) : whole.starts_with(prefix_);
+  return prefix_.empty() ? !whole.starts_with(name_delimiter) : whole.starts_with(prefix_);
 }
 
 std::uint32_t kind_view::walk(std::uint32_t from, walk_budget& budget, const show_record& f) {

@@ -30,7 +30,7 @@ us::service slow_service() {
 }
 
 /// process_cluster gives every node an address for Redis clients, which nobody uses here.
-us::edge no_redis() {
+us::frontend no_redis() {
   return {
       .key = "redis", .service = "kv", .start = [](caf::actor_system& system, auto&&...) {
         return us::result<caf::actor>{system.spawn(
@@ -42,5 +42,5 @@ us::edge no_redis() {
 
 int main(int argc, char** argv) {
   return us::main(argc, argv,
-                  us::app{.name = "slow", .services = {slow_service()}, .edges = {no_redis()}});
+                  us::app{.name = "slow", .services = {slow_service()}, .frontends = {no_redis()}});
 }

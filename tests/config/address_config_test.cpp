@@ -20,7 +20,7 @@ std::string with(const std::string& keys, unsigned nodes = 3, const std::string&
 us::result<us::cluster_config> read(const std::string& text) {
   std::vector<std::string> services{"kv"};
   if (text.find("[service.till]") != std::string::npos) services.push_back("till");
-  return us::parse_config(text, "kv.toml", {.services = std::move(services), .edge_keys = {}});
+  return us::parse_config(text, "kv.toml", {.services = std::move(services), .frontend_keys = {}});
 }
 
 std::string error_of(const std::string& text) {

@@ -62,10 +62,10 @@ TEST(Config, ReadsWhatTheDesignShows) {
   ASSERT_EQ(config->nodes.size(), 2u);
   EXPECT_EQ(config->nodes[0].name, "b");
   EXPECT_EQ(us::to_string(config->nodes[0].admin), "127.0.0.1:8101");
-  EXPECT_EQ(us::to_string(config->nodes[0].edges.at("redis")), "127.0.0.1:6101");
+  EXPECT_EQ(us::to_string(config->nodes[0].frontends.at("redis")), "127.0.0.1:6101");
   EXPECT_EQ(us::to_string(config->find_node("a")->address), "[::1]:7102");
   EXPECT_EQ(config->find_node("a")->admin.port, 0);
-  EXPECT_TRUE(config->find_node("a")->edges.empty());
+  EXPECT_TRUE(config->find_node("a")->frontends.empty());
   EXPECT_EQ(config->find_node("c"), nullptr);
   EXPECT_EQ(config->find_service("counter"), nullptr);
 }

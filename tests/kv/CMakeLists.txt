@@ -10,13 +10,13 @@ if(TARGET us_app)
 endif()
 # Compares with a real redis-server; skips when none is installed.
 understudy_test(kv_redis_differential_test LABEL unit
-  SOURCES differential_cases.cpp edge_cases.cpp key_cases.cpp raw_client.cpp redis_differential_test.cpp
+  SOURCES differential_cases.cpp frontend_cases.cpp key_cases.cpp raw_client.cpp redis_differential_test.cpp
           redis_process.cpp transaction_cases.cpp value_cases.cpp
   LINK understudy::kv_service)
 find_library(HIREDIS_LIBRARY hiredis REQUIRED)
-understudy_test(kv_redis_edge_test LABEL unit
-  SOURCES edge_node.cpp fake_replica.cpp idle_clients.cpp raw_client.cpp redis_edge_load_test.cpp
-          redis_edge_test.cpp redis_errors_test.cpp redis_pipelines_test.cpp
+understudy_test(kv_redis_frontend_test LABEL unit
+  SOURCES frontend_node.cpp fake_replica.cpp idle_clients.cpp raw_client.cpp redis_frontend_load_test.cpp
+          redis_frontend_test.cpp redis_errors_test.cpp redis_pipelines_test.cpp
   LINK understudy::kv_frontend ${HIREDIS_LIBRARY})
 understudy_benchmark(kv_commands_bench SOURCES commands_bench.cpp
   LINK understudy::kv_service benchmark::benchmark)

@@ -1,5 +1,5 @@
 // What clients of the Redis protocol are told when a command is not done.
-#include "tests/kv/edge_node.hpp"
+#include "tests/kv/frontend_node.hpp"
 #include "tests/kv/raw_client.hpp"
 
 #include <gtest/gtest.h>
@@ -10,7 +10,7 @@ namespace {
 TEST(RedisEdge, SaysWhatBecameOfACommandThatWasNotDone) {
   using us::message::Outcome;
   using us::message::Reason;
-  edge_node node;
+  frontend_node node;
   raw_client client{node.port()};
   const std::pair<replica_script::answer, std::string> cases[] = {
       {{Outcome::REJECTED, Reason::NO_LEADER, "no leader"},
@@ -40,7 +40,7 @@ TEST(RedisEdge, SaysWhatBecameOfACommandThatWasNotDone) {
 
 // As Redis says it: client libraries know this error, and ask again by themselves.
 TEST(RedisEdge, SaysThatTheNodeStillReadsItsDisk) {
-  edge_node node;
+  frontend_node node;
   node.read_disk(true);
   raw_client client{node.port()};
   EXPECT_EQ(ask(client, "GET k\r\n"),

@@ -1,5 +1,5 @@
 // What clients send in one piece: long pipelines, long commands, transactions.
-#include "tests/kv/edge_node.hpp"
+#include "tests/kv/frontend_node.hpp"
 #include "tests/kv/in_process_kv.hpp"
 #include "tests/kv/raw_client.hpp"
 
@@ -19,7 +19,7 @@ std::string line_for(raw_client& client, std::string_view bytes) {
 
 // As client libraries do with a long pipeline: 40 MB each way, while no socket holds that much.
 TEST(RedisPipelines, AClientThatWritesAllItsCommandsBeforeItReadsGetsAllReplies) {
-  edge_node node;
+  frontend_node node;
   const auto command = encoded({"ECHO", std::string(10'000, 'v')});
   const auto reply = command.substr(command.find("$10000"));
   constexpr std::size_t count = 4'000;
@@ -37,7 +37,7 @@ TEST(RedisPipelines, AClientThatWritesAllItsCommandsBeforeItReadsGetsAllReplies)
 
 // It does not read before it has written everything, so that a reset would be all that it sees.
 TEST(RedisPipelines, AClientThatIsStillSendingCanReadWhyItIsClosed) {
-  edge_node node;
+  frontend_node node;
   raw_client client{node.port()};
   EXPECT_TRUE(client.send(encoded({"SET", "k", std::string(17'000'000, 'v')})));
   EXPECT_EQ(client.read_to_end(),
@@ -46,7 +46,7 @@ TEST(RedisPipelines, AClientThatIsStillSendingCanReadWhyItIsClosed) {
 }
 
 TEST(RedisPipelines, TakesACommandOfManyStringsThatAreNotTooLong) {
-  edge_node node;
+  frontend_node node;
   raw_client client{node.port()};
   std::vector<std::string> command{"MSET"};
   for (int i = 0; i < 5000; ++i) {
@@ -59,7 +59,7 @@ TEST(RedisPipelines, TakesACommandOfManyStringsThatAreNotTooLong) {
 
 // The answers of a batch come together, when all of it is on the disks.
 TEST(RedisPipelines, ALargeValueIsInABatchOfItsOwn) {
-  edge_node node;
+  frontend_node node;
   raw_client large{node.port()};
   raw_client small{node.port()};
   const auto command = encoded({"SET", "k", std::string(400'000, 'v')});
@@ -76,7 +76,7 @@ TEST(RedisPipelines, ALargeValueIsInABatchOfItsOwn) {
 }
 
 TEST(RedisPipelines, ExecutesATransactionAsOneRequest) {
-  edge_node node;
+  frontend_node node;
   raw_client one{node.port()};
   raw_client other{node.port()};
   one.send("WATCH n\r\nMULTI\r\nINCR n\r\nGET n\r\nEXEC\r\n");
@@ -90,7 +90,7 @@ TEST(RedisPipelines, ExecutesATransactionAsOneRequest) {
 }
 
 TEST(RedisPipelines, SaysWhenTheOutcomeOfATransactionIsNotKnown) {
-  edge_node node;
+  frontend_node node;
   raw_client client{node.port()};
   client.send("MULTI\r\nINCR n\r\n");
   EXPECT_EQ(client.read_until("+QUEUED\r\n"), "+OK\r\n+QUEUED\r\n");

@@ -133,7 +133,7 @@ T value_of(result<T> made) {
 live_backends::live_backends(const std::string& echo_program) {
   const auto file = directory_.path() + "/echo.toml";
   std::ofstream{file} << config_text(directory_.path(), admin_ports_);
-  config_ = value_of(load_config(file, {.services = {"echo"}, .edge_keys = {}}));
+  config_ = value_of(load_config(file, {.services = {"echo"}, .frontend_keys = {}}));
   for (const auto& name : names)
     processes_[name] = std::make_unique<::test::program>(
         echo_program, std::vector<std::string>{"run", "--config", file, "--node", name});

@@ -42,7 +42,7 @@ service adding(const std::string& name, std::int64_t factor) {
 }
 
 app two_services() {
-  return {.name = "shop", .services = {adding("seats", 1), adding("till", 100)}, .edges = {}};
+  return {.name = "shop", .services = {adding("seats", 1), adding("till", 100)}, .frontends = {}};
 }
 
 void a_visitor(Add::Builder add) {

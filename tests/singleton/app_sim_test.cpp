@@ -13,7 +13,7 @@ namespace {
 using namespace std::chrono_literals;
 
 app desk_app() {
-  app made{.name = "desk", .services = {}, .edges = {}};
+  app made{.name = "desk", .services = {}, .frontends = {}};
   made.singletons.push_back(tickets());
   return made;
 }

@@ -51,15 +51,15 @@ class node_host {
 
 // An edge is opened by its actor, which the supervisor would try again and again: what a person has
 // to mend is found out here, before anything runs.
-status check_edges(const node_config& node) {
-  for (const auto& [key, where] : node.edges)
+status check_frontend_ports(const node_config& node) {
+  for (const auto& [key, where] : node.frontends)
     if (auto free = listen_on(where, key); !free) return free.error();
   return done{};
 }
 
 status node_host::prepare(const node_config& node) {
   running_node n;
-  if (auto free = check_edges(node); !free) return free.error();
+  if (auto free = check_frontend_ports(node); !free) return free.error();
   if (node.admin.port != 0) {
     auto bound = http_server::bind(node.admin, {node.address.host});
     if (!bound) return bound.error();

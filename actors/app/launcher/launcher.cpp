@@ -58,7 +58,7 @@ void launcher::greet(const cluster_config& config) {
                              count, count == 1 ? "" : "s", count == 1 ? "it" : "them all"));
   for (const auto& node : config.nodes) {
     auto line = fmt::format("  {}  ", node.name);
-    for (const auto& [key, where] : node.edges)
+    for (const auto& [key, where] : node.frontends)
       line += fmt::format("{} {}  ", key, to_string(where));
     if (node.admin.port != 0) line += fmt::format("http://{}/", to_string(node.admin));
     terminal_.line(line);

@@ -49,7 +49,7 @@ us::result<caf::actor> start_frontend(redis_options options, caf::actor_system& 
 
 }  // namespace
 
-us::edge redis_frontend(redis_options options) {
+us::frontend redis_frontend(redis_options options) {
   return {"redis", "kv",
           [options](caf::actor_system& system, const us::node_ptr& node,
                     const us::endpoint& address, const us::service_config& service) {

@@ -7,6 +7,6 @@
 namespace kv {
 
 /// Returns a frontend that listens at the node's "redis" address and uses the service "kv".
-us::edge redis_frontend(redis_options options = {});
+us::frontend redis_frontend(redis_options options = {});
 
 }  // namespace kv

@@ -70,7 +70,7 @@ const command_list unknown = {
     {"CONFIG", "SET", "NOPE", "x"},
 };
 
-const command_list edge = {
+const command_list frontend_commands = {
     {"PING"},
     {"PING", "hello"},
     {"PING", ""},
@@ -128,7 +128,7 @@ const command_list edge = {
 }  // namespace
 
 const command_list& edge_cases() {
-  static const auto all = joined({&wrong_counts, &unknown, &edge});
+  static const auto all = joined({&wrong_counts, &unknown, &frontend_commands});
   return all;
 }
 

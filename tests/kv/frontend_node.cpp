@@ -1,4 +1,4 @@
-#include "tests/kv/edge_node.hpp"
+#include "tests/kv/frontend_node.hpp"
 
 #include "actors/client/opening.hpp"
 #include "actors/client/service_client.hpp"
@@ -41,7 +41,7 @@ std::string waiting_log::field(const std::string& what, const std::string& name)
   return {};
 }
 
-edge_node::edge_node(redis_options options, const std::string& host,
+frontend_node::frontend_node(redis_options options, const std::string& host,
                      std::chrono::milliseconds request_timeout) {
   auto node = std::make_shared<us::node_context>();
   node->cluster = "test";
@@ -63,16 +63,16 @@ edge_node::edge_node(redis_options options, const std::string& host,
   on_loop([] {});  // the seat is listed before the edge looks for it
   auto started = redis_frontend(options).start(system_.actors(), node_, {host, 0}, {});
   if (!started) throw std::runtime_error{started.error().text};
-  edge_ = *started;
+  frontend_ = *started;
   port_ = us::parse_endpoint(log_->field("redis_listens", "at"))->port;
 }
 
-edge_node::~edge_node() {
-  stop_edge();
+frontend_node::~frontend_node() {
+  stop_frontend();
   caf::anon_send_exit(replica_, caf::exit_reason::user_shutdown);
 }
 
-void edge_node::read_disk(bool reads) {
+void frontend_node::read_disk(bool reads) {
   const auto key = us::opening_key(us::replica_key("kv"));
   if (reads)
     node_->directory->add(key, replica_);
@@ -80,25 +80,25 @@ void edge_node::read_disk(bool reads) {
     node_->directory->remove(key, replica_);
 }
 
-void edge_node::ask_edge_to_stop() {
-  caf::anon_send_exit(edge_, caf::exit_reason::user_shutdown);
+void frontend_node::ask_frontend_to_stop() {
+  caf::anon_send_exit(frontend_, caf::exit_reason::user_shutdown);
 }
 
-bool edge_node::wait_for_edge() {
+bool frontend_node::wait_for_frontend() {
   caf::scoped_actor self{system_.actors()};
   bool ended = false;
-  self->monitor(edge_);
+  self->monitor(frontend_);
   self->receive([&](const caf::down_msg&) { ended = true; },
                 caf::after(std::chrono::seconds{60}) >> [] {});
   return ended;
 }
 
-void edge_node::stop_edge() {
-  ask_edge_to_stop();
-  wait_for_edge();
+void frontend_node::stop_frontend() {
+  ask_frontend_to_stop();
+  wait_for_frontend();
 }
 
-void edge_node::on_loop(std::function<void()> f) {
+void frontend_node::on_loop(std::function<void()> f) {
   std::promise<void> done;
   caf::anon_send(replica_, us::task{[&] {
                    f();
@@ -107,7 +107,7 @@ void edge_node::on_loop(std::function<void()> f) {
   done.get_future().wait();
 }
 
-us::result<caf::actor> edge_node::start_another(const us::endpoint& where) {
+us::result<caf::actor> frontend_node::start_another(const us::endpoint& where) {
   return redis_frontend().start(system_.actors(), node_, where, {});
 }
 

@@ -35,11 +35,11 @@ class waiting_log final : public us::log_sink {
   std::vector<line> lines_;
 };
 
-class edge_node {
+class frontend_node {
  public:
-  explicit edge_node(redis_options options = {}, const std::string& host = "127.0.0.1",
+  explicit frontend_node(redis_options options = {}, const std::string& host = "127.0.0.1",
                      std::chrono::milliseconds request_timeout = std::chrono::seconds{30});
-  ~edge_node();
+  ~frontend_node();
 
   std::uint16_t port() const { return port_; }
   replica_script& replica() { return *script_; }
@@ -47,9 +47,9 @@ class edge_node {
   /// As if the replica read its disk, or no longer. Before the first command.
   void read_disk(bool reads);
   /// Ends the edge in order; waits until it is gone.
-  void stop_edge();
-  void ask_edge_to_stop();
-  bool wait_for_edge();
+  void stop_frontend();
+  void ask_frontend_to_stop();
+  bool wait_for_frontend();
   /// Runs `f` on the loop and waits: nothing else happens there meanwhile.
   void on_loop(std::function<void()> f);
   us::result<caf::actor> start_another(const us::endpoint& where);
@@ -60,7 +60,7 @@ class edge_node {
   std::shared_ptr<replica_script> script_ = std::make_shared<replica_script>();
   us::node_ptr node_;
   caf::actor replica_;
-  caf::actor edge_;
+  caf::actor frontend_;
   std::uint16_t port_ = 0;
 };
 

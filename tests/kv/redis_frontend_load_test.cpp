@@ -1,5 +1,5 @@
 // The edge's memory: what many idle or hostile clients cost.
-#include "tests/kv/edge_node.hpp"
+#include "tests/kv/frontend_node.hpp"
 #include "tests/kv/idle_clients.hpp"
 #include "tests/kv/raw_client.hpp"
 
@@ -34,7 +34,7 @@ TEST(RedisEdgeLoad, TenThousandIdleClientsCostLittle) {
   if (files.rlim_max < count + 600)
     GTEST_SKIP() << "the limit of open files is " << files.rlim_max << ": raise it (ulimit -Hn)";
   idle_clients idle;
-  edge_node node{{.clients_max = count + 1}};
+  frontend_node node{{.clients_max = count + 1}};
   raw_client client{node.port()};
   client.send("PING\r\n");
   ASSERT_EQ(client.read_until("\r\n"), "+PONG\r\n");
@@ -58,7 +58,7 @@ TEST(RedisEdgeLoad, TenThousandIdleClientsCostLittle) {
 }
 
 TEST(RedisEdgeLoad, AnnouncedSizesTakeNoMemory) {
-  edge_node node;
+  frontend_node node;
   raw_client good{node.port()};
   good.send("PING\r\n");
   ASSERT_EQ(good.read_until("\r\n"), "+PONG\r\n");
@@ -81,7 +81,7 @@ TEST(RedisEdgeLoad, AnnouncedSizesTakeNoMemory) {
 }
 
 TEST(RedisEdgeLoad, AClientThatOnlySendsIsCutOffOnceItHasFilledItsRoom) {
-  edge_node node{{.input_bytes_max = 4u << 20}};
+  frontend_node node{{.input_bytes_max = 4u << 20}};
   raw_client client{node.port()};
   const auto before = resident_bytes();
   std::string commands;
@@ -100,7 +100,7 @@ TEST(RedisEdgeLoad, AClientThatOnlySendsIsCutOffOnceItHasFilledItsRoom) {
 }
 
 TEST(RedisEdgeLoad, ALineThatNeverEndsIsCutOff) {
-  edge_node node;
+  frontend_node node;
   raw_client client{node.port()};
   const auto before = resident_bytes();
   const std::string piece(1u << 20, 'a');

@@ -1,5 +1,5 @@
 // The edge over real sockets, with a fake seat behind it: what clients of the Redis protocol see.
-#include "tests/kv/edge_node.hpp"
+#include "tests/kv/frontend_node.hpp"
 #include "tests/kv/in_process_kv.hpp"
 #include "tests/kv/raw_client.hpp"
 
@@ -16,7 +16,7 @@ std::string resp(const std::vector<std::string>& arguments) {
 }
 
 TEST(RedisEdge, ServesARealClientLibrary) {
-  edge_node node;
+  frontend_node node;
   auto* redis = redisConnect("127.0.0.1", node.port());
   ASSERT_EQ(redis->err, 0) << redis->errstr;
   auto run = [&](auto... arguments) {
@@ -38,7 +38,7 @@ TEST(RedisEdge, ServesARealClientLibrary) {
 }
 
 TEST(RedisEdge, AnswersALongPipelineInOrder) {
-  edge_node node;
+  frontend_node node;
   auto* redis = redisConnect("127.0.0.1", node.port());
   constexpr int count = 20'000;
   for (int i = 0; i < count; ++i) {
@@ -62,7 +62,7 @@ TEST(RedisEdge, AnswersALongPipelineInOrder) {
 
 // All keys are looked at by many small requests: between what the client sent before and after.
 TEST(RedisEdge, MakesManyRequestsOfACommandAboutAllKeys) {
-  edge_node node;
+  frontend_node node;
   raw_client client{node.port()};
   std::string commands;
   constexpr int count = 20'000;
@@ -80,7 +80,7 @@ TEST(RedisEdge, MakesManyRequestsOfACommandAboutAllKeys) {
 }
 
 TEST(RedisEdge, GivesAVeryLongListOfKeysOutInParts) {
-  edge_node node{{.output_bytes_max = 2u << 20}};
+  frontend_node node{{.output_bytes_max = 2u << 20}};
   raw_client client{node.port()};
   const std::string padding(1000, 'p');
   std::string commands;
@@ -92,7 +92,7 @@ TEST(RedisEdge, GivesAVeryLongListOfKeysOutInParts) {
 }
 
 TEST(RedisEdge, CollectsWhatAllClientsAskInOneTurnIntoOneBatch) {
-  edge_node node;
+  frontend_node node;
   std::vector<raw_client> clients;
   for (int i = 0; i < 32; ++i) {
     clients.emplace_back(node.port());
@@ -110,7 +110,7 @@ TEST(RedisEdge, CollectsWhatAllClientsAskInOneTurnIntoOneBatch) {
 }
 
 TEST(RedisEdge, KeepsWhatAClientSendsBehindItsCommandsUnderWay) {
-  edge_node node;
+  frontend_node node;
   raw_client one{node.port()};
   raw_client other{node.port()};
   node.replica().hold();
@@ -127,7 +127,7 @@ TEST(RedisEdge, KeepsWhatAClientSendsBehindItsCommandsUnderWay) {
 }
 
 TEST(RedisEdge, RefusesClientsBeyondItsBoundAndTakesThemAgainLater) {
-  edge_node node{{.clients_max = 2}};
+  frontend_node node{{.clients_max = 2}};
   raw_client one{node.port()};
   ASSERT_EQ(ask(one, "PING\r\n"), "+PONG\r\n");
   {
@@ -144,7 +144,7 @@ TEST(RedisEdge, RefusesClientsBeyondItsBoundAndTakesThemAgainLater) {
 }
 
 TEST(RedisEdge, ClosesOnGarbageAndServesTheOthers) {
-  edge_node node;
+  frontend_node node;
   raw_client good{node.port()};
   const std::string garbage[] = {"*1\r\n$629145600\r\n", "*99999999\r\n", "*1\r\n:1\r\n", "\"\r\n",
                                  std::string(70'000, 'x')};
@@ -157,7 +157,7 @@ TEST(RedisEdge, ClosesOnGarbageAndServesTheOthers) {
 }
 
 TEST(RedisEdge, CutsOffAClientThatDoesNotReadItsReplies) {
-  edge_node node{{.output_bytes_max = 4u << 20}};
+  frontend_node node{{.output_bytes_max = 4u << 20}};
   raw_client good{node.port()};
   const std::string large(1u << 20, 'v');
   EXPECT_EQ(ask(good, resp({"SET", "k", large})), "+OK\r\n");
@@ -171,7 +171,7 @@ TEST(RedisEdge, CutsOffAClientThatDoesNotReadItsReplies) {
 }
 
 TEST(RedisEdge, AClientThatReadsGetsMoreThanTheBoundOfWhatWaits) {
-  edge_node node{{.output_bytes_max = 16u << 20}};
+  frontend_node node{{.output_bytes_max = 16u << 20}};
   raw_client client{node.port()};
   const std::string large(100'000, 'v');
   EXPECT_EQ(ask(client, resp({"SET", "k", large})), "+OK\r\n");
@@ -184,7 +184,7 @@ TEST(RedisEdge, AClientThatReadsGetsMoreThanTheBoundOfWhatWaits) {
 }
 
 TEST(RedisEdge, RepliesGoToWhoAskedThoughTheSocketsNumberIsUsedAgain) {
-  edge_node node;
+  frontend_node node;
   node.replica().hold();
   {
     raw_client gone{node.port()};
@@ -201,7 +201,7 @@ TEST(RedisEdge, RepliesGoToWhoAskedThoughTheSocketsNumberIsUsedAgain) {
 }
 
 TEST(RedisEdge, AnswersAClientThatEndedItsSideWhileItsCommandsWereUnderWay) {
-  edge_node node;
+  frontend_node node;
   node.replica().hold();
   raw_client client{node.port()};
   client.send("SET k v\r\nGET k\r\n");
@@ -214,7 +214,7 @@ TEST(RedisEdge, AnswersAClientThatEndedItsSideWhileItsCommandsWereUnderWay) {
 }
 
 TEST(RedisEdge, StopsReadingWhileManyCommandsHaveNoOutcome) {
-  edge_node node{{.in_flight_max = 10}};
+  frontend_node node{{.in_flight_max = 10}};
   std::vector<raw_client> clients;
   node.replica().hold();
   for (int i = 0; i < 40; ++i) {
@@ -222,16 +222,16 @@ TEST(RedisEdge, StopsReadingWhileManyCommandsHaveNoOutcome) {
     clients.back().send("INCR n\r\n");
   }
   ASSERT_TRUE(node.replica().wait_for_requests(11));
-  raw_client edge_only{node.port()};
+  raw_client frontend_only{node.port()};
   const auto batches = node.replica().batches();
   EXPECT_LE(std::accumulate(batches.begin(), batches.end(), std::size_t{0}), 11u);
   node.replica().release();
   for (auto& client : clients) EXPECT_TRUE(client.read_until("\r\n").starts_with(":"));
-  EXPECT_EQ(ask(edge_only, "PING\r\n"), "+PONG\r\n");
+  EXPECT_EQ(ask(frontend_only, "PING\r\n"), "+PONG\r\n");
 }
 
 TEST(RedisEdge, ServesEveryClientWhileItHoldsThemBackAgainAndAgain) {
-  edge_node node{{.in_flight_max = 20}};
+  frontend_node node{{.in_flight_max = 20}};
   constexpr std::size_t count = 300;
   raw_client writer{node.port()};
   const std::string value(20'000, 'v');
@@ -251,7 +251,7 @@ TEST(RedisEdge, ServesEveryClientWhileItHoldsThemBackAgainAndAgain) {
 }
 
 TEST(RedisEdge, AnswersWhatIsUnderWayBeforeItStops) {
-  edge_node node;
+  frontend_node node;
   node.replica().hold();
   raw_client client{node.port()};
   raw_client idle{node.port()};
@@ -260,17 +260,17 @@ TEST(RedisEdge, AnswersWhatIsUnderWayBeforeItStops) {
   ASSERT_TRUE(node.replica().wait_for_requests(1));
   client.send("GET k\r\n");
   ASSERT_EQ(ask(idle, "PING\r\n"), "+PONG\r\n");
-  node.ask_edge_to_stop();
+  node.ask_frontend_to_stop();
   EXPECT_EQ(idle.read_to_end(), "");
   node.replica().release();
   EXPECT_EQ(client.read_to_end(),
             "+OK\r\n-TRYAGAIN this node is stopping; the command was not executed\r\n");
-  EXPECT_TRUE(node.wait_for_edge());
+  EXPECT_TRUE(node.wait_for_frontend());
   EXPECT_ANY_THROW(raw_client{node.port()});
 }
 
 TEST(RedisEdge, SaysWhichPortIsInUse) {
-  edge_node node;
+  frontend_node node;
   const auto second = node.start_another({"127.0.0.1", node.port()});
   ASSERT_FALSE(second);
   const auto& text = second.error().text;
@@ -280,9 +280,9 @@ TEST(RedisEdge, SaysWhichPortIsInUse) {
 }
 
 TEST(RedisEdge, ListensOnIPv6) {
-  std::unique_ptr<edge_node> node;
+  std::unique_ptr<frontend_node> node;
   try {
-    node = std::make_unique<edge_node>(redis_options{}, "::1");
+    node = std::make_unique<frontend_node>(redis_options{}, "::1");
   } catch (const std::runtime_error& e) {
     GTEST_SKIP() << "no IPv6 loopback here: " << e.what();
   }
@@ -294,7 +294,7 @@ TEST(RedisEdge, ListensOnIPv6) {
 // once.
 TEST(RedisEdge, AsksForTheModeOfTheConnection) {
   using mode = us::message::Acknowledge;
-  edge_node node;
+  frontend_node node;
   raw_client one{node.port()};
   EXPECT_EQ(ask(one, "CLIENT ACKNOWLEDGE\r\n"), "$7\r\nservice\r\n");
   one.send(
@@ -312,7 +312,7 @@ TEST(RedisEdge, AsksForTheModeOfTheConnection) {
 
 // Commands that write are still the leader's, and none overtakes another of the same client.
 TEST(RedisEdge, AsksForReadsOfTheAgeThatTheConnectionTakes) {
-  edge_node node;
+  frontend_node node;
   raw_client one{node.port()};
   EXPECT_EQ(ask(one, "CLIENT READS\r\n"), "$12\r\nlinearizable\r\n");
   one.send(
@@ -330,7 +330,7 @@ TEST(RedisEdge, AsksForReadsOfTheAgeThatTheConnectionTakes) {
 
 TEST(RedisEdge, KeepsClientsOfDifferentModesApart) {
   using mode = us::message::Acknowledge;
-  edge_node node;
+  frontend_node node;
   raw_client one{node.port()};
   raw_client two{node.port()};
   ask(one, "CLIENT ACKNOWLEDGE quorum\r\n");
@@ -348,7 +348,7 @@ TEST(RedisEdge, KeepsClientsOfDifferentModesApart) {
 }
 
 TEST(RedisEdge, TellsAboutItsClients) {
-  edge_node node;
+  frontend_node node;
   raw_client one{node.port()};
   raw_client two{node.port()};
   ask(one, "CLIENT SETNAME first\r\n");

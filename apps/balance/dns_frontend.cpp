@@ -1,4 +1,4 @@
-#include "apps/balance/dns_edge.hpp"
+#include "apps/balance/dns_frontend.hpp"
 
 #include "actors/dns/zone_keeper.hpp"
 #include "apps/balance/balance_config.hpp"
@@ -72,7 +72,7 @@ void add_status(const shared_ptr& app, const us::node_context& node,
 
 us::app make_app() {
   auto app = std::make_shared<shared>();
-  us::edge dns{"dns", "",
+  us::frontend dns{"dns", "",
                [app](caf::actor_system& system, const us::node_ptr& node, const us::endpoint& where,
                      const us::service_config&) { return start(app, system, node, where); },
                true};

@@ -13,7 +13,7 @@ enum Duty {
   aside @3;                # cannot: failing check, link down, maintenance, witness
 }
 
-struct Beat {              # to every other node of the group, each interval
+struct FailoverHeartbeat {              # to every other node of the group, each interval
   duty @0 :Duty;
   priority @1 :UInt16;
   activeMicros @2 :UInt64; # how long it has been active; the envelope has its epoch then

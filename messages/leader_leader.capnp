@@ -7,7 +7,7 @@ $Cxx.namespace("us::message");
 
 struct ReplicaHas {          # at every beat while something is new, and at once when the receiver's clients wait for it
   run @0 :UInt64;            # another number each time that the replica is opened
-  beat @1 :UInt64;           # grows within a run
+  heartbeat @1 :UInt64;           # grows within a run
   heard @2 :UInt64;          # the newest beat of the receiver that had come; 0: its whole vector is not known,
   heardRun @8 :UInt64;       # which was of this run
   vector @3 :Data;           # what is on this replica's disk

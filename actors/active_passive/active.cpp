@@ -72,7 +72,7 @@ void let_go(active_actor* self, role next, std::string why, bool planned = false
               self->state.successor != node)
             self->report_overlap(node, peer);
         if (!self->state.successor.none() && view.last) view.last.reset();
-        if (next == role::aside || !view.own.choice.here) self->beat(true);
+        if (next == role::aside || !view.own.choice.here) self->broadcast_heartbeat(true);
         self->retire(next, why);
       });
 }
@@ -129,7 +129,7 @@ void give_to(active_actor* self, node_id successor, role next, const std::string
         tell(true);
       }
       self->view().last.reset();
-      if (next == role::aside) self->beat(true);
+      if (next == role::aside) self->broadcast_heartbeat(true);
       self->retire(next, why);
     });
     return;
@@ -179,7 +179,7 @@ std::string name_of_former(active_actor* self) {
   return self->node().name_of(self->view().former.node);
 }
 
-void on_beat(active_actor* self, node_id from, const peer_view& peer) {
+void on_heartbeat(active_actor* self, node_id from, const peer_view& peer) {
   auto& s = self->state;
   if (s.draining) return hurry(self, from, peer);
   if (overdue(self)) return;
@@ -204,7 +204,7 @@ void on_beat(active_actor* self, node_id from, const peer_view& peer) {
   if (std::exchange(s.rival, from) != from)
     self->log_event(name + " is active too, and will let go: the claim of " + self->node().name +
                     " (epoch " + to_string(self->epoch()) + ") is newer, or of higher priority");
-  self->beat_to(from);
+  self->send_heartbeat(from);
   self->owner().announce();
 }
 
@@ -281,7 +281,7 @@ caf::behavior active(active_actor* self) {
                         }),
                         on<message::LeaseAnswer>(std::bind_front(on_lease_answer, self))}};
   auto behavior = self->serve_role(
-      {.on_beat = [self](node_id from, const peer_view& peer) { on_beat(self, from, peer); },
+      {.on_heartbeat = [self](node_id from, const peer_view& peer) { on_heartbeat(self, from, peer); },
        .on_tick = [self](duration) { on_tick(self); },
        .on_conditions = [self] { check(self); },
        .on_hand_over =

@@ -12,7 +12,7 @@ constexpr std::chrono::milliseconds probe_wait{200};
 void check(aside_actor* self) {
   if (self->ending()) return;
   if (self->view().own.stopping) {
-    self->beat(true);
+    self->broadcast_heartbeat(true);
     return self->quit();  // no role follows
   }
   if (self->view().problem().empty()) self->retire(role::passive, "nothing is wrong any more");
@@ -34,7 +34,7 @@ void probe_later(aside_actor* self) {
 }  // namespace
 
 caf::behavior aside(aside_actor* self) {
-  auto behavior = self->serve_role({.on_beat =
+  auto behavior = self->serve_role({.on_heartbeat =
                                         [self](node_id from, const peer_view& peer) {
                                           if (peer.duty == message::Duty::ACTIVE && !peer.gone)
                                             self->report_overlap(from, peer);

@@ -94,7 +94,7 @@ void on_tick(claimant_actor* self, duration late) {
   if (s.tally) ask_for_lease(self, *s.tally);
 }
 
-void on_beat(claimant_actor* self, node_id from, const peer_view& peer) {
+void on_heartbeat(claimant_actor* self, node_id from, const peer_view& peer) {
   if (peer.duty != message::Duty::ACTIVE || peer.gone) return;
   // The one that hands over is still active, with its old epoch.
   if (self->term().handed_over && peer.epoch < self->epoch()) return;
@@ -116,7 +116,7 @@ caf::behavior claimant(claimant_actor* self) {
        on_frame<message::HandOver>(
            [self](const frame& f, const us::sender&) { self->leave_to_next(f); })}};
   auto behavior = self->serve_role(
-      {.on_beat = [self](node_id from, const peer_view& peer) { on_beat(self, from, peer); },
+      {.on_heartbeat = [self](node_id from, const peer_view& peer) { on_heartbeat(self, from, peer); },
        .on_tick = [self](duration late) { on_tick(self, late); },
        .on_conditions = [self] { check(self); },
        .on_hand_over = [self] { self->leave_to_next(hand_over_now{}); },

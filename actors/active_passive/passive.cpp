@@ -114,7 +114,7 @@ void on_tick(passive_actor* self, duration late) {
   ask_for_it(self);
 }
 
-void on_beat(passive_actor* self, node_id from, const peer_view& peer) {
+void on_heartbeat(passive_actor* self, node_id from, const peer_view& peer) {
   if (peer.duty == message::Duty::ACTIVE && !peer.gone) {
     self->report_overlap(from, peer);
     // When it lets go in order, its successor has this long before others claim too.
@@ -170,13 +170,13 @@ caf::behavior passive(passive_actor* self) {
     on_hand_over(self, hand_over.getInOrder(), from);
   })}};
   auto behavior = self->serve_role(
-      {.on_beat = [self](node_id from, const peer_view& peer) { on_beat(self, from, peer); },
+      {.on_heartbeat = [self](node_id from, const peer_view& peer) { on_heartbeat(self, from, peer); },
        .on_tick = [self](duration late) { on_tick(self, late); },
        .on_conditions =
            [self, check] {
              check();
              if (self->ending()) return;
-             if (!self->group().chosen_by.empty()) self->beat();  // it may be the one now
+             if (!self->group().chosen_by.empty()) self->broadcast_heartbeat();  // it may be the one now
              look_again(self);
            },
        .on_hand_over = {},

@@ -55,62 +55,62 @@ void role_base::log_event(const std::string& text) {
   node().ports.log->write(severity::event, group_->name + ": " + text);
 }
 
-void role_base::fill_beat(message::Beat::Builder beat, bool leaving) {
+void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bool leaving) {
   const bool waits = duty_ == message::Duty::PASSIVE && !view_->own.choice.here;
-  beat.setDuty(leaving || waits ? message::Duty::ASIDE : duty_);
-  beat.setPriority(static_cast<std::uint16_t>(group_->priority));
-  beat.setLeaving(leaving);
+  heartbeat.setDuty(leaving || waits ? message::Duty::ASIDE : duty_);
+  heartbeat.setPriority(static_cast<std::uint16_t>(group_->priority));
+  heartbeat.setLeaving(leaving);
   if (active_since_ && !leaving)
-    beat.setActiveMicros(
+    heartbeat.setActiveMicros(
         static_cast<std::uint64_t>(duration_cast<microseconds>(now() - *active_since_).count()));
   const auto& former = view_->former;
-  beat.setLastActive(former.node.value);
-  beat.setLastEpoch(former.epoch.value);
-  beat.setLastInOrder(former.in_order);
+  heartbeat.setLastActive(former.node.value);
+  heartbeat.setLastEpoch(former.epoch.value);
+  heartbeat.setLastInOrder(former.in_order);
   if (group_->owner) {
     const auto hardware = group_->owner->hardware();
-    beat.setHardware(kj::arrayPtr(hardware.data(), hardware.size()));
+    heartbeat.setHardware(kj::arrayPtr(hardware.data(), hardware.size()));
   }
 }
 
 // An active's beats carry its own epoch; the others' the newest that they know of.
-us::epoch role_base::beat_epoch() const {
+us::epoch role_base::heartbeat_epoch() const {
   return duty_ == message::Duty::ACTIVE ? epoch_ : view_->newest;
 }
 
-void role_base::beat_to(node_id to) {
-  send_to<message::Beat>(to, beat_epoch(), [this](auto beat) { fill_beat(beat, false); });
+void role_base::send_heartbeat(node_id to) {
+  send_to<message::FailoverHeartbeat>(to, heartbeat_epoch(), [this](auto heartbeat) { fill_heartbeat(heartbeat, false); });
 }
 
-void role_base::beat(bool leaving) {
-  broadcast<message::Beat>(beat_epoch(), [&](auto beat) { fill_beat(beat, leaving); });
+void role_base::broadcast_heartbeat(bool leaving) {
+  broadcast<message::FailoverHeartbeat>(heartbeat_epoch(), [&](auto heartbeat) { fill_heartbeat(heartbeat, leaving); });
 }
 
-void role_base::hear(message::Beat::Reader beat, const us::sender& from) {
+void role_base::hear(message::FailoverHeartbeat::Reader heartbeat, const us::sender& from) {
   if (from.node == node().id || !node().is_member(from.node)) return;
   auto& peer = view().peers[from.node];
   const bool was_active = peer.duty == message::Duty::ACTIVE && !peer.gone;
   // Datagrams may overtake each other: an active's older claim does not undo its newer one.
   if (was_active && from.epoch < peer.epoch) return;
-  peer.duty = beat.getDuty();
+  peer.duty = heartbeat.getDuty();
   peer.epoch = from.epoch;
-  peer.priority = beat.getPriority();
+  peer.priority = heartbeat.getPriority();
   peer.heard = now();
   peer.gone.reset();
-  if (beat.getLeaving()) peer.gone = now();
+  if (heartbeat.getLeaving()) peer.gone = now();
   if (was_active && peer.duty != message::Duty::ACTIVE) view().let_go = now();
-  const auto hardware = beat.getHardware();
+  const auto hardware = heartbeat.getHardware();
   if (hardware.size() == peer.hardware.size())
     std::copy(hardware.begin(), hardware.end(), peer.hardware.begin());
   if (peer.duty != message::Duty::ACTIVE)
     peer.active_since.reset();
   else if (!was_active || !peer.active_since)
-    peer.active_since = now() - microseconds{beat.getActiveMicros()};
+    peer.active_since = now() - microseconds{heartbeat.getActiveMicros()};
   view().newest = std::max(view().newest, from.epoch);
-  view().former.learn({{beat.getLastActive()}, {beat.getLastEpoch()}, beat.getLastInOrder()});
+  view().former.learn({{heartbeat.getLastActive()}, {heartbeat.getLastEpoch()}, heartbeat.getLastInOrder()});
   view().newest = std::max(view().newest, view().former.epoch);
   const auto heard = peer;  // what is done about it may change the view
-  if (functions_.on_beat) functions_.on_beat(from.node, heard);
+  if (functions_.on_heartbeat) functions_.on_heartbeat(from.node, heard);
 }
 
 void role_base::refused(node_id node) {
@@ -119,7 +119,7 @@ void role_base::refused(node_id node) {
   // One that came up again is heard before long, and that takes this back.
   at->second.gone = now();
   const auto heard = at->second;
-  if (functions_.on_beat) functions_.on_beat(node, heard);
+  if (functions_.on_heartbeat) functions_.on_heartbeat(node, heard);
 }
 
 void role_base::tick() {
@@ -128,7 +128,7 @@ void role_base::tick() {
   tick_due_ = std::max(tick_due_ + timing().heartbeat, now());
   after(tick_due_ - now(), [this] { tick(); });
   if (functions_.on_tick) functions_.on_tick(late > patience().pause_max() ? late : duration{0});
-  if (!ending_) beat();
+  if (!ending_) broadcast_heartbeat();
 }
 
 void role_base::report_overlap(node_id rival, const peer_view& heard) {
@@ -179,7 +179,7 @@ caf::behavior role_base::serve_role(role_functions functions, dispatch_table mor
   functions_ = std::move(functions);
   tick_due_ = now();
   tick();
-  more.add(on<message::Beat>(std::bind_front(&role_base::hear, this)));
+  more.add(on<message::FailoverHeartbeat>(std::bind_front(&role_base::hear, this)));
   const auto call = [](const std::function<void()>& f) {
     if (f) f();
   };

@@ -27,7 +27,7 @@ struct role_start {
 
 /// What a role does with what every role hears. Each may be empty.
 struct role_functions {
-  std::function<void(node_id, const peer_view&)> on_beat;
+  std::function<void(node_id, const peer_view&)> on_heartbeat;
   std::function<void(duration late)> on_tick;  ///< late: beyond what is usual, else 0
   std::function<void()> on_conditions;
   std::function<void()> on_hand_over;
@@ -69,8 +69,8 @@ class role_base : public node_actor {
       if (self || member.id != node().id) (void)node().send(member.id, f);
   }
 
-  void beat_to(node_id to);
-  void beat(bool leaving = false);
+  void send_heartbeat(node_id to);
+  void broadcast_heartbeat(bool leaving = false);
   /// Since when this node is active; for beats.
   void active_since(time_point when) { active_since_ = when; }
 
@@ -100,11 +100,11 @@ class role_base : public node_actor {
   caf::behavior ending_behavior();
 
  private:
-  void hear(message::Beat::Reader beat, const us::sender& from);
+  void hear(message::FailoverHeartbeat::Reader heartbeat, const us::sender& from);
   void tick();
   void refused(node_id node);
-  void fill_beat(message::Beat::Builder beat, bool leaving);
-  us::epoch beat_epoch() const;
+  void fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bool leaving);
+  us::epoch heartbeat_epoch() const;
 
   role_start start_;
   group_ptr group_;

@@ -175,7 +175,7 @@ void role_supervisor::change(const std::function<void(conditions&)>& how) {
 }
 
 void role_supervisor::pass(const frame& f) {
-  if (f.type() == capnp::typeId<message::Beat>()) note_beat(f);
+  if (f.type() == capnp::typeId<message::FailoverHeartbeat>()) track_heartbeat(f);
   tell_role(local_message{f});
 }
 
@@ -185,12 +185,12 @@ void role_supervisor::tell_role(local_message news) {
 }
 
 /// For status: who is active, and who is heard.
-void role_supervisor::note_beat(const frame& f) {
+void role_supervisor::track_heartbeat(const frame& f) {
   const auto from = f.head().from.node;
   if (from == node().id || !node().is_member(from)) return;
   opened_frame opened{f};
-  const auto beat = opened.body<message::Beat>();
-  if (beat.getDuty() == message::Duty::ACTIVE && f.head().epoch >= epoch_) {
+  const auto heartbeat = opened.body<message::FailoverHeartbeat>();
+  if (heartbeat.getDuty() == message::Duty::ACTIVE && f.head().epoch >= epoch_) {
     active_ = from;
     if (role_now_ != role::active) epoch_ = f.head().epoch;
   } else if (active_ == from) {
@@ -198,10 +198,10 @@ void role_supervisor::note_beat(const frame& f) {
   }
   if (!group_->members) return;
   auto& member = members_[from];
-  const bool known = member.state == member_state::alive && !beat.getLeaving();
+  const bool known = member.state == member_state::alive && !heartbeat.getLeaving();
   member.node = from;
   member.name = node().name_of(from);
-  member.state = beat.getLeaving() ? member_state::suspected : member_state::alive;
+  member.state = heartbeat.getLeaving() ? member_state::suspected : member_state::alive;
   member.last_heard = now();
   if (known) return group_->members->heard(from, now());
   group_->members->put(member);

@@ -44,7 +44,7 @@ class role_supervisor final : public node_actor {
   void change(const std::function<void(conditions&)>& how);
   void pass(const frame& f);
   void tell_role(local_message news);
-  void note_beat(const frame& f);
+  void track_heartbeat(const frame& f);
   void watch_members();
   void reply_status(const us::sender& from);
   void tell_listener(const std::string& why);

@@ -88,7 +88,7 @@ void change_members(leader_actor* self, asked_change asked) {
   const auto judged = members::judge(self, asked);
   if (members::needs_word(self, asked, judged)) {
     members::wait_for_word(self, std::move(asked));
-    return replication::beat(self);
+    return replication::broadcast_heartbeat(self);
   }
   const auto answer = members::reply(self, asked, judged);
   if (judged.verdict == change_verdict::proposes) {
@@ -142,8 +142,8 @@ void excuse(leader_actor* self, duration away) {
   if (s.handing_over) s.handing_over->until += away;
 }
 
-void beat_timer(leader_actor* self) {
-  const duration interval = self->node().timing.leader_beat;
+void schedule_heartbeat(leader_actor* self) {
+  const duration interval = self->node().timing.leader_heartbeat;
   self->after(interval, [self, due = self->now() + interval] {
     if (self->ending()) return;
     excuse(self, self->now() - due);
@@ -167,9 +167,9 @@ void beat_timer(leader_actor* self) {
     if (in_sync::review(self)) committing::release_answers(self);
     marking::look_after(self);
     if (quieting::rests(self)) return;
-    replication::beat(self, true);
+    replication::broadcast_heartbeat(self, true);
     replication::pump(self);
-    beat_timer(self);
+    schedule_heartbeat(self);
   });
 }
 
@@ -282,7 +282,7 @@ caf::behavior leader(leader_actor* self) {
   become_sure(self);
   committing::propose(self, first_entry(self));
   in_sync::publish(self);
-  begin_beats(self);
+  start_heartbeats(self);
   quieting::watch(self);
   keep_up(*self, self->group().service, self->group().name,
           [self](const service::upkeep& work) { return run_upkeep(self, work); });
@@ -297,9 +297,9 @@ caf::behavior leader(leader_actor* self) {
        .on_status = [self](auto status) { replication::fill_status(self, status); }});
 }
 
-void begin_beats(leader_actor* self) {
-  replication::beat(self);
-  beat_timer(self);
+void start_heartbeats(leader_actor* self) {
+  replication::broadcast_heartbeat(self);
+  schedule_heartbeat(self);
 }
 
 }  // namespace us

@@ -65,6 +65,6 @@ struct leader_state {
 
 caf::behavior leader(leader_actor* self);
 /// Beats now, and from now on.
-void begin_beats(leader_actor* self);
+void start_heartbeats(leader_actor* self);
 
 }  // namespace us

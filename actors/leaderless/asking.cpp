@@ -118,7 +118,7 @@ void asking::heard() {
 void asking::ask_anew_after_sleep() {
   const auto now = self_.now();
   const auto since = now - std::exchange(awake_, now);
-  if (since <= 2 * duration{self_.node().timing.leader_beat} || asked_.empty()) return;
+  if (since <= 2 * duration{self_.node().timing.leader_heartbeat} || asked_.empty()) return;
   ask_all();
   for (auto& each : asked_) each.number = all_answer_;
 }
@@ -143,7 +143,7 @@ bool asking::over(const question& of) {
   return leased() || (of.number != 0 && others_.answered(of.number) + 1 >= needed_);
 }
 
-void asking::beat() {
+void asking::tick() {
   ask_anew_after_sleep();
   const auto now = self_.now();
   // Who has asked so long ago has given up: the outcome is unknown to it.

@@ -62,7 +62,7 @@ class asking {
   /// More is here, on this disk, or known of the other owners.
   void heard();
   /// Each leader_beat: refuses and forgets what has waited for too long.
-  void beat();
+  void tick();
   struct waiting {
     frame request;
     sender from;

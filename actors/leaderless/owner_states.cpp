@@ -79,7 +79,7 @@ void owner_states::heard(message::OwnerState::Reader state, const sender& from) 
                            ": their configuration files name other nodes, replicas or partitions");
 }
 
-void owner_states::beat() {
+void owner_states::tick() {
   if (self_.now() - asked_ < ask_again_after) return;
   asked_ = self_.now();
   const bool all = std::exchange(used_, false);

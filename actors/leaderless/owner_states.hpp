@@ -52,7 +52,7 @@ class owner_states {
   /// A request came.
   void used() { used_ = true; }
   /// Asks those that have not answered for a second; all, if a request came meanwhile.
-  void beat();
+  void tick();
 
   // -- of this node, if it is an owner
   ability own() const { return own_; }

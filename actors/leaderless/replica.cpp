@@ -17,7 +17,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr duration passing_beat = 1s;
+constexpr duration proxy_tick_interval = 1s;
 /// By then the requests that were under way have their answers, unless another fault strikes.
 constexpr duration yields_for = 1s;
 constexpr const char* no_owner = "no owner of it takes requests now";
@@ -270,13 +270,13 @@ void replica::beaten() {
   if (!own().begun()) owner_states_.seek_agreement();
   look_at_tail();
   if (tail_settled_) others().give();
-  owner_states_.beat();
+  owner_states_.tick();
   changed();
   take_strays();
   tell_of_copies();
   copies_.forget_before(now() - 2 * duration{node().timing.request_timeout});
   for (auto* each : {asking_.get(), asking_every_.get()})
-    if (each != nullptr) each->beat();
+    if (each != nullptr) each->tick();
 }
 
 void replica::changed() {
@@ -325,7 +325,7 @@ proxy::proxy(caf::actor_config& config, node_ptr node, multi_writer::group of)
 caf::behavior proxy::make_behavior() {
   listen_as(replica_key(group_.service.name(), group_.partition));
   watch_members(*this);
-  after(passing_beat, [this] { beat(); });
+  after(proxy_tick_interval, [this] { tick(); });
   const auto pass = [this](const frame& f, const us::sender& from) { pass_on(f, from); };
   return serve(
       dispatch_table{
@@ -350,9 +350,9 @@ known_leader proxy::leading() const {
           .owners = sent_by_clients_of(group_, owner_states_)};
 }
 
-void proxy::beat() {
-  owner_states_.beat();
-  after(passing_beat, [this] { beat(); });
+void proxy::tick() {
+  owner_states_.tick();
+  after(proxy_tick_interval, [this] { tick(); });
 }
 
 /// Another node's requests come here only if the configurations differ: they are dropped.

@@ -96,7 +96,7 @@ class proxy final : public node_actor {
 
  private:
   void pass_on(const frame& f, const us::sender& from);
-  void beat();
+  void tick();
   known_leader leading() const;
   void report(const us::sender& to);
 

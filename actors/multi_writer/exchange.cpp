@@ -23,10 +23,10 @@ duration lease_length(const timing& of) {
 constexpr std::size_t said_max = 64;
 /// Entries of others are passed on when they are older, and the peer has got no newer ones of the
 /// same origin for as long.
-constexpr std::size_t pass_on_after_beats = 25;
-constexpr std::uint64_t rest_after_beats = 2 * pass_on_after_beats;
-constexpr int repeat_after_beats = 10;
-constexpr int offer_at_last_beats = 50;
+constexpr std::size_t relay_after_heartbeats = 25;
+constexpr std::uint64_t quiesce_after_heartbeats = 2 * relay_after_heartbeats;
+constexpr int retransmit_after_heartbeats = 10;
+constexpr int offer_timeout_heartbeats = 50;
 constexpr unsigned doublings_max = 6;
 constexpr std::size_t disk_bytes_per_us = 10;   ///< of a slow disk, syncs included
 constexpr std::size_t frame_bytes = 1u << 20;   ///< of entries; a longer one goes alone
@@ -58,7 +58,7 @@ exchange::peer* exchange::find(node_id node) {
 
 bool exchange::lately(time_point when) const {
   const duration silence = self_.node().timing.heartbeat_silence_max;
-  return when != time_point{} && self_.now() - when <= std::max(silence, beats(10));
+  return when != time_point{} && self_.now() - when <= std::max(silence, heartbeats(10));
 }
 
 /// A peer that rests is silent for longer. Once this replica has woken up, it has to answer as soon
@@ -79,7 +79,7 @@ duration exchange::rest() const {
 /// never calm: which of them serve has to be known at any time.
 bool exchange::calm() const {
   const auto& applied = store_.records().applied();
-  if (group_.strict || beat_ - moved_ < rest_after_beats || !asked_.empty()) return false;
+  if (group_.strict || heartbeat_ - moved_ < quiesce_after_heartbeats || !asked_.empty()) return false;
   if (said_.back().end != store_.log().last_index() || said_.back().vector != applied) return false;
   return std::ranges::all_of(peers_, [&](const peer& each) {
     return hears(each) && each.has == applied && each.own.sent.empty() &&
@@ -94,10 +94,10 @@ bool exchange::rests() const {
 
 // -- what each has
 
-void exchange::beat() {
+void exchange::tick() {
   say();
   if (const bool now = calm(); std::exchange(resting_, now) != now) {
-    changed_ = beat_;
+    changed_ = heartbeat_;
     woke_ = self_.now();
   }
   const duration pause = duration{self_.node().timing.heartbeat_silence_max} / 3;
@@ -112,9 +112,9 @@ void exchange::beat() {
 }
 
 void exchange::say() {
-  said now{++beat_, self_.now(), store_.on_disk(), store_.log().last_index(), store_.log().full()};
+  said now{++heartbeat_, self_.now(), store_.on_disk(), store_.log().last_index(), store_.log().full()};
   if (said_.empty() || said_.back().vector != now.vector || said_.back().full != now.full)
-    changed_ = moved_ = beat_;
+    changed_ = moved_ = heartbeat_;
   said_.push_back(std::move(now));
   if (said_.size() > said_max) said_.pop_front();
   if (auto all = everywhere()) common_ = std::move(*all);
@@ -138,7 +138,7 @@ void exchange::hear(message::ReplicaHas::Reader has, const sender& from) {
   if (peer->run != has.getRun()) begin_anew(*peer, has.getRun());
   peer->heard = self_.now();
   peer->doubted = false;
-  peer->beat = std::max(peer->beat, has.getBeat());
+  peer->heartbeat = std::max(peer->heartbeat, has.getHeartbeat());
   const bool heard_this_run = has.getHeardRun() == run_ && has.getHeard() > 0;
   peer->confirmed = heard_this_run ? std::max(peer->confirmed, has.getHeard()) : 0;
   peer->begun = has.getBegun();
@@ -161,7 +161,7 @@ void exchange::hear(message::ReplicaHas::Reader has, const sender& from) {
   if (group_.strict) look_at_disk(*peer, has);
   take_answer(*peer, has);
   compare_speed(*peer, before);
-  const auto told = std::ranges::find(said_, peer->confirmed, &said::beat);
+  const auto told = std::ranges::find(said_, peer->confirmed, &said::heartbeat);
   if (peer->known && told != said_.end() && store_.records().applied().covers(peer->has))
     peer->complete = std::max(peer->complete, told->at);
   for (auto then = said_.rbegin(); then != said_.rend() && then->at > peer->has_until; ++then)
@@ -180,7 +180,7 @@ void exchange::hear(message::ReplicaHas::Reader has, const sender& from) {
 void exchange::begin_anew(peer& with, std::uint64_t run) {
   with.run = run;
   if (group_.strict) forget_early();  // it may have taken them back
-  with.beat = with.confirmed = with.question = 0;
+  with.heartbeat = with.confirmed = with.question = 0;
   with.echoed = with.replied = with.answered = with.served = with.number = 0;
   with.leased_until = {};
   with.counted = {};
@@ -236,13 +236,13 @@ void exchange::confirm(const peer& by, flow& of) {
 /// links keep the order, so a peer that has heard no later beat has not got the entries yet.
 void exchange::repeat(const peer& to, flow& f) {
   if (f.sent.empty()) return;
-  if (to.confirmed <= f.sent.front().beat) {
+  if (to.confirmed <= f.sent.front().heartbeat) {
     f.moved = self_.now();
     return;
   }
   const std::chrono::microseconds to_write{f.bytes / disk_bytes_per_us};
   const auto patience =
-      (beats(repeat_after_beats) + to_write) * (1 << std::min(f.tries, doublings_max));
+      (heartbeats(retransmit_after_heartbeats) + to_write) * (1 << std::min(f.tries, doublings_max));
   if (self_.now() - f.moved < patience) return;
   ++f.tries;
   f.moved = self_.now();
@@ -260,7 +260,7 @@ bool exchange::needs_records(const peer& who) const {
 bool exchange::offers_records(const peer& to) const {
   if (!store_.begun() || !needs_records(to)) return false;
   const bool has_theirs = to.had_first && store_.records().applied().covers(*to.had_first);
-  return has_theirs || self_.now() - to.known_since >= beats(offer_at_last_beats);
+  return has_theirs || self_.now() - to.known_since >= heartbeats(offer_timeout_heartbeats);
 }
 
 std::optional<versions::vector> exchange::everywhere() const {
@@ -281,7 +281,7 @@ exchange::wish exchange::wants(const peer& to, const flow& f, log_index index) c
   if (index <= to.wanted && (group_.strict || !made_by_peer(range.origin))) return wish::send;
   const auto at = to.supplied.find(range.origin);
   const bool supplied =
-      at != to.supplied.end() && self_.now() - at->second < beats(pass_on_after_beats);
+      at != to.supplied.end() && self_.now() - at->second < heartbeats(relay_after_heartbeats);
   return supplied ? wish::wait : wish::send;
 }
 
@@ -289,8 +289,8 @@ log_index exchange::end_of(const peer& to, const flow& f) const {
   // A delete is let through when it is executed, and joins the log only at the end of its turn.
   if (to.full) return std::min(let_through_, store_.log().last_index());
   if (&f == &to.own) return store_.log().last_index();
-  if (said_.size() < pass_on_after_beats) return to.wanted;
-  return std::max(to.wanted, said_[said_.size() - pass_on_after_beats].end);
+  if (said_.size() < relay_after_heartbeats) return to.wanted;
+  return std::max(to.wanted, said_[said_.size() - relay_after_heartbeats].end);
 }
 
 /// Nothing goes to an owner that may still cut the end of its log: it would count for a majority
@@ -353,7 +353,7 @@ bool exchange::send(peer& to, flow& f, const std::vector<log_entry>& some, bool 
   f.next = next;
   f.sent_at = self_.now();
   if (f.sent.empty()) f.moved = self_.now();
-  for (const auto* each : chosen) f.sent.push_back({each->index, each->bytes->size(), beat_});
+  for (const auto* each : chosen) f.sent.push_back({each->index, each->bytes->size(), heartbeat_});
   f.bytes += bytes;
   return true;
 }

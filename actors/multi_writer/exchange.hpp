@@ -43,12 +43,12 @@ class exchange {
   exchange(node_actor& self, const group& of, store& own, callbacks calls);
 
   // -- what the seat passes on
-  void beat();
+  void tick();
   /// Nothing is new, and all others know that the next beat comes after rest().
   bool rests() const;
   duration rest() const;
   /// Somebody wants something: no rest for a while.
-  void rouse() { moved_ = beat_; }
+  void rouse() { moved_ = heartbeat_; }
   void hear(message::ReplicaHas::Reader has, const sender& from);
   /// `f`: EntryBundles.
   void take(const frame& f, const sender& from);
@@ -164,7 +164,7 @@ class exchange {
     struct bundle {
       log_index index;
       std::size_t bytes = 0;
-      std::uint64_t beat = 0;  ///< the last one before it: who has heard a later one has got this
+      std::uint64_t heartbeat = 0;  ///< the last one before it: who has heard a later one has got this
     };
     std::deque<bundle> sent;  ///< not confirmed
     std::size_t bytes = 0;
@@ -177,7 +177,7 @@ class exchange {
   struct peer {
     node_id id;
     std::uint64_t run = 0;
-    std::uint64_t beat = 0;       ///< its newest
+    std::uint64_t heartbeat = 0;       ///< its newest
     std::uint64_t confirmed = 0;  ///< the newest beat of this replica that it has heard
     time_point heard{};
     time_point complete{};   ///< all that it had then is here
@@ -284,7 +284,7 @@ class exchange {
   void take(entry_bytes bundle);
   void retry_early();
   void forget_early();
-  duration beats(int count) const { return count * duration{self_.node().timing.leader_beat}; }
+  duration heartbeats(int count) const { return count * duration{self_.node().timing.leader_heartbeat}; }
 
   node_actor& self_;
   const group& group_;
@@ -293,7 +293,7 @@ class exchange {
   std::vector<peer> peers_;
   std::uint64_t run_;
   time_point opened_;
-  std::uint64_t beat_ = 0;
+  std::uint64_t heartbeat_ = 0;
   std::uint64_t changed_ = 0;  ///< the first beat that told what is told now
   std::uint64_t moved_ = 0;    ///< the last beat at which something was new here
   bool resting_ = false;       ///< as the others are told
@@ -312,7 +312,7 @@ class exchange {
   log_index on_majority_;
   log_index let_through_;
   struct said {
-    std::uint64_t beat;
+    std::uint64_t heartbeat;
     time_point at;
     versions::vector vector;
     log_index end;  ///< of the log

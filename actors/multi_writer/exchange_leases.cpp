@@ -68,7 +68,7 @@ void exchange::count_again_later() {
     if (counts_later_) return;
     for (auto& each : peers_)
       if (each.uncounted) {
-        changed_ = beat_ + 1;  // told again until it is confirmed
+        changed_ = heartbeat_ + 1;  // told again until it is confirmed
         tell(each);
       }
     calls_.heard();

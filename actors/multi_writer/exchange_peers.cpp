@@ -13,7 +13,7 @@ namespace {
 using namespace std::chrono_literals;
 
 /// Then nobody else has given what is offered, and who offers knows what is here.
-constexpr int offer_lasts_beats = 25;
+constexpr int offer_delay_heartbeats = 25;
 /// Of one peer, that wait for its entries.
 constexpr std::size_t answers_max = 64;
 constexpr std::size_t reserve_bytes = 8192;  ///< a small entry that frees some takes less
@@ -92,7 +92,7 @@ std::uint64_t exchange::ask(bool every) {
 }
 
 void exchange::refresh() {
-  if (said_.empty() || self_.now() - said_.back().at >= beats(1) / 4) say();
+  if (said_.empty() || self_.now() - said_.back().at >= heartbeats(1) / 4) say();
   (void)ask(true);
 }
 
@@ -228,7 +228,7 @@ void exchange::tell(peer& to) {
   const bool asks = !to.known || to.confirmed < changed_ || to.echoed < question_;
   to.told = self_.now();
   to.asks = false;
-  const auto base = std::ranges::find(said_, to.confirmed, &said::beat);
+  const auto base = std::ranges::find(said_, to.confirmed, &said::heartbeat);
   const bool whole = base == said_.end();
   std::string vector;
   const auto& on_disk = mutant(bug::unsynced_told) ? store_.records().applied() : store_.on_disk();
@@ -239,8 +239,8 @@ void exchange::tell(peer& to) {
       {to.id, self_.key()}, {},
       [&](message::ReplicaHas::Builder has) {
         has.setRun(run_);
-        has.setBeat(beat_);
-        has.setHeard(to.known ? to.beat : 0);
+        has.setHeartbeat(heartbeat_);
+        has.setHeard(to.known ? to.heartbeat : 0);
         has.setHeardRun(to.run);
         has.setQuestion(question_);
         has.setAnswers(to.question);
@@ -268,7 +268,7 @@ void exchange::tell(peer& to) {
 }
 
 void exchange::tell_all() {
-  changed_ = beat_ + 1;  // until a later beat is confirmed
+  changed_ = heartbeat_ + 1;  // until a later beat is confirmed
   for (auto& each : peers_) tell(each);
 }
 
@@ -301,7 +301,7 @@ std::optional<node_id> exchange::offering() const {
   if (!gives_) return std::nullopt;  // what comes before its log's end is settled might be cut
   for (const auto& each : peers_)
     if (hears(each) && each.offers_since != time_point{} &&
-        self_.now() - each.offers_since >= beats(offer_lasts_beats))
+        self_.now() - each.offers_since >= heartbeats(offer_delay_heartbeats))
       return each.id;
   return std::nullopt;
 }

@@ -68,8 +68,8 @@ void losing::took_records() {
   looks_at_given_ = false;  // the present look has begun without it
 }
 
-void losing::beat() {
-  salvage_.beat();
+void losing::tick() {
+  salvage_.tick();
   write_list();
   const auto& contents = store_.contents();
   if (everywhere_until_ < contents.first().previous()) {

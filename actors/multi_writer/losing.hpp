@@ -34,7 +34,7 @@ class losing {
   void met(const std::string& key, bool late = false);
   /// All records of another leader were merged into those here.
   void took_records();
-  void beat();
+  void tick();
 
   std::size_t contested() const { return contested_.size(); }
 

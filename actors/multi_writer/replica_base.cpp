@@ -126,7 +126,7 @@ void replica_base::opened(result<std::unique_ptr<multi_writer::store>> store) {
   since_ = now();
   if (group_.strict && store_->copied() && store_->begun()) count_as_new("its files are copies");
   show(*this);
-  beat();
+  tick();
 }
 
 /// Not while nobody else has the records: should all logs read wrongly at once, a person has to
@@ -144,9 +144,9 @@ void replica_base::rebuild_if_possible(message::ReplicaHas::Reader has, const us
   open(&store::open_anew);
 }
 
-void replica_base::beat() {
-  const auto number = ++beats_;
-  exchange_->beat();
+void replica_base::tick() {
+  const auto number = ++tick_count_;
+  exchange_->tick();
   if (!store_->records_on_disk()) exchange_->forget_offers();
   if (const auto from = exchange_->offering(); from && !store_->log().full())
     transfer_->fetch(*from);
@@ -158,7 +158,7 @@ void replica_base::beat() {
         severity::event, full_ ? "the disk of " + node().name + " is full: it takes no writes of " +
                                      name_ + " but deletes"
                                : "the disk of " + node().name + " has space again");
-  losing_->beat();
+  losing_->tick();
   if (now() - measured_ >= std::chrono::seconds{1}) {
     measured_ = now();
     measure(node(), group_, *store_, *exchange_, losing_->contested());
@@ -170,8 +170,8 @@ void replica_base::beat() {
   complain();
   may_end();
   rests_ = phase_ == phase::leading && exchange_->rests();
-  after(rests_ ? exchange_->rest() : duration{node().timing.leader_beat}, [this, number] {
-    if (number == beats_) beat();
+  after(rests_ ? exchange_->rest() : duration{node().timing.leader_heartbeat}, [this, number] {
+    if (number == tick_count_) tick();
   });
 }
 
@@ -181,7 +181,7 @@ void replica_base::wake(bool asked) {
   if (asked && exchange_) exchange_->rouse();
   if (!rests_ || (phase_ == phase::leading && exchange_->rests())) return;
   rests_ = false;
-  beat();
+  tick();
 }
 
 void replica_base::begin_if_possible() {
@@ -281,7 +281,7 @@ void replica_base::take_records(message::RecordsPart::Reader part, const us::sen
   exchange_->forget_offers();
   // What is not written would stay in memory.
   if (!store_->log().has_room(bytes)) return (void)transfer_->take_parts();
-  const loop_work now{*node().ports.pulse, "taking all records"};
+  const loop_work now{*node().ports.busy_heartbeat, "taking all records"};
   const auto taken = store_->take_records(transfer_->take_parts());
   node().ports.log->write(
       severity::event,

@@ -117,7 +117,7 @@ class replica_base : public node_actor, private inspected {
   void open(opening how);
   void opened(result<std::unique_ptr<multi_writer::store>> store);
   void rebuild_if_possible(message::ReplicaHas::Reader has, const us::sender& from);
-  void beat();
+  void tick();
   void wake(bool asked = false);
   void begin_if_possible();
   void found(const exchange::standing& others);
@@ -154,7 +154,7 @@ class replica_base : public node_actor, private inspected {
   std::unique_ptr<losing> losing_;
   leader_watchers watchers_{*this};
   time_point measured_{};
-  std::uint64_t beats_ = 0;
+  std::uint64_t tick_count_ = 0;
   bool rests_ = false;  ///< its beats come late
   std::string waits_;   ///< why_waiting(), as people were told
   bool turn_ends_ = false;

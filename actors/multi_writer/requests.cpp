@@ -285,7 +285,7 @@ versions::dot requests::run(running& in, const request_reader& request, bool may
   auto& view = in.view;
   view.reset();
   const auto most = group_.limits.request_bytes();
-  auto ran = us::execute(group_.service, request, view, *self_.node().ports.pulse, most);
+  auto ran = us::execute(group_.service, request, view, *self_.node().ports.busy_heartbeat, most);
   if (ran.refused) {
     in.needs = std::max(in.needs, view.seen());
     return refuse(reply, *ran.refused);
@@ -355,7 +355,7 @@ request_notes requests::notes_of(const running& in, const request_reader& reques
 bool requests::upkeep(const service::upkeep& work) {
   now_ms_ = now_ms();
   watched_view view{store_, now_ms_, group_};
-  auto ran = us::execute(work, view, *self_.node().ports.pulse);
+  auto ran = us::execute(work, view, *self_.node().ports.busy_heartbeat);
   const auto most = group_.limits.request_bytes();
   if (!ran.refused && view.bytes() > most)
     ran.refused = refusal{message::Reason::FAILED, outcome_too_long(view.bytes(), most)};

@@ -51,7 +51,7 @@ result<std::optional<std::deque<entry_bytes>>> unknown_in(disk& where, const std
 
 }  // namespace
 
-void salvage::beat() {
+void salvage::tick() {
   if (phase_ == phase::reading || phase_ == phase::over || !store_.begun()) return;
   if (self_.now() < again_at_) return;
   last_ = all_are_here();

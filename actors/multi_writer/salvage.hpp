@@ -34,7 +34,7 @@ class salvage {
   salvage(node_actor& self, const group& of, store& own, const exchange& others, callbacks calls)
       : self_(self), group_(of), store_(own), others_(others), calls_(std::move(calls)) {}
 
-  void beat();
+  void tick();
 
  private:
   enum class phase : unsigned char { unread, reading, waiting, over };

@@ -63,7 +63,7 @@ caf::behavior stateless_worker::make_behavior() {
   listen_as(replica_key(service_.name()));
   keep_up(*this, service_, service_.name(), [this](const service::upkeep& work) {
     no_records none{node().date_ms()};
-    return std::optional{us::execute(work, none, *node().ports.pulse)};
+    return std::optional{us::execute(work, none, *node().ports.busy_heartbeat)};
   });
   return serve(dispatch_table{
       {on<message::SubmitBatch>(std::bind_front(&stateless_worker::execute, this)),
@@ -114,7 +114,7 @@ std::optional<answer_table::answer> stateless_worker::execute_one(session_id ses
 
 answer_table::answer stateless_worker::run(message::Request::Reader request) {
   no_records none{node().date_ms()};
-  auto ended = us::execute(service_, request, none, *node().ports.pulse, frame_bytes_ / 8 * 5);
+  auto ended = us::execute(service_, request, none, *node().ports.busy_heartbeat, frame_bytes_ / 8 * 5);
   if (ended.refused) return refused(ended.refused->reason, std::move(ended.refused->text));
   return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(ended.reply)};
 }

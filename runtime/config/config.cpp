@@ -22,7 +22,7 @@ void read_timing(const toml_reader& from, timing& into) {
   read_duration(from, "heartbeat_ms", into.heartbeat);
   read_duration(from, "heartbeat_silence_max_ms", into.heartbeat_silence_max);
   into.phi_threshold = from.number_or("phi_threshold", 1, 100, into.phi_threshold);
-  read_duration(from, "leader_beat_ms", into.leader_beat);
+  read_duration(from, "leader_beat_ms", into.leader_heartbeat);
   read_duration(from, "election_timeout_min_ms", into.election_timeout_min);
   read_duration(from, "work_max_ms", into.work_max);
   read_duration(from, "request_timeout_ms", into.request_timeout);
@@ -36,9 +36,9 @@ void read_timing(const toml_reader& from, timing& into) {
     from.fail("heartbeat_silence_max_ms", "must be at least twice heartbeat_ms (" +
                                               std::to_string(into.heartbeat.count()) + "), is " +
                                               std::to_string(into.heartbeat_silence_max.count()));
-  if (into.election_timeout_min < 2 * into.leader_beat)
+  if (into.election_timeout_min < 2 * into.leader_heartbeat)
     from.fail("election_timeout_min_ms", "must be at least twice leader_beat_ms (" +
-                                             std::to_string(into.leader_beat.count()) + "), is " +
+                                             std::to_string(into.leader_heartbeat.count()) + "), is " +
                                              std::to_string(into.election_timeout_min.count()));
 }
 
@@ -143,11 +143,11 @@ service_config read_service(const std::string& name, const toml_reader& from, co
     service.state = state_kind::rocksdb;
   service.partitions = read_partitions(name, from, passive, language);
   if (passive) service.failover = failover_pattern::active_passive;
-  service.in_sync_lag = std::max(service.in_sync_lag, 4 * timing.leader_beat);
+  service.in_sync_lag = std::max(service.in_sync_lag, 4 * timing.leader_heartbeat);
   read_duration(from, "in_sync_lag_ms", service.in_sync_lag);
-  if (service.in_sync_lag < 2 * timing.leader_beat)
+  if (service.in_sync_lag < 2 * timing.leader_heartbeat)
     from.fail("in_sync_lag_ms", "must be at least twice leader_beat_ms (" +
-                                    std::to_string(timing.leader_beat.count()) + "), is " +
+                                    std::to_string(timing.leader_heartbeat.count()) + "), is " +
                                     std::to_string(service.in_sync_lag.count()));
   return service;
 }

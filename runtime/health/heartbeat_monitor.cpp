@@ -52,7 +52,7 @@ class heartbeat_monitor final : public node_actor {
   void add(const peer& member);
   void tick();
   void look_at_clocks(time_point at);
-  void beat();
+  void send_heartbeats();
   void doubt(time_point now);
   void judge(watched_member& m, time_point now);
   void heard(watched_member& m, std::uint64_t incarnation);
@@ -114,11 +114,11 @@ caf::behavior heartbeat_monitor::make_behavior() {
   tick_due_ = doubts_until_ = punctual_since_ = now();
   tick();
   dispatch_table table{{
-      on<message::Heartbeat>([this](message::Heartbeat::Reader beat, const us::sender& from) {
+      on<message::Heartbeat>([this](message::Heartbeat::Reader heartbeat, const us::sender& from) {
         auto* member = find(from.node);
         if (member == nullptr) return;
-        heard(*member, beat.getIncarnation());
-        node().clocks->heard(from.node, beat.getWallMillis(), now());
+        heard(*member, heartbeat.getIncarnation());
+        node().clocks->heard(from.node, heartbeat.getWallMillis(), now());
       }),
       on<message::Goodbye>([this](message::Goodbye::Reader goodbye, const us::sender& from) {
         said_goodbye(from.node, goodbye.getIncarnation());
@@ -126,7 +126,7 @@ caf::behavior heartbeat_monitor::make_behavior() {
   }};
   return serve(std::move(table), {[this](const watch_members& watch) { watched_by(watch); },
                                   [this](const link_down& down) { lost_link(down); },
-                                  [this](const link_up&) { beat(); },
+                                  [this](const link_up&) { send_heartbeats(); },
                                   [this](const node_learnt& learnt) {
                                     add({learnt.node, learnt.name});
                                   }});
@@ -134,11 +134,11 @@ caf::behavior heartbeat_monitor::make_behavior() {
 
 void heartbeat_monitor::tick() {
   const auto at = now();
-  node().ports.pulse->loop_turns();
+  node().ports.busy_heartbeat->loop_turns();
   const auto late = at - tick_due_;
   if (late > node().timing.heartbeat_silence_max / 4) doubt(at);
   if (late > node().timing.heartbeat / 2) punctual_since_ = at;
-  beat();
+  send_heartbeats();
   if (at >= doubts_until_)
     for (auto& m : members_) judge(m, at);
   if (at >= clocks_due_) look_at_clocks(at);
@@ -152,14 +152,14 @@ void heartbeat_monitor::look_at_clocks(time_point at) {
   for (const auto& m : members_) clocks_.look(m.who);
 }
 
-void heartbeat_monitor::beat() {
-  auto beat = make_frame<message::Heartbeat>({0, {node().id, key()}, key(), {}},
+void heartbeat_monitor::send_heartbeats() {
+  auto heartbeat = make_frame<message::Heartbeat>({0, {node().id, key()}, key(), {}},
                                              [this](message::Heartbeat::Builder builder) {
                                                builder.setSequence(++sequence_);
                                                builder.setIncarnation(node().incarnation);
                                                builder.setWallMillis(node().ports.clock->wall_ms());
                                              });
-  for (const auto& m : members_) (void)node().send(m.who.id, beat);
+  for (const auto& m : members_) (void)node().send(m.who.id, heartbeat);
 }
 
 // This node was stopped or starved. What it did not hear in that time says nothing.
@@ -175,7 +175,7 @@ void heartbeat_monitor::judge(watched_member& m, time_point at) {
   // Before the next beat is due nothing can be unusual.
   if (m.state != member_state::alive || m.rhythm.silence(at) < node().timing.heartbeat) return;
   // Who is at work cannot beat: that is no silence.
-  const auto at_work = node().ports.pulse->at_work(m.who.id);
+  const auto at_work = node().ports.busy_heartbeat->at_work(m.who.id);
   if (at - at_work < m.rhythm.silence(at)) m.rhythm.listen_from(at_work);
   const auto silence = m.rhythm.silence(at);
   const auto phi = m.rhythm.phi(at);
@@ -199,7 +199,7 @@ void heartbeat_monitor::heard(watched_member& m, std::uint64_t incarnation) {
   if (restarted) ended(m, at);
   if (restarted || m.state != member_state::alive) {
     m.rhythm.restart(at);
-    node().ports.pulse->believe(m.who.id, incarnation);
+    node().ports.busy_heartbeat->believe(m.who.id, incarnation);
   }
   m.incarnation = incarnation;
   m.rhythm.heard(at);
@@ -228,7 +228,7 @@ void heartbeat_monitor::said_goodbye(node_id from, std::uint64_t incarnation) {
 void heartbeat_monitor::ended(watched_member& m, time_point at) {
   m.gone = m.incarnation;
   m.gone_until = at + node().timing.heartbeat_silence_max;
-  node().ports.pulse->believe(m.who.id, 0);
+  node().ports.busy_heartbeat->believe(m.who.id, 0);
 }
 
 void heartbeat_monitor::change(watched_member& m, member_state state, std::string why,

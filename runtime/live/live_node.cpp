@@ -6,7 +6,7 @@
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/live/live_executor.hpp"
-#include "runtime/live/live_pulse.hpp"
+#include "runtime/live/live_busy_heartbeat.hpp"
 #include "runtime/live/live_random.hpp"
 
 #include <caf/actor_system.hpp>
@@ -67,7 +67,7 @@ live_node::~live_node() {
 void live_node::stop() {
   if (local_ && node_) local_->leave(node_->id);
   local_.reset();
-  if (pulse_) pulse_->stop();
+  if (heartbeat_) heartbeat_->stop();
   if (links_) {
     caf::anon_send_exit(links_, caf::exit_reason::user_shutdown);
     caf::scoped_actor self{system_.actors()};
@@ -85,20 +85,20 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
   if (!listener) return listener.error();
   auto network = std::dynamic_pointer_cast<link_network>(node_->ports.network);
   const endpoint bound{own.address.host, bound_port(*listener)};
-  const auto beats = pulse_->start(node_, bound,
+  const auto heartbeat_started = heartbeat_->start(node_, bound,
                                    {[jobs = executor_] { return jobs->runs_brief(); },
                                     [network](node_id to) {
                                       const auto* out = network->find(to);
                                       return out == nullptr ? std::size_t{0} : out->inflight();
                                     }});
-  if (!beats) node_->ports.log->write(severity::warning, "no_pulse", {{"why", beats.error().text}});
+  if (!heartbeat_started) node_->ports.log->write(severity::warning, "no_pulse", {{"why", heartbeat_started.error().text}});
   auto setup = std::make_shared<link_setup>();
   setup->node = node_;
   setup->limits = cluster.link;
   setup->network = network;
   setup->listener = std::move(*listener);
   setup->address = own.address;
-  setup->pulse = pulse_;
+  setup->heartbeat = heartbeat_;
   auto by_node = std::make_shared<std::unordered_map<node_id, dialer*>>();
   // One whose node is elsewhere now stays to the end: it may be at work.
   setup->move = [this, by_node](node_id to, const endpoint& where) {
@@ -141,7 +141,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->directory = std::make_shared<us::directory>();
   context->identity->learn(load_cluster_id(*context->ports.disk));
   context->loop = system.loop();
-  std::shared_ptr<live_pulse> pulse;
+  std::shared_ptr<live_busy_heartbeat> heartbeat;
   if (options.local)
     context->ports.network = options.local;
   else if (options.network)
@@ -149,10 +149,10 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   else {
     context->ports.network =
         std::make_shared<link_network>(context->members, context->id, cluster.link);
-    context->ports.pulse = pulse = std::make_shared<live_pulse>();
+    context->ports.busy_heartbeat = heartbeat = std::make_shared<live_busy_heartbeat>();
   }
   std::unique_ptr<live_node> owner{new live_node{system}};
-  owner->pulse_ = pulse;
+  owner->heartbeat_ = heartbeat;
   owner->node_ = context;
   owner->executor_ = made->executor;
   owner->disk_ = made->disk;

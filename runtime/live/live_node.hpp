@@ -18,7 +18,7 @@ namespace us {
 class dialer;
 class live_disk;
 class live_executor;
-class live_pulse;
+class live_busy_heartbeat;
 
 struct live_node_options {
   /// The other nodes are in this process too: frames do not go over sockets. Null: links.
@@ -54,7 +54,7 @@ class live_node {
   std::shared_ptr<local_network> local_;
   std::shared_ptr<live_executor> executor_;
   std::shared_ptr<live_disk> disk_;
-  std::shared_ptr<live_pulse> pulse_;
+  std::shared_ptr<live_busy_heartbeat> heartbeat_;
   caf::actor links_;
   std::vector<std::unique_ptr<dialer>> dialers_;
 };

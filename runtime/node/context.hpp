@@ -15,7 +15,7 @@
 #include "runtime/ports/executor.hpp"
 #include "runtime/ports/log_sink.hpp"
 #include "runtime/ports/network.hpp"
-#include "runtime/ports/pulse.hpp"
+#include "runtime/ports/busy_heartbeat.hpp"
 #include "runtime/ports/random.hpp"
 
 #include <memory>
@@ -31,7 +31,7 @@ struct ports {
   std::shared_ptr<us::executor> executor;
   std::shared_ptr<us::network> network;
   std::shared_ptr<log_sink> log;
-  std::shared_ptr<us::pulse> pulse = std::make_shared<us::pulse>();
+  std::shared_ptr<us::busy_heartbeat> busy_heartbeat = std::make_shared<us::busy_heartbeat>();
 };
 
 struct peer {

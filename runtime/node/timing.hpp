@@ -15,7 +15,7 @@ struct timing {
   /// Phi at which a node is suspected (8: one false suspicion in 10^8 intervals).
   double phi_threshold = 8;
   /// A leader's sign of life to its followers.
-  std::chrono::milliseconds leader_beat{20};
+  std::chrono::milliseconds leader_heartbeat{20};
   /// A follower that heard no leader for a random time in [min, 2 min] stands for election.
   std::chrono::milliseconds election_timeout_min{150};
   /// A node that is busy with one piece of work for longer, such as a handler that does not return,

@@ -27,7 +27,7 @@ std::string outcome_too_long(std::size_t bytes, std::size_t most) {
 }
 
 executed execute(const service& of, message::Request::Reader request, record_view& records,
-                 pulse& loop, std::size_t reply_max) {
+                 busy_heartbeat& loop, std::size_t reply_max) {
   const auto* type = of.find(request.getType());
   if (type == nullptr)
     return {
@@ -45,7 +45,7 @@ executed execute(const service& of, message::Request::Reader request, record_vie
   }
 }
 
-executed_upkeep execute(const service::upkeep& work, record_view& records, pulse& loop) {
+executed_upkeep execute(const service::upkeep& work, record_view& records, busy_heartbeat& loop) {
   try {
     const loop_work now{loop, work.label};
     return {work.run(records)};

@@ -5,7 +5,7 @@
 /// The caller keeps what `records` has noted of changes, or drops it when the request was refused.
 /// Throws state_failure only: the records cannot be read, so the replica has to be opened anew.
 
-#include "runtime/ports/pulse.hpp"
+#include "runtime/ports/busy_heartbeat.hpp"
 #include "runtime/service/service.hpp"
 
 #include <cstddef>
@@ -29,13 +29,13 @@ struct executed {
 
 /// `reply_max`: in bytes; a request with a longer reply is refused.
 executed execute(const service& of, message::Request::Reader request, record_view& records,
-                 pulse& loop, std::size_t reply_max);
+                 busy_heartbeat& loop, std::size_t reply_max);
 
 struct executed_upkeep {
   bool more = false;  ///< there is more to do now
   std::optional<refusal> refused = {};
 };
-executed_upkeep execute(const service::upkeep& work, record_view& records, pulse& loop);
+executed_upkeep execute(const service::upkeep& work, record_view& records, busy_heartbeat& loop);
 
 /// What the exception that is being handled means for its request. Throws state_failure on.
 refusal refusal_of_exception();

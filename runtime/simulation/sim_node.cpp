@@ -5,7 +5,7 @@
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/ports/sim_executor.hpp"
 #include "runtime/simulation/ports/sim_log.hpp"
-#include "runtime/simulation/ports/sim_pulse.hpp"
+#include "runtime/simulation/ports/sim_busy_heartbeat.hpp"
 #include "runtime/simulation/world.hpp"
 
 #include <caf/send.hpp>
@@ -74,7 +74,7 @@ std::shared_ptr<incarnation> node::make_incarnation() {
       who->jobs,
       make_network_port(who),
       make_log_port(who),
-      make_pulse_port(who)};
+      make_busy_heartbeat_port(who)};
   context->metrics = std::make_shared<us::metrics>();
   context->directory = std::make_shared<us::directory>();
   context->inspection = std::make_shared<us::inspection>();

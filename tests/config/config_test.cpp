@@ -76,7 +76,7 @@ TEST(Config, OverridesTheProfilesTiming) {
   auto lan = *us::timing::profile("lan");
   EXPECT_EQ(config->timing.heartbeat, milliseconds{50});
   EXPECT_EQ(config->timing.phi_threshold, 9);
-  EXPECT_EQ(config->timing.leader_beat, lan.leader_beat);
+  EXPECT_EQ(config->timing.leader_heartbeat, lan.leader_heartbeat);
   EXPECT_EQ(config->timing.election_timeout_min, lan.election_timeout_min);
 }
 

@@ -48,20 +48,20 @@ struct HeartbeatMonitor : testing::Test {
                          [&](typename Body::Builder body) { body.setIncarnation(incarnation); }));
     a.run();
   }
-  void beat(const std::string& from, std::uint64_t incarnation = 1) {
+  void heartbeat(const std::string& from, std::uint64_t incarnation = 1) {
     arrives<message::Heartbeat>(from, incarnation);
   }
   // Both others beat every 20 ms.
-  void beats_for(duration d) {
+  void heartbeats_for(duration d) {
     for (duration passed{}; passed < d; passed += milliseconds{20}) {
-      beat("b");
-      beat("c");
+      heartbeat("b");
+      heartbeat("c");
       a.pass(milliseconds{20});
     }
   }
-  void only_c_beats_for(duration d) {
+  void only_c_heartbeats_for(duration d) {
     for (duration passed{}; passed < d; passed += milliseconds{20}) {
-      beat("c");
+      heartbeat("c");
       a.pass(milliseconds{20});
     }
   }
@@ -93,28 +93,28 @@ TEST_F(HeartbeatMonitor, BeatsToEveryOtherMemberAtTheInterval) {
 }
 
 TEST_F(HeartbeatMonitor, NamesANodeWhoseClockIsOffOnce) {
-  const auto beats = [&](std::int64_t ahead_ms) {
+  const auto heartbeats = [&](std::int64_t ahead_ms) {
     for (int i = 0; i < 300; ++i) {
       for (const std::string from : {"b", "c"})
         a.node->directory->deliver(make_frame<message::Heartbeat>(
             {0, {node_id_of(from), monitor_key()}, monitor_key(), {}},
-            [&](message::Heartbeat::Builder beat) {
-              beat.setIncarnation(1);
-              beat.setWallMillis(a.time->wall_ms() + (from == "c" ? ahead_ms : 0));
+            [&](message::Heartbeat::Builder heartbeat) {
+              heartbeat.setIncarnation(1);
+              heartbeat.setWallMillis(a.time->wall_ms() + (from == "c" ? ahead_ms : 0));
             }));
       a.run();
       a.pass(milliseconds{50});
     }
     return std::exchange(a.log->events, {});
   };
-  EXPECT_THAT(beats(500), ElementsAre(HasSubstr("b is heard"), HasSubstr("c is heard")));
+  EXPECT_THAT(heartbeats(500), ElementsAre(HasSubstr("b is heard"), HasSubstr("c is heard")));
   EXPECT_THAT(
-      beats(60'000),
+      heartbeats(60'000),
       ElementsAre("the clock of c is 60.0 s ahead of the other nodes' clocks (seen from a)"));
-  EXPECT_THAT(beats(60'000), IsEmpty());
+  EXPECT_THAT(heartbeats(60'000), IsEmpty());
   EXPECT_THAT(a.node->metrics->text(),
               HasSubstr("understudy_clock_ahead_seconds{member=\"c\"} 60"));
-  EXPECT_THAT(beats(0), ElementsAre("the clock of c is right again (seen from a)"));
+  EXPECT_THAT(heartbeats(0), ElementsAre("the clock of c is right again (seen from a)"));
 }
 
 TEST_F(HeartbeatMonitor, KnowsNothingOfAMemberThatItNeverHeard) {
@@ -125,15 +125,15 @@ TEST_F(HeartbeatMonitor, KnowsNothingOfAMemberThatItNeverHeard) {
 }
 
 TEST_F(HeartbeatMonitor, CallsAMemberAliveWhenItIsHeard) {
-  beat("b");
+  heartbeat("b");
   EXPECT_EQ(state_of("b").state, member_state::alive);
   EXPECT_EQ(state_of("b").last_heard, a.time->now());
   EXPECT_EQ(state_of("c").state, member_state::unknown);
 }
 
 TEST_F(HeartbeatMonitor, SuspectsAMemberThatFellSilentWithinTheMaximum) {
-  beats_for(seconds{2});
-  only_c_beats_for(milliseconds{400});
+  heartbeats_for(seconds{2});
+  only_c_heartbeats_for(milliseconds{400});
   EXPECT_EQ(state_of("b").state, member_state::suspected);
   EXPECT_THAT(state_of("b").why, HasSubstr("was not heard for "));
   EXPECT_EQ(state_of("c").state, member_state::alive);
@@ -151,23 +151,23 @@ TEST_F(HeartbeatMonitor, TellsThoseEarlyWhoWantItSo) {
     }
     std::vector<std::string>& to_;
   };
-  beats_for(seconds{2});
+  heartbeats_for(seconds{2});
   const auto usual = watch();
   const auto watcher = a.system.actors().spawn<early_watcher>(std::ref(early));
   post(monitor, watch_members{watcher, true});
   a.run();
   early.clear();
   changes.clear();
-  only_c_beats_for(milliseconds{80});
+  only_c_heartbeats_for(milliseconds{80});
   EXPECT_THAT(early, IsEmpty());
-  only_c_beats_for(milliseconds{60});
+  only_c_heartbeats_for(milliseconds{60});
   EXPECT_THAT(early, ElementsAre("unknown"));
-  beat("b");
+  heartbeat("b");
   EXPECT_THAT(early, ElementsAre("unknown", "alive"));
   early.clear();
   post(monitor, link_down{node_id_of("b"), false});
   a.run();
-  beat("b");
+  heartbeat("b");
   EXPECT_THAT(early, ElementsAre("unknown, ended", "alive"));
   EXPECT_THAT(changes, IsEmpty()) << "the others hear nothing of all that";
   end(watcher);
@@ -175,18 +175,18 @@ TEST_F(HeartbeatMonitor, TellsThoseEarlyWhoWantItSo) {
 }
 
 TEST_F(HeartbeatMonitor, DoesNotSuspectForASilenceOfAFewBeats) {
-  beats_for(seconds{2});
-  only_c_beats_for(milliseconds{140});
+  heartbeats_for(seconds{2});
+  only_c_heartbeats_for(milliseconds{140});
   EXPECT_EQ(state_of("b").state, member_state::alive);
 }
 
 // Its intervals vary so much that phi alone would wait for longer.
 TEST_F(HeartbeatMonitor, SuspectsAtTheMaximumWhateverPhiSays) {
   for (int i = 0; i < 50; ++i) {
-    beat("b");
+    heartbeat("b");
     a.pass(milliseconds{i % 2 == 0 ? 20 : 160});
   }
-  beat("b");
+  heartbeat("b");
   a.pass(milliseconds{380});
   EXPECT_EQ(state_of("b").state, member_state::alive);
   a.pass(milliseconds{40});
@@ -194,10 +194,10 @@ TEST_F(HeartbeatMonitor, SuspectsAtTheMaximumWhateverPhiSays) {
 }
 
 TEST_F(HeartbeatMonitor, HearsAMemberAgain) {
-  beats_for(seconds{1});
-  only_c_beats_for(seconds{1});
+  heartbeats_for(seconds{1});
+  only_c_heartbeats_for(seconds{1});
   auto before = state_of("b").version;
-  beat("b");
+  heartbeat("b");
   EXPECT_EQ(state_of("b").state, member_state::alive);
   EXPECT_GT(state_of("b").version, before);
   EXPECT_EQ(state_of("b").why, "is heard again");
@@ -205,62 +205,62 @@ TEST_F(HeartbeatMonitor, HearsAMemberAgain) {
 
 // SIGSTOP of this node, or a starved machine: the silence was its own.
 TEST_F(HeartbeatMonitor, SuspectsNobodyAfterItWasItselfNotScheduled) {
-  beats_for(seconds{1});
+  heartbeats_for(seconds{1});
   a.stop_for(seconds{30});
   a.pass(milliseconds{20});
   EXPECT_EQ(state_of("b").state, member_state::alive);
-  beats_for(seconds{1});
+  heartbeats_for(seconds{1});
   EXPECT_EQ(state_of("b").state, member_state::alive);
   EXPECT_EQ(state_of("c").state, member_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, SuspectsAgainOnceItHasListenedForTheMaximum) {
-  beats_for(seconds{1});
+  heartbeats_for(seconds{1});
   a.stop_for(seconds{30});
   a.pass(milliseconds{0});
-  only_c_beats_for(milliseconds{380});
+  only_c_heartbeats_for(milliseconds{380});
   EXPECT_EQ(state_of("b").state, member_state::alive);
-  only_c_beats_for(milliseconds{60});
+  only_c_heartbeats_for(milliseconds{60});
   EXPECT_EQ(state_of("b").state, member_state::suspected);
   EXPECT_EQ(state_of("c").state, member_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, SuspectsAtOnceWhoSaysGoodbye) {
-  beats_for(seconds{1});
+  heartbeats_for(seconds{1});
   arrives<message::Goodbye>("b", 1);
   EXPECT_EQ(state_of("b").state, member_state::suspected);
   EXPECT_EQ(state_of("b").why, "said goodbye");
-  beat("b");  // overtaken by the goodbye
+  heartbeat("b");  // overtaken by the goodbye
   EXPECT_EQ(state_of("b").state, member_state::suspected);
-  beat("b", 2);
+  heartbeat("b", 2);
   EXPECT_EQ(state_of("b").state, member_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, IgnoresTheGoodbyeOfAnEarlierIncarnation) {
-  beat("b", 2);
+  heartbeat("b", 2);
   arrives<message::Goodbye>("b", 1);
   EXPECT_EQ(state_of("b").state, member_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, HearsAMemberThatSaidGoodbyeAndStayed) {
-  beats_for(seconds{1});
+  heartbeats_for(seconds{1});
   arrives<message::Goodbye>("b", 1);
   a.pass(seconds{1});
-  beat("b");
+  heartbeat("b");
   EXPECT_EQ(state_of("b").state, member_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, TellsOfARestart) {
-  beat("b", 1);
-  beat("b", 2);
+  heartbeat("b", 1);
+  heartbeat("b", 2);
   EXPECT_EQ(state_of("b").why, "was restarted");
   auto version = state_of("b").version;
-  beat("b", 1);  // late
+  heartbeat("b", 1);  // late
   EXPECT_EQ(state_of("b").version, version);
 }
 
 TEST_F(HeartbeatMonitor, SuspectsAtOnceWhenNothingListensAtAMembersAddress) {
-  beats_for(seconds{1});
+  heartbeats_for(seconds{1});
   post(monitor, link_down{node_id_of("b"), false});
   a.run();
   EXPECT_EQ(state_of("b").state, member_state::alive);
@@ -268,7 +268,7 @@ TEST_F(HeartbeatMonitor, SuspectsAtOnceWhenNothingListensAtAMembersAddress) {
   a.run();
   EXPECT_EQ(state_of("b").state, member_state::suspected);
   EXPECT_THAT(state_of("b").why, HasSubstr("is gone"));
-  beat("b");
+  heartbeat("b");
   EXPECT_EQ(state_of("b").state, member_state::alive);
 }
 
@@ -279,19 +279,19 @@ TEST_F(HeartbeatMonitor, SaysNothingOfAMemberThatWasNeverThere) {
 }
 
 TEST_F(HeartbeatMonitor, IgnoresStrangersAndBeatsWithoutIncarnation) {
-  beat("stranger");
-  beat("b", 0);
+  heartbeat("stranger");
+  heartbeat("b", 0);
   EXPECT_EQ(state_of("b").state, member_state::unknown);
   EXPECT_EQ(table->snapshot().size(), 2u);
 }
 
 TEST_F(HeartbeatMonitor, TellsAWatcherTheStatesAtOnceAndThenEveryChange) {
-  beat("b");
+  heartbeat("b");
   auto watcher = watch();
   ASSERT_EQ(changes.size(), 2u);
   EXPECT_EQ(changes[0].state, member_state::alive);
   EXPECT_EQ(changes[1].state, member_state::unknown);
-  beat("c");
+  heartbeat("c");
   ASSERT_EQ(changes.size(), 3u);
   EXPECT_EQ(changes[2].node, node_id_of("c"));
   EXPECT_GT(changes[2].version, changes[0].version);
@@ -309,7 +309,7 @@ TEST_F(HeartbeatMonitor, SaysGoodbyeWhenItsNodeStops) {
 }
 
 TEST_F(HeartbeatMonitor, WritesPlainSentences) {
-  beats_for(seconds{1});
+  heartbeats_for(seconds{1});
   arrives<message::Goodbye>("b", 1);
   EXPECT_THAT(a.log->events, ElementsAre("b is heard (seen from a)", "c is heard (seen from a)",
                                          "b said goodbye (seen from a)"));

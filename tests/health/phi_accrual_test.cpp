@@ -11,9 +11,9 @@ using std::chrono::milliseconds;
 
 const time_point start{std::chrono::hours{1}};
 
-phi_accrual regular(int beats, milliseconds interval) {
+phi_accrual regular(int heartbeats, milliseconds interval) {
   phi_accrual rhythm{{milliseconds{20}, milliseconds{10}}};
-  for (int i = 0; i < beats; ++i) rhythm.heard(start + i * interval);
+  for (int i = 0; i < heartbeats; ++i) rhythm.heard(start + i * interval);
   return rhythm;
 }
 

@@ -125,20 +125,20 @@ class Leader : public testing::Test {
     return sizes;
   }
   /// Of beats to a follower since the last call: the entry before, and whether they overtake.
-  std::vector<std::pair<std::uint64_t, bool>> beats_sent(const std::string& follower) {
-    std::vector<std::pair<std::uint64_t, bool>> beats;
+  std::vector<std::pair<std::uint64_t, bool>> heartbeats_sent(const std::string& follower) {
+    std::vector<std::pair<std::uint64_t, bool>> heartbeats;
     for (const auto& [to, f] : std::exchange(at_.network().sent, {})) {
       if (to != node_id_of(follower) || f.type() != capnp::typeId<message::AppendRequest>())
         continue;
       opened_frame opened{f};
       const auto request = opened.body<message::AppendRequest>();
       if (request.getEntries().size() == 0)
-        beats.emplace_back(request.getPreviousIndex(), f.head().overtakes);
+        heartbeats.emplace_back(request.getPreviousIndex(), f.head().overtakes);
     }
-    return beats;
+    return heartbeats;
   }
   /// The leader's next sign of life; all that were sent carry rounds up to `newest_round`.
-  void beat() { at_.advance(at_.node()->timing.leader_beat); }
+  void heartbeat() { at_.advance(at_.node()->timing.leader_heartbeat); }
 
   static constexpr std::uint64_t newest_round = 3;
   manual_node at_;
@@ -156,8 +156,8 @@ TEST_F(Leader, AdmitsNobodyForWhatALostDiskHad) {
   ASSERT_EQ(store_->commit, log_index{1});
   hears("b", {.disk = 2, .recovering = true});
   hears("b", {.disk = 1, .match = 1});
-  beat();
-  beat();
+  heartbeat();
+  heartbeat();
   hears("c", {.disk = 7, .match = 1, .round = newest_round});
   (void)admits("b");
   hears("b", {.disk = 2, .round = newest_round, .recovering = true});
@@ -171,17 +171,17 @@ TEST_F(Leader, AdmitsNobodyForWhatALostDiskHad) {
 TEST_F(Leader, CountsAnAnswerByWhenItsQuestionWasSent) {
   const duration silence = 2 * at_.node()->timing.election_timeout_min;
   std::uint64_t round = 1;
-  for (duration gone{0}; gone < 2 * silence; gone += at_.node()->timing.leader_beat) {
+  for (duration gone{0}; gone < 2 * silence; gone += at_.node()->timing.leader_heartbeat) {
     hears("b", {.disk = 1, .match = 1, .round = round++});
-    beat();
+    heartbeat();
   }
   EXPECT_TRUE(leads()) << "they come in time";
-  for (duration gone{0}; gone < 2 * silence; gone += at_.node()->timing.leader_beat) {
+  for (duration gone{0}; gone < 2 * silence; gone += at_.node()->timing.leader_heartbeat) {
     hears("b", {.disk = 1, .match = 1, .round = round});
-    beat();
+    heartbeat();
   }
   (void)leads();
-  beat();
+  heartbeat();
   EXPECT_FALSE(leads());
 }
 
@@ -257,16 +257,16 @@ TEST_F(Leader, ConfirmsReadsPastALargeEntry) {
   const auto session = open_session();
   submit<AppendOnce>(session, 1, quorum, std::string(2u << 20, 'x'));
   const auto large = store_->log->last_index().value;
-  (void)beats_sent("b");
+  (void)heartbeats_sent("b");
   submit<Read>(session, 2, quorum, "y");
-  EXPECT_THAT(beats_sent("b"), ElementsAre(Pair(large - 1, true)));
-  beat();
-  const auto beats = beats_sent("b");
-  EXPECT_THAT(beats, Contains(Pair(large - 1, true)));
-  EXPECT_THAT(beats, Contains(Pair(large, false)));
+  EXPECT_THAT(heartbeats_sent("b"), ElementsAre(Pair(large - 1, true)));
+  heartbeat();
+  const auto heartbeats = heartbeats_sent("b");
+  EXPECT_THAT(heartbeats, Contains(Pair(large - 1, true)));
+  EXPECT_THAT(heartbeats, Contains(Pair(large, false)));
   hears("b", {.disk = 1, .match = large});
   submit<Read>(session, 3, quorum, "y");
-  EXPECT_THAT(beats_sent("b"), ElementsAre(Pair(large, false)));
+  EXPECT_THAT(heartbeats_sent("b"), ElementsAre(Pair(large, false)));
 }
 
 /// b is a witness, and any entry that is on its way counts as a large one.
@@ -287,7 +287,7 @@ TEST_F(LeaderOfAWitness, TellsEachWhatItIsPastALargeEntry) {
   ASSERT_FALSE(session.none());
   submit(session, 1, message::Acknowledge::QUORUM);
   at_.network().sent.clear();
-  beat();
+  heartbeat();
   std::map<node_id, bool> told;
   for (const auto& [to, f] : at_.network().sent) {
     if (f.type() != capnp::typeId<message::AppendRequest>() || !f.head().overtakes) continue;

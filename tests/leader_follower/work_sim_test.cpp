@@ -1,4 +1,4 @@
-// Work that keeps a node's loop busy costs nobody its place: runtime/ports/pulse.hpp.
+// Work that keeps a node's loop busy costs nobody its place: runtime/ports/busy_heartbeat.hpp.
 #include "runtime/simulation/gtest.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
 

@@ -51,7 +51,7 @@ TEST(LeaderlessLeases, TwoOwnersThatExecuteSeeEachOthersWrites) {
     cluster.network().cut("b", "a");
     cluster.advance(1s);
     for (int i = 0; i < 20; ++i) {
-      for (int beat = 0; beat < 60; ++beat) {
+      for (int heartbeat = 0; heartbeat < 60; ++heartbeat) {
         auto read = add(cluster, "a", "other");
         ASSERT_TRUE(cluster.advance_until([&] { return read.done(); }, 5s));
         cluster.advance(2ms);

@@ -45,7 +45,7 @@ TEST_F(Datagrams, AreHeardFromANodeOfTheCluster) {
   auto a = start(0, "demo");
   auto b = start(1, "demo");
   auto listener = test::spawn_listener(system, b->node(), "listener", heard);
-  EXPECT_EQ(a->node()->send(b->node()->id, test::make_beat(a->node(), "x", "listener", 1)),
+  EXPECT_EQ(a->node()->send(b->node()->id, test::make_heartbeat(a->node(), "x", "listener", 1)),
             errc::none);
   EXPECT_TRUE(heard->wait_for("heard 1."));
   test::end_actors(system, {listener});
@@ -55,7 +55,7 @@ TEST_F(Datagrams, AreHeardFromANodeOfTheCluster) {
 TEST_F(Datagrams, OfAnotherClusterAreNotDelivered) {
   auto a = start(0, "shop");
   auto b = start(1, "demo");
-  (void)a->node()->send(b->node()->id, test::make_beat(a->node(), "x", "listener", 1));
+  (void)a->node()->send(b->node()->id, test::make_heartbeat(a->node(), "x", "listener", 1));
   EXPECT_TRUE(b->log->wait_for("this is cluster 'demo', not 'shop'"));
   EXPECT_FALSE(
       b->node()->identity->stranger(node_id_of("a"), b->node()->ports.clock->now()).empty());
@@ -67,7 +67,7 @@ TEST_F(Datagrams, FromAnUnknownAddressAreNotDeliveredAndToldOf) {
   cluster.nodes[0].address.port = test::free_port();
   auto stranger = start(0, "demo");
   (void)stranger->node()->send(b->node()->id,
-                               test::make_beat(stranger->node(), "x", "listener", 1));
+                               test::make_heartbeat(stranger->node(), "x", "listener", 1));
   EXPECT_TRUE(b->log->wait_for("it says that it is node 'a', which is at"));
 }
 

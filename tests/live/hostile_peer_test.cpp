@@ -159,7 +159,7 @@ TEST_F(HostilePeer, OfAProtocolThatIsTooOldIsRefused) {
 TEST_F(HostilePeer, ThatStartsWithAnotherFrameIsRefused) {
   start_b();
   raw_peer stranger{port()};
-  stranger.send(test::make_beat(b.node(), "x", "y", 1));
+  stranger.send(test::make_heartbeat(b.node(), "x", "y", 1));
   stranger.await_close();
   EXPECT_TRUE(b.log->wait_for("link_refused"));
 }
@@ -204,7 +204,7 @@ TEST_F(HostilePeer, ThatForgesItsSenderIsNotDelivered) {
   auto heard = std::make_shared<test::happenings>();
   auto listener = test::spawn_listener(system, b.node(), "listener", heard);
   auto a = linked();
-  a.send(test::make_beat(b.node(), "x", "listener", 1));  // says that it is from b
+  a.send(test::make_heartbeat(b.node(), "x", "listener", 1));  // says that it is from b
   EXPECT_TRUE(b.log->wait_for("frame_dropped reason=forged_sender"));
   EXPECT_EQ(heard->count("heard"), 0u);
   test::end_actors(system, {listener});

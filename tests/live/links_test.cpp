@@ -26,7 +26,7 @@ struct Links : testing::Test {
 // Asks again while the queue is full: what a protocol with flow control would do.
 void send_all(const node_ptr& from, node_id to, std::uint64_t count) {
   for (std::uint64_t i = 1; i <= count;) {
-    auto answer = from->send(to, test::make_beat(from, "sender", "listener", i));
+    auto answer = from->send(to, test::make_heartbeat(from, "sender", "listener", i));
     if (answer == errc::none)
       ++i;
     else
@@ -40,7 +40,7 @@ TEST_F(Links, CarryFramesThereAndBack) {
   auto listener = test::spawn_listener(system, a.node(), "listener", heard);
   auto echo = test::spawn_echo(system, b.node(), "echo");
   ASSERT_TRUE(a.log->wait_for("link_up peer=b"));
-  EXPECT_EQ(a.node()->send(b.node()->id, test::make_beat(a.node(), "listener", "echo", 1)),
+  EXPECT_EQ(a.node()->send(b.node()->id, test::make_heartbeat(a.node(), "listener", "echo", 1)),
             errc::none);
   EXPECT_TRUE(heard->wait_for("heard 1."));
   test::end_actors(system, {listener, echo});
@@ -86,12 +86,12 @@ TEST_F(Links, StandWhileThePeerIsAtLongWork) {
   auto a = start("a");
   auto b = test::start_node(other, cluster, "b");
   // What their heartbeats would tell.
-  a.node()->ports.pulse->believe(b.node()->id, b.node()->incarnation);
-  b.node()->ports.pulse->believe(a.node()->id, a.node()->incarnation);
+  a.node()->ports.busy_heartbeat->believe(b.node()->id, b.node()->incarnation);
+  b.node()->ports.busy_heartbeat->believe(a.node()->id, a.node()->incarnation);
   auto listener = test::spawn_listener(other, b.node(), "listener", heard);
   ASSERT_TRUE(a.log->wait_for("link_up peer=b"));
-  post(listener, task{[pulse = b.node()->ports.pulse] {
-         pulse->loop_turns();
+  post(listener, task{[busy_heartbeat = b.node()->ports.busy_heartbeat] {
+         busy_heartbeat->loop_turns();
          std::promise<void>{}.get_future().wait_for(std::chrono::milliseconds{2500});
        }});
   for (std::uint64_t i = 1; i <= 3; ++i) {
@@ -120,9 +120,9 @@ TEST_F(Links, RefuseAFrameLargerThanThePeerTakes) {
 
 TEST_F(Links, AreUnreachableBeforeThePeerIsThere) {
   auto a = start("a");
-  EXPECT_EQ(a.node()->send(node_id_of("b"), test::make_beat(a.node(), "x", "y", 1)),
+  EXPECT_EQ(a.node()->send(node_id_of("b"), test::make_heartbeat(a.node(), "x", "y", 1)),
             errc::unreachable);
-  EXPECT_EQ(a.node()->send(node_id_of("nobody"), test::make_beat(a.node(), "x", "y", 1)),
+  EXPECT_EQ(a.node()->send(node_id_of("nobody"), test::make_heartbeat(a.node(), "x", "y", 1)),
             errc::unreachable);
 }
 
@@ -134,7 +134,7 @@ TEST_F(Links, StandAgainAfterTheAcceptingNodeRestarts) {
     ASSERT_TRUE(a.log->wait_for("link_up peer=b"));
     b.live->stop();
     ASSERT_TRUE(a.log->wait_for("link_down peer=b"));
-    EXPECT_EQ(a.node()->send(b.node()->id, test::make_beat(a.node(), "x", "y", 1)),
+    EXPECT_EQ(a.node()->send(b.node()->id, test::make_heartbeat(a.node(), "x", "y", 1)),
               errc::unreachable);
   }
 }
@@ -154,7 +154,7 @@ TEST_F(Links, ReportFramesForActorsThatDoNotExist) {
   auto a = start("a");
   auto b = start("b");
   ASSERT_TRUE(a.log->wait_for("link_up peer=b"));
-  EXPECT_EQ(a.node()->send(b.node()->id, test::make_beat(a.node(), "x", "nobody", 1)), errc::none);
+  EXPECT_EQ(a.node()->send(b.node()->id, test::make_heartbeat(a.node(), "x", "nobody", 1)), errc::none);
   EXPECT_TRUE(b.log->wait_for("frame_dropped reason=no_actor"));
 }
 

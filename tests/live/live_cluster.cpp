@@ -9,7 +9,7 @@ namespace us::test {
 namespace {
 
 // A type of its own, so that the beats are ordinary frames and not urgent ones.
-using beat = message::Hello;
+using heartbeat = message::Hello;
 
 class echo_actor final : public node_actor {
  public:
@@ -18,8 +18,8 @@ class echo_actor final : public node_actor {
     listen_as(actor_key_of(key));
   }
   caf::behavior make_behavior() override {
-    return serve(dispatch_table{{on<beat>([this](beat::Reader b, const us::sender& from) {
-      (void)send_frame<beat>(from.where(), {}, [&](beat::Builder reply) {
+    return serve(dispatch_table{{on<heartbeat>([this](heartbeat::Reader b, const us::sender& from) {
+      (void)send_frame<heartbeat>(from.where(), {}, [&](heartbeat::Builder reply) {
         reply.setIncarnation(b.getIncarnation());
       });
     })}});
@@ -34,7 +34,7 @@ class listener_actor final : public node_actor {
     listen_as(actor_key_of(key));
   }
   caf::behavior make_behavior() override {
-    return serve(dispatch_table{{on<beat>([this](beat::Reader b, const us::sender&) {
+    return serve(dispatch_table{{on<heartbeat>([this](heartbeat::Reader b, const us::sender&) {
       in_order_ = in_order_ && b.getIncarnation() == ++last_;
       if (!in_order_)
         to_->add("out of order " + std::to_string(b.getIncarnation()));
@@ -94,10 +94,10 @@ caf::actor spawn_listener(live_system& system, const node_ptr& node, const std::
   return system.actors().spawn<listener_actor>(node, key, std::move(to), every);
 }
 
-frame make_beat(const node_ptr& from, const std::string& from_key, const std::string& to_key,
+frame make_heartbeat(const node_ptr& from, const std::string& from_key, const std::string& to_key,
                 std::uint64_t sequence) {
-  return make_frame<beat>({0, {from->id, actor_key_of(from_key)}, actor_key_of(to_key), {}},
-                          [&](beat::Builder b) { b.setIncarnation(sequence); });
+  return make_frame<heartbeat>({0, {from->id, actor_key_of(from_key)}, actor_key_of(to_key), {}},
+                          [&](heartbeat::Builder b) { b.setIncarnation(sequence); });
 }
 
 void end_actors(live_system& system, std::initializer_list<caf::actor> actors) {

@@ -88,7 +88,7 @@ caf::actor spawn_echo(live_system& system, const node_ptr& node, const std::stri
 caf::actor spawn_listener(live_system& system, const node_ptr& node, const std::string& key,
                           std::shared_ptr<happenings> to, std::uint64_t every = 1);
 
-frame make_beat(const node_ptr& from, const std::string& from_key, const std::string& to_key,
+frame make_heartbeat(const node_ptr& from, const std::string& from_key, const std::string& to_key,
                 std::uint64_t sequence);
 
 /// Ends actors and waits until they are gone.

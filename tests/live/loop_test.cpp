@@ -125,17 +125,17 @@ TEST_F(Loop, HandsFramesBetweenNodesOfTheProcess) {
   auto c = test::start_node(system, two_nodes, "c", local);
   auto listener = test::spawn_listener(system, b.node(), "listener", heard);
   auto echo = test::spawn_echo(system, c.node(), "echo");
-  auto beat = test::make_beat(b.node(), "listener", "echo", 1);
-  EXPECT_EQ(b.node()->send(c.node()->id, beat), errc::none);
+  auto heartbeat = test::make_heartbeat(b.node(), "listener", "echo", 1);
+  EXPECT_EQ(b.node()->send(c.node()->id, heartbeat), errc::none);
   EXPECT_TRUE(heard->wait_for("heard 1."));
   test::end_actors(system, {listener, echo});
   // It is taken off the directory beside telling that it ended.
   while (c.node()->directory->find(actor_key_of("echo"))) std::this_thread::yield();
-  EXPECT_EQ(b.node()->send(c.node()->id, beat), errc::none);
+  EXPECT_EQ(b.node()->send(c.node()->id, heartbeat), errc::none);
   EXPECT_TRUE(c.log->wait_for("frame_dropped reason=no_actor"));
   auto gone = c.node()->id;
   c.live->stop();
-  EXPECT_EQ(b.node()->send(gone, beat), errc::unreachable);
+  EXPECT_EQ(b.node()->send(gone, heartbeat), errc::unreachable);
 }
 
 }  // namespace

@@ -33,7 +33,7 @@ class Directory : public testing::Test {
   caf::actor listener(int& heard) {
     return world.system().spawn<counting_listener>(std::ref(heard));
   }
-  frame beat(actor_key to) {
+  frame heartbeat(actor_key to) {
     return make_frame<message::Heartbeat>({0, {}, to, {}}, [](auto) {});
   }
   void TearDown() override {
@@ -52,8 +52,8 @@ TEST_F(Directory, DeliversToTheListedActorOnly) {
   made = {listener(first), listener(second)};
   tested.add(key, made[0]);
   tested.add(actor_key{8}, made[1]);
-  EXPECT_TRUE(tested.deliver(beat(key)));
-  EXPECT_FALSE(tested.deliver(beat(actor_key{9})));
+  EXPECT_TRUE(tested.deliver(heartbeat(key)));
+  EXPECT_FALSE(tested.deliver(heartbeat(actor_key{9})));
   world.run();
   EXPECT_EQ(first, 1);
   EXPECT_EQ(second, 0);

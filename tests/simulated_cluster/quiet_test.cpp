@@ -22,7 +22,7 @@ class QuietGroups : public testing::Test {
  protected:
   QuietGroups() {
     cluster_.network().watch([this](const sim::frame_seen& seen) {
-      if (seen.type == capnp::typeId<message::AppendRequest>()) ++beats_;
+      if (seen.type == capnp::typeId<message::AppendRequest>()) ++heartbeats_;
     });
   }
 
@@ -30,10 +30,10 @@ class QuietGroups : public testing::Test {
     ASSERT_TRUE(cluster_.elects_leader());
     cluster_.advance(5s);
   }
-  std::size_t beats_during(duration length) {
-    const auto before = beats_;
+  std::size_t heartbeats_during(duration length) {
+    const auto before = heartbeats_;
     cluster_.advance(length);
-    return beats_ - before;
+    return heartbeats_ - before;
   }
   static std::string name_in(std::uint32_t partition) {
     for (int i = 0;; ++i)
@@ -56,12 +56,12 @@ class QuietGroups : public testing::Test {
 
   simulated_cluster cluster_{{.seed = test_seed(), .partitions = quiet_partitions},
                              counter_service()};
-  std::size_t beats_ = 0;
+  std::size_t heartbeats_ = 0;
 };
 
 TEST_F(QuietGroups, SendNothing) {
   settle();
-  EXPECT_EQ(beats_during(1min), 0u);
+  EXPECT_EQ(heartbeats_during(1min), 0u);
 }
 
 TEST_F(QuietGroups, AnswerAsEverAndAreQuietAgain) {
@@ -72,7 +72,7 @@ TEST_F(QuietGroups, AnswerAsEverAndAreQuietAgain) {
     EXPECT_TRUE(added.done());
   }
   cluster_.advance(1s);
-  EXPECT_EQ(beats_during(10s), 0u);
+  EXPECT_EQ(heartbeats_during(10s), 0u);
   auto read = get("b", 3);
   ASSERT_TRUE(cluster_.advance_until([&] { return read.ended(); }, 500ms));
   EXPECT_EQ(read.reply().getValue(), 3);
@@ -85,12 +85,12 @@ TEST_F(QuietGroups, WakeOnlyThemselves) {
   ASSERT_TRUE(cluster_.advance_until([&] { return added.ended(); }, 500ms));
   cluster_.advance(1s);
   // Two followers, some fifteen beats: those of one group.
-  EXPECT_LT(beats_, 8u * 1000u);
-  const auto before = beats_;
+  EXPECT_LT(heartbeats_, 8u * 1000u);
+  const auto before = heartbeats_;
   auto again = add("a", 3);
   cluster_.advance(2s);
   EXPECT_TRUE(again.done());
-  EXPECT_LT(beats_ - before, 100u);
+  EXPECT_LT(heartbeats_ - before, 100u);
 }
 
 TEST_F(QuietGroups, NoticeThatTheirLeadersNodeIsGone) {
@@ -103,7 +103,7 @@ TEST_F(QuietGroups, NoticeThatTheirLeadersNodeIsGone) {
   EXPECT_TRUE(cluster_.advance_until([&] { return cluster_.leader(2) == gone; }, 30s))
       << "and balance comes back";
   cluster_.advance(5s);
-  EXPECT_EQ(beats_during(10s), 0u);
+  EXPECT_EQ(heartbeats_during(10s), 0u);
 }
 
 // The restart is too fast for anybody to suspect the node: only its new start number shows it.
@@ -180,7 +180,7 @@ TEST_F(QuietGroups, RestOnceAllKnowOfEveryCommit) {
   for (const auto& name : cluster_.nodes()) cluster_.node(name).disk().unhang();
   cluster_.advance(3s);
   EXPECT_EQ(cluster_.disagreement(), "");
-  EXPECT_EQ(beats_during(1s), 0u);
+  EXPECT_EQ(heartbeats_during(1s), 0u);
 }
 
 // A leader that is cut off while its group rests must not answer from its old records.
@@ -190,7 +190,7 @@ TEST_F(QuietGroups, DoNotAnswerFromALeaderThatIsCutOff) {
   auto first = add(former, 2);
   ASSERT_TRUE(cluster_.advance_until([&] { return first.ended(); }, 500ms));
   cluster_.advance(2s);
-  ASSERT_EQ(beats_during(1s), 0u);
+  ASSERT_EQ(heartbeats_during(1s), 0u);
   cluster_.network().isolate({former});
   auto read = get(former, 2);
   EXPECT_TRUE(cluster_.advance_until(

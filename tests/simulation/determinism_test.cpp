@@ -101,7 +101,7 @@ TEST(Simulation, FailsWithItsSeedAndTimelineWhenACheckDoesNotHold) {
   auto seen = std::make_shared<toy::record>();
   simulation sim{{.seed = 99}, toy::beating(seen)};
   sim.check("few beats", [&]() -> std::optional<std::string> {
-    if (seen->beats_heard["a"] < 10) return std::nullopt;
+    if (seen->heartbeats_heard["a"] < 10) return std::nullopt;
     return "a heard ten";
   });
   try {
@@ -152,8 +152,8 @@ TEST(Simulation, FailsWhenTimersWithoutDelayHoldTimeUp) {
 TEST(Simulation, RunUntilStopsAtTheEventThatMakesItTrueOrAtTheLimit) {
   auto seen = std::make_shared<toy::record>();
   simulation sim{{}, toy::beating(seen)};
-  EXPECT_TRUE(sim.run_until([&] { return seen->beats_heard["a"] >= 10; }, 1s));
-  EXPECT_EQ(seen->beats_heard["a"], 10u);
+  EXPECT_TRUE(sim.run_until([&] { return seen->heartbeats_heard["a"] >= 10; }, 1s));
+  EXPECT_EQ(seen->heartbeats_heard["a"], 10u);
   const auto before = sim.now();
   EXPECT_FALSE(sim.run_until([] { return false; }, 250ms));
   EXPECT_EQ(sim.now() - before, 250ms);

@@ -25,10 +25,10 @@ struct beating_cluster {
   }
   /// Who hears whom in the next 50 ms: "ab" when b hears a.
   std::set<std::string> heard() {
-    auto before = seen->beats_from;
+    auto before = seen->heartbeats_from;
     sim.run_for(50ms);
     std::set<std::string> pairs;
-    for (const auto& [pair, count] : seen->beats_from)
+    for (const auto& [pair, count] : seen->heartbeats_from)
       if (count > before[pair]) pairs.insert(pair.first + pair.second);
     return pairs;
   }

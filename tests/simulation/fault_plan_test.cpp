@@ -75,9 +75,9 @@ TEST(FaultPlan, IsPlayedAndUndone) {
   sim.run_for(200ms);
   EXPECT_FALSE(sim.node("b").paused());
   auto heard_during = [&](duration length, const std::string& from, const std::string& to) {
-    const auto before = seen->beats_from[{from, to}];
+    const auto before = seen->heartbeats_from[{from, to}];
     sim.run_for(length);
-    return seen->beats_from[{from, to}] - before;
+    return seen->heartbeats_from[{from, to}] - before;
   };
   sim.run_for(250ms);
   EXPECT_EQ(heard_during(100ms, "a", "c"), 0u);
@@ -102,7 +102,7 @@ TEST(FaultPlan, LeavesEverythingHealed) {
     sim.run_for(1s);
     for (const auto& name : five) {
       EXPECT_TRUE(sim.node(name).running());
-      EXPECT_GE(seen->beats_heard[name], 390u) << name;
+      EXPECT_GE(seen->heartbeats_heard[name], 390u) << name;
     }
     const auto after = sim.network().counts();
     EXPECT_EQ(after.lost, lost.lost);

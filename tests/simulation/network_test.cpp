@@ -15,7 +15,7 @@ struct SimulatedNetwork : testing::Test {
   simulation sim{{.nodes = {"a", "b", "c"}, .seed = test_seed()}, toy::beating(seen, 1ms)};
 
   std::uint64_t heard(const std::string& from, const std::string& to) {
-    return seen->beats_from[{from, to}];
+    return seen->heartbeats_from[{from, to}];
   }
   /// Frames heard during `length` from now on.
   std::uint64_t heard_in(duration length, const std::string& from, const std::string& to) {

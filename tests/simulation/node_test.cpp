@@ -20,13 +20,13 @@ TEST_F(SimulatedNode, IsSilentAfterACrashAndNewAfterARestart) {
   EXPECT_FALSE(sim.node("a").running());
   EXPECT_EQ(sim.node("a").context(), nullptr);
   sim.run_for(10ms);  // what was on its way arrives
-  const auto heard = seen->beats_from[{"a", "b"}];
+  const auto heard = seen->heartbeats_from[{"a", "b"}];
   sim.run_for(1s);
-  EXPECT_EQ(seen->beats_from[(std::pair{std::string{"a"}, std::string{"b"}})], heard);
+  EXPECT_EQ(seen->heartbeats_from[(std::pair{std::string{"a"}, std::string{"b"}})], heard);
   sim.node("a").start();
   EXPECT_NE(sim.node("a").context()->incarnation, old->incarnation);
   sim.run_for(1s);
-  EXPECT_GT((seen->beats_from[{"a", "b"}]), heard + 90);
+  EXPECT_GT((seen->heartbeats_from[{"a", "b"}]), heard + 90);
   EXPECT_EQ(sim.node("a").starts(), 2u);
 }
 
@@ -101,27 +101,27 @@ TEST_F(SimulatedNode, DoesNothingWhilePausedAndCatchesUpWhenResumed) {
   a.pause();
   sim.run_for(5ms);
   const auto ticks = seen->ticks["a"];
-  const auto heard = seen->beats_heard["a"];
+  const auto heard = seen->heartbeats_heard["a"];
   const auto before = a.context()->ports.clock->now();
   sim.run_for(1s);
   EXPECT_EQ(seen->ticks["a"], ticks);
-  EXPECT_EQ(seen->beats_heard["a"], heard);
+  EXPECT_EQ(seen->heartbeats_heard["a"], heard);
   EXPECT_EQ(a.context()->ports.clock->now() - before, 1s) << "clocks go on";
   a.resume();
   sim.run_for(1ms);
-  EXPECT_GT(seen->beats_heard["a"], heard + 190);
+  EXPECT_GT(seen->heartbeats_heard["a"], heard + 190);
   EXPECT_EQ(seen->ticks["a"], ticks + 1) << "one timer was due";
 }
 
 TEST_F(SimulatedNode, ForgetsWhatWaitedWhenItCrashesWhilePaused) {
   sim.node("a").pause();
   sim.run_for(1s);
-  const auto heard = seen->beats_heard["a"];
+  const auto heard = seen->heartbeats_heard["a"];
   sim.node("a").crash();
   sim.run_for(1ms);
   sim.node("a").start();
   sim.run_for(1ms);
-  EXPECT_LE(seen->beats_heard["a"], heard + 4);
+  EXPECT_LE(seen->heartbeats_heard["a"], heard + 4);
 }
 
 TEST_F(SimulatedNode, StopsInOrder) {

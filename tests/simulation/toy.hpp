@@ -22,8 +22,8 @@ namespace us::toy {
 
 /// What the toys of one simulation saw; outlives them, as a test does.
 struct record {
-  std::map<std::string, std::uint64_t> beats_heard;                         ///< by receiver
-  std::map<std::pair<std::string, std::string>, std::uint64_t> beats_from;  ///< (from, to)
+  std::map<std::string, std::uint64_t> heartbeats_heard;                         ///< by receiver
+  std::map<std::pair<std::string, std::string>, std::uint64_t> heartbeats_from;  ///< (from, to)
   std::map<std::pair<std::string, std::string>, std::vector<std::uint64_t>> order;
   std::map<std::string, std::uint64_t> ticks;
   std::map<std::string, std::uint64_t> synced;  ///< bytes known to be durable, by node
@@ -48,7 +48,7 @@ class beater final : public node_actor {
     if (stores_) log_ = open_log();
     tick();
     return serve(dispatch_table{{on<message::Heartbeat>(
-        [this](message::Heartbeat::Reader beat, const us::sender& from) { hear(beat, from); })}});
+        [this](message::Heartbeat::Reader heartbeat, const us::sender& from) { hear(heartbeat, from); })}});
   }
 
   void tick() {
@@ -58,16 +58,16 @@ class beater final : public node_actor {
       if (member.id == node().id) continue;
       (void)send_frame<message::Heartbeat>(
           {member.id, beater_key()}, {},
-          [this](message::Heartbeat::Builder beat) { beat.setSequence(sequence_); });
+          [this](message::Heartbeat::Builder heartbeat) { heartbeat.setSequence(sequence_); });
     }
     after(every_, [this] { tick(); });
   }
 
-  void hear(message::Heartbeat::Reader beat, const us::sender& from) {
-    const auto sequence = beat.getSequence();
+  void hear(message::Heartbeat::Reader heartbeat, const us::sender& from) {
+    const auto sequence = heartbeat.getSequence();
     const auto pair = std::make_pair(node().name_of(from.node), node().name);
-    ++seen_->beats_heard[node().name];
-    ++seen_->beats_from[pair];
+    ++seen_->heartbeats_heard[node().name];
+    ++seen_->heartbeats_from[pair];
     if (seen_->order[pair].size() < 10'000) seen_->order[pair].push_back(sequence);
     if (stores_) store(sequence);
   }

@@ -79,7 +79,7 @@ bool fit(leader_actor* self, node_id node) {
 /// Partitions that wait for the same node do not move at once.
 duration patience(leader_actor* self, const balance& now) {
   const auto step = self->group().partition.index % steps;
-  return now.patience + step * duration{self->node().timing.leader_beat};
+  return now.patience + step * duration{self->node().timing.leader_heartbeat};
 }
 
 }  // namespace

@@ -24,7 +24,7 @@ duration patience(follower_actor* self) {
 time_point lived(follower_actor* self) {
   const auto& s = self->state;
   if (s.leader_suspected || mutant(bug::work_taken_for_silence)) return s.heard;
-  return std::max(s.heard, self->node().ports.pulse->at_work(self->leader()));
+  return std::max(s.heard, self->node().ports.busy_heartbeat->at_work(self->leader()));
 }
 
 /// By how much a node that is up and has a higher priority goes first.

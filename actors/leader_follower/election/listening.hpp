@@ -1,7 +1,7 @@
 #pragma once
 /// How a follower listens to its leader, and when it stands: after the leader's silence, or when
 /// the heartbeat monitor suspects the leader's node. A leader whose node is at one long piece of
-/// work is not silent (runtime/ports/pulse.hpp). Works on the follower's state.
+/// work is not silent (runtime/ports/busy_heartbeat.hpp). Works on the follower's state.
 ///
 /// A follower that rests (see quiet.hpp) hears no beats: then the monitor alone speaks for the
 /// leader.

@@ -91,7 +91,7 @@ void ask(newcomer_actor* self) {
   if (auto why = why_waiting(self); why != self->state.waits)
     self->announce({}, self->state.waits = std::move(why));
   if (self->now() - self->state.complained > complain_after) complain(self);
-  self->after(duration{self->node().timing.leader_beat}, [self] { ask(self); });
+  self->after(duration{self->node().timing.leader_heartbeat}, [self] { ask(self); });
 }
 
 void handle_reply(newcomer_actor* self, message::StandingReply::Reader reply, const sender& from) {

@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 /// (thesis 4.2.2).
 void leave_when_told(leader_actor* self) {
   if (std::exchange(self->state.members.leaves, true)) return;
-  replication::beat(self);
+  replication::broadcast_heartbeat(self);
   self->at_end_of_turn([self] {
     if (!self->ending()) self->retire(role::follower, "this node was removed from the group");
   });
@@ -144,7 +144,7 @@ void end_turn(leader_actor* self) {
   auto& s = self->state;
   if (s.rounds.wanted) {
     s.rounds.wanted = false;
-    replication::beat(self);
+    replication::broadcast_heartbeat(self);
   }
   if (!s.turn->empty() && may_end(self)) append(self, s.turn->take());
   gathering::send_or_gather(self);

@@ -14,14 +14,14 @@ namespace us::quieting {
 namespace {
 
 /// In which nothing was under way.
-constexpr unsigned idle_beats_before = 10;
+constexpr unsigned idle_heartbeats_min = 10;
 
 bool may_ever(leader_actor* self) {
   return !self->group().partition.only() && self->group().monitor;
 }
 
 bool has_everything(leader_actor* self, const progress& f) {
-  const duration recent = 3 * duration{self->node().timing.leader_beat};
+  const duration recent = 3 * duration{self->node().timing.leader_heartbeat};
   return !f.leaving && !f.recovering && !f.no_space && !f.probing && !f.reading &&
          (f.match == self->log().last_index() || mutant(bug::rests_uncommitted)) &&
          (f.inflight_bytes == 0 || mutant(bug::rests_uncommitted)) &&
@@ -63,7 +63,7 @@ bool rests(leader_actor* self) {
     probe(rare::group_rested);
     return true;
   }
-  if (++q.idle_beats >= idle_beats_before && q.asked_since == 0)
+  if (++q.idle_heartbeats >= idle_heartbeats_min && q.asked_since == 0)
     q.asked_since = s.rounds.newest + 1;
   return false;
 }
@@ -88,7 +88,7 @@ void wake(leader_actor* self) {
     if (mutant(bug::lease_renewed_by_rest)) f.promised = self->now() + self->promise();
     in_sync::look(self, f);
   }
-  begin_beats(self);
+  start_heartbeats(self);
 }
 
 void hear_of(leader_actor* self, const member_changed& change) {

@@ -28,7 +28,7 @@ namespace us {
 
 /// Of a group in which nothing is under way.
 struct quietness {
-  unsigned idle_beats = 0;        ///< in a row
+  unsigned idle_heartbeats = 0;        ///< in a row
   std::uint64_t asked_since = 0;  ///< the first round that asks the followers to rest; 0: none does
   bool rests = false;             ///< all have agreed: there are no beats
 };

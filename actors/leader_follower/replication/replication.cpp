@@ -177,7 +177,7 @@ bool was_away(leader_actor* self) {
          duration{self->node().timing.election_timeout_min};
 }
 
-void beat(leader_actor* self, bool probes) {
+void broadcast_heartbeat(leader_actor* self, bool probes) {
   auto& s = self->state;
   ++s.rounds.newest;
   if (was_away(self)) s.rounds.sure_from = s.rounds.newest;
@@ -344,14 +344,14 @@ bool hears_majority(leader_actor* self, duration within) {
   const auto now = self->now();
   std::size_t heard = self->configuration().votes(self->node().id) ? 1 : 0;
   for (const auto& f : self->state.followers) {
-    const auto at_work = self->node().ports.pulse->at_work(f.node);
+    const auto at_work = self->node().ports.busy_heartbeat->at_work(f.node);
     if (f.votes && now - std::max({f.answered, f.since, at_work}) <= within) ++heard;
   }
   return heard >= rules::majority(self->configuration().voters());
 }
 
 duration silence(leader_actor* self, const progress& follower) {
-  return self->now() - std::max(follower.heard, self->node().ports.pulse->at_work(follower.node));
+  return self->now() - std::max(follower.heard, self->node().ports.busy_heartbeat->at_work(follower.node));
 }
 
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {

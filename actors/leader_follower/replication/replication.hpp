@@ -15,7 +15,7 @@ void pump(leader_actor* self);
 /// Sends an append request to every follower even if it has all entries: a sign of life, and the
 /// carrier of a new round. It does not wait behind a large entry. With `probes` one more does: it is
 /// refused if that entry was lost.
-void beat(leader_actor* self, bool probes = false);
+void broadcast_heartbeat(leader_actor* self, bool probes = false);
 
 enum class reply_effect { none, newer_epoch, advanced };
 /// Takes a follower's answer into account; `advanced`: commit or confirmed round may have moved.
@@ -30,7 +30,7 @@ bool was_away(leader_actor* self);
 /// True while no other leader can have been elected; never without a read lease.
 bool holds_lease(leader_actor* self);
 /// True while a majority (the leader included) has answered what was sent within `within`, or was
-/// at a long piece of work then (runtime/ports/pulse.hpp).
+/// at a long piece of work then (runtime/ports/busy_heartbeat.hpp).
 bool hears_majority(leader_actor* self, duration within);
 
 /// How long a follower has not answered; while its node is at work, or receives something large, it

@@ -63,7 +63,7 @@ request_answer execute(role_base* self, const Base& base, message::Request::Read
   const request_sequence sequence{request.getSequence()};
   const auto& group = self->group();
   read_view<Base> view{base, now_ms, group.partition};
-  auto ended = us::execute(group.service, request, view, *self->node().ports.pulse,
+  auto ended = us::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
                            group.limits.request_changes_bytes());
   if (ended.refused) return refused(sequence, std::move(*ended.refused));
   if (!view.is_read()) return refused(sequence, message::Reason::NOT_A_READ, not_a_read);
@@ -148,7 +148,7 @@ void expire(role_base* self, waiting_reads& reads) {
 
 /// One question for all that wait, unless what is known or asked already will do.
 void ask_if_needed(role_base* self, waiting_reads& reads) {
-  const duration patience = 2 * self->node().timing.leader_beat;
+  const duration patience = 2 * self->node().timing.leader_heartbeat;
   if (reads.asked_nonce != 0 && self->now() - reads.asked > patience) reads.asked_nonce = 0;
   const auto leader = self->leader();
   if (leader.none() || leader == self->node().id || reads.asked_nonce != 0) return;
@@ -166,7 +166,7 @@ void ask_if_needed(role_base* self, waiting_reads& reads) {
 
 void keep_time(role_base* self, waiting_reads& reads) {
   if (reads.batches.empty() || std::exchange(reads.timer_runs, true)) return;
-  self->after(self->node().timing.leader_beat, [self, &reads] {
+  self->after(self->node().timing.leader_heartbeat, [self, &reads] {
     reads.timer_runs = false;
     if (self->ending()) return;
     expire(self, reads);

@@ -141,7 +141,7 @@ turn::answer turn::run(session_id session, message::Request::Reader request, log
                        const turn_limits& limits, acknowledgement when) {
   const request_sequence sequence{request.getSequence()};
   transaction view{ahead_, now_ms(), group_.partition};
-  auto ended = us::execute(group_.service, request, view, *node_.ports.pulse, limits.request_bytes);
+  auto ended = us::execute(group_.service, request, view, *node_.ports.busy_heartbeat, limits.request_bytes);
   if (ended.refused) return refuse(session, sequence, std::move(*ended.refused));
   if (limits.only_reads && (view.changed() || !view.reads_only()))
     return refuse(session, sequence, {message::Reason::NOT_A_READ, not_a_read});
@@ -221,7 +221,7 @@ gated_reply turn::open_session(message::OpenSession::Reader request, const sende
 executed_upkeep turn::upkeep(const service::upkeep& work, log_index next,
                              const turn_limits& limits) {
   transaction view{ahead_, now_ms(), group_.partition};
-  auto ended = us::execute(work, view, *node_.ports.pulse);
+  auto ended = us::execute(work, view, *node_.ports.busy_heartbeat);
   if (ended.refused) return ended;
   if (view.bytes() > limits.request_bytes)
     return {false,

@@ -201,7 +201,7 @@ void link_broker::start_handshake_timer(const link_connection& connection) {
     if (!pending || pending->serial != serial || pending->peer != nullptr) return;
     const auto* dialed = pending->dialed;
     if (dialed != nullptr &&
-        node_->ports.clock->now() - setup_->pulse->at_work(dialed->id()) < handshake_timeout)
+        node_->ports.clock->now() - setup_->heartbeat->at_work(dialed->id()) < handshake_timeout)
       return start_handshake_timer(*pending);
     disconnect(pending);
   });
@@ -259,7 +259,7 @@ void link_broker::establish(const link_connection_ptr& connection, link_peer& ot
   if (connection->dialed == nullptr)
     --unauthenticated_count_;
   else
-    setup_->pulse->linked(other.id(), connection->descriptor());
+    setup_->heartbeat->linked(other.id(), connection->descriptor());
   // A peer opens a new connection only if the previous connection is dead.
   if (auto previous = other.attach(connection))
     disconnect(std::move(previous));
@@ -328,7 +328,7 @@ void link_broker::poll_busy_peers() {
   const auto now = node_->ports.clock->now();
   for (auto& other : peers_)
     if (other->connection())
-      other->set_busy(now - setup_->pulse->at_work(other->id()) < std::chrono::seconds{1});
+      other->set_busy(now - setup_->heartbeat->at_work(other->id()) < std::chrono::seconds{1});
   after(interval, [this] { poll_busy_peers(); });
 }
 

@@ -20,7 +20,7 @@
 #include "runtime/live/links/link_network.hpp"
 #include "runtime/live/links/link_peer.hpp"
 #include "runtime/live/links/peer_admission.hpp"
-#include "runtime/live/live_pulse.hpp"
+#include "runtime/live/live_busy_heartbeat.hpp"
 #include "runtime/node/id_keeper.hpp"
 
 #include <caf/io/broker.hpp>
@@ -44,7 +44,7 @@ struct link_setup {
   node_ptr node;
   link_config limits;
   std::shared_ptr<link_network> network;
-  std::shared_ptr<live_pulse> pulse;  ///< Learns the addresses of the peers from the broker.
+  std::shared_ptr<live_busy_heartbeat> heartbeat;  ///< Learns the addresses of the peers from the broker.
   owned_socket listener;
   endpoint address;                           ///< The address of this node.
   std::map<node_id, endpoint> known_at = {};  ///< The configured addresses of the other nodes.

@@ -1,4 +1,4 @@
-#include "runtime/live/loop_watch.hpp"
+#include "runtime/live/stall_detector.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -23,7 +23,7 @@ milliseconds to_ms(duration d) {
 
 }  // namespace
 
-milliseconds loop_watch::look(const node_context& node) {
+milliseconds stall_detector::look(const node_context& node) {
   const auto now = node.ports.clock->now();
   look_for_stop(node, now);
   look_at_handler(node, now);
@@ -34,7 +34,7 @@ milliseconds loop_watch::look(const node_context& node) {
   return busy;
 }
 
-void loop_watch::look_for_stop(const node_context& node, time_point now) {
+void stall_detector::look_for_stop(const node_context& node, time_point now) {
   const auto before = std::exchange(looked_, now);
   const auto away = now - before;
   if (before == time_point{} || away < stopped_min) return;
@@ -46,7 +46,7 @@ void loop_watch::look_for_stop(const node_context& node, time_point now) {
                               " ms: its process or its machine was stopped, or far too busy");
 }
 
-loop_watch::seen_run loop_watch::running(time_point now) const {
+stall_detector::seen_run stall_detector::running(time_point now) const {
   for (;;) {
     const auto before = runs_.load(std::memory_order_acquire);
     const auto* what = running_.load(std::memory_order_relaxed);
@@ -56,7 +56,7 @@ loop_watch::seen_run loop_watch::running(time_point now) const {
   }
 }
 
-void loop_watch::look_at_handler(const node_context& node, time_point now) {
+void stall_detector::look_at_handler(const node_context& node, time_point now) {
   const auto run = running(now);
   if (run.number == seen_.number) {
     seen_.last = now;
@@ -76,7 +76,7 @@ void loop_watch::look_at_handler(const node_context& node, time_point now) {
       {{"handler", was.what}, {"took_ms", to_ms(now - was.first).count()}, {"count", count}});
 }
 
-void loop_watch::look_at_work(const node_context& node, milliseconds busy) {
+void stall_detector::look_at_work(const node_context& node, milliseconds busy) {
   if (busy < long_work) to_tell_ = long_work;
   if (busy < to_tell_) return;
   to_tell_ = 2 * busy;

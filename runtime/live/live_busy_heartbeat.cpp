@@ -1,4 +1,4 @@
-#include "runtime/live/live_pulse.hpp"
+#include "runtime/live/live_busy_heartbeat.hpp"
 
 #include "messages/wire.hpp"
 #include "runtime/live/posix_error.hpp"
@@ -22,8 +22,8 @@ using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 
 /// Datagrams that a node without long work sends, each so many heartbeats: they tell where it is.
-constexpr int idle_beats = 12;
-constexpr milliseconds beat_max = 50ms;
+constexpr int keepalive_heartbeats = 12;
+constexpr milliseconds interval_max = 50ms;
 constexpr duration silence_told = 15s;
 constexpr std::size_t datagram_max = 512;
 /// What a link that is slow for it takes a while to carry.
@@ -44,11 +44,11 @@ void map_to_v6(sockaddr_storage& where, socklen_t& size) {
 
 }  // namespace
 
-live_pulse::~live_pulse() {
+live_busy_heartbeat::~live_busy_heartbeat() {
   stop();
 }
 
-status live_pulse::start(node_ptr node, const endpoint& own, sources from) {
+status live_busy_heartbeat::start(node_ptr node, const endpoint& own, sources from) {
   auto socket = bind_datagrams(own, "address");
   if (!socket) return socket.error();
   socket_ = std::move(*socket);
@@ -60,7 +60,7 @@ status live_pulse::start(node_ptr node, const endpoint& own, sources from) {
   return done{};
 }
 
-void live_pulse::stop() {
+void live_busy_heartbeat::stop() {
   if (!thread_.joinable()) return;
   const std::uint64_t one = 1;
   (void)!::write(stop_.get(), &one, sizeof one);
@@ -69,7 +69,7 @@ void live_pulse::stop() {
   from_ = {};
 }
 
-void live_pulse::linked(node_id node, int descriptor) {
+void live_busy_heartbeat::linked(node_id node, int descriptor) {
   sockaddr_storage where{};
   socklen_t size = sizeof where;
   if (::getpeername(descriptor, reinterpret_cast<sockaddr*>(&where), &size) != 0) return;
@@ -83,7 +83,7 @@ void live_pulse::linked(node_id node, int descriptor) {
   peer.size = size;
 }
 
-void live_pulse::believe(node_id node, std::uint64_t incarnation) {
+void live_busy_heartbeat::believe(node_id node, std::uint64_t incarnation) {
   std::lock_guard lock{mutex_};
   auto& peer = peers_[node];
   if (std::exchange(peer.incarnation, incarnation) == incarnation) return;
@@ -92,13 +92,13 @@ void live_pulse::believe(node_id node, std::uint64_t incarnation) {
   peer.believed = machine_time();
 }
 
-time_point live_pulse::at_work(node_id node) const {
+time_point live_busy_heartbeat::at_work(node_id node) const {
   std::lock_guard lock{mutex_};
   const auto at = peers_.find(node);
   return at == peers_.end() ? time_point{} : at->second.at_work;
 }
 
-void live_pulse::run() {
+void live_busy_heartbeat::run() {
   std::array<pollfd, 2> watched{{{stop_.get(), POLLIN, 0}, {socket_.get(), POLLIN, 0}}};
   const auto& clock = *node_->ports.clock;
   auto next = clock.now();
@@ -111,12 +111,12 @@ void live_pulse::run() {
     if (watched[0].revents != 0) return;
     if (watched[1].revents != 0) receive();
     if (clock.now() < next) continue;
-    beat();
-    next = clock.now() + std::min(node_->timing.heartbeat, beat_max);
+    send_heartbeats();
+    next = clock.now() + std::min(node_->timing.heartbeat, interval_max);
   }
 }
 
-void live_pulse::receive() {
+void live_busy_heartbeat::receive() {
   constexpr int turn_max = 64;
   alignas(8) std::array<std::byte, datagram_max> buffer;
   for (int i = 0; i < turn_max; ++i) {
@@ -131,33 +131,33 @@ void live_pulse::receive() {
 }
 
 /// Strangers do not know the incarnation, which the node itself has told over its link.
-void live_pulse::take(const frame& f, const sockaddr_storage& by, socklen_t size) {
-  if (f.type() != capnp::typeId<message::Pulse>()) return;
+void live_busy_heartbeat::take(const frame& f, const sockaddr_storage& by, socklen_t size) {
+  if (f.type() != capnp::typeId<message::BusyHeartbeat>()) return;
   opened_frame opened{f};
-  const auto pulse = opened.body<message::Pulse>();
+  const auto heartbeat = opened.body<message::BusyHeartbeat>();
   std::lock_guard lock{mutex_};
   const auto at = peers_.find(f.head().from.node);
-  if (at == peers_.end() || pulse.getIncarnation() == 0) return;
+  if (at == peers_.end() || heartbeat.getIncarnation() == 0) return;
   auto& peer = at->second;
-  if (peer.incarnation != pulse.getIncarnation()) return;
+  if (peer.incarnation != heartbeat.getIncarnation()) return;
   peer.heard = true;
   peer.where = by;
   peer.size = size;
-  const milliseconds work{pulse.getWorkMillis()};
+  const milliseconds work{heartbeat.getWorkMillis()};
   if (work > 0ms || clogged(at->first)) peer.at_work = node_->ports.clock->now();
   if (work > 0ms && !stuck_) send(peer, 0ms);
 }
 
-bool live_pulse::clogged(node_id to) const {
+bool live_busy_heartbeat::clogged(node_id to) const {
   return from_.queued(to) >= clogged_bytes;
 }
 
-void live_pulse::send(const peer_pulse& to, milliseconds work) const {
-  const auto f = make_frame<message::Pulse>(
+void live_busy_heartbeat::send(const peer_state& to, milliseconds work) const {
+  const auto f = make_frame<message::BusyHeartbeat>(
       {0, {node_->id, {}}, {}, {}},
-      [&](message::Pulse::Builder pulse) {
-        pulse.setIncarnation(node_->incarnation);
-        pulse.setWorkMillis(static_cast<std::uint32_t>(work.count()));
+      [&](message::BusyHeartbeat::Builder heartbeat) {
+        heartbeat.setIncarnation(node_->incarnation);
+        heartbeat.setWorkMillis(static_cast<std::uint32_t>(work.count()));
       },
       8);
   const auto header = wire_header(f);
@@ -167,7 +167,7 @@ void live_pulse::send(const peer_pulse& to, milliseconds work) const {
                  reinterpret_cast<const sockaddr*>(&to.where), to.size);
 }
 
-void live_pulse::beat() {
+void live_busy_heartbeat::send_heartbeats() {
   const auto now = node_->ports.clock->now();
   const auto work = loop_.look(*node_);
   stuck_ = work > node_->timing.work_max || (work > 0ms && from_.on_disk());
@@ -176,7 +176,7 @@ void live_pulse::beat() {
   if (work > 0ms) peers_[node_->id].at_work = now;
   for (auto& [node, peer] : peers_) {
     const auto told = std::max(work, clogged(node) ? 1ms : 0ms);
-    const bool due = told > 0ms || now - peer.sent >= idle_beats * node_->timing.heartbeat;
+    const bool due = told > 0ms || now - peer.sent >= keepalive_heartbeats * node_->timing.heartbeat;
     if (peer.size == 0 || !due) continue;
     peer.sent = now;
     send(peer, told);
@@ -191,7 +191,7 @@ void live_pulse::beat() {
                               "work there will look like its failure"}});
 }
 
-std::vector<node_id> live_pulse::newly_silent(time_point now) {
+std::vector<node_id> live_busy_heartbeat::newly_silent(time_point now) {
   std::vector<node_id> found;
   for (auto& [node, peer] : peers_) {
     const bool silent = peer.incarnation != 0 && !peer.heard && now - peer.believed > silence_told;

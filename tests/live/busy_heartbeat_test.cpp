@@ -17,7 +17,7 @@ class worker final : public node_actor {
   caf::behavior make_behavior() override { return serve(dispatch_table{}); }
 };
 
-struct Pulse : testing::Test {
+struct BusyHeartbeat : testing::Test {
   struct own_loop : test::running_node {
     std::unique_ptr<live_system> system;
     caf::actor monitor;
@@ -42,14 +42,14 @@ struct Pulse : testing::Test {
 };
 
 // Whichever of the two has made the link.
-TEST_F(Pulse, TellsTheOthersThatANodeIsAtWork) {
+TEST_F(BusyHeartbeat, TellsTheOthersThatANodeIsAtWork) {
   auto a = start("a");
   auto b = start("b");
   ASSERT_TRUE(a.log->wait_for("b is heard (seen from a)"));
   ASSERT_TRUE(b.log->wait_for("a is heard (seen from b)"));
   for (auto* at_work : {&a, &b}) {
     auto& other = at_work == &a ? b : a;
-    const auto heard_of = [&] { return other.node()->ports.pulse->at_work(at_work->node()->id); };
+    const auto heard_of = [&] { return other.node()->ports.busy_heartbeat->at_work(at_work->node()->id); };
     EXPECT_EQ(heard_of(), time_point{});
     std::promise<void> over;
     caf::anon_send(at_work->works, task{[done = over.get_future().share()] { done.wait(); }});

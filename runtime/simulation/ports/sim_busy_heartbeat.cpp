@@ -1,4 +1,4 @@
-#include "runtime/simulation/ports/sim_pulse.hpp"
+#include "runtime/simulation/ports/sim_busy_heartbeat.hpp"
 
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/world.hpp"
@@ -9,9 +9,9 @@ namespace us::sim {
 
 namespace {
 
-class pulse_port final : public us::pulse {
+class busy_heartbeat_port final : public us::busy_heartbeat {
  public:
-  explicit pulse_port(std::shared_ptr<incarnation> who) : who_(std::move(who)) {}
+  explicit busy_heartbeat_port(std::shared_ptr<incarnation> who) : who_(std::move(who)) {}
 
   void believe(node_id node, std::uint64_t incarnation) override { believed_[node] = incarnation; }
 
@@ -34,8 +34,8 @@ class pulse_port final : public us::pulse {
 
 }  // namespace
 
-std::shared_ptr<us::pulse> make_pulse_port(std::shared_ptr<incarnation> who) {
-  return std::make_shared<pulse_port>(std::move(who));
+std::shared_ptr<us::busy_heartbeat> make_busy_heartbeat_port(std::shared_ptr<incarnation> who) {
+  return std::make_shared<busy_heartbeat_port>(std::move(who));
 }
 
 }  // namespace us::sim

@@ -14,9 +14,9 @@
 
 namespace us {
 
-class pulse {
+class busy_heartbeat {
  public:
-  virtual ~pulse() = default;
+  virtual ~busy_heartbeat() = default;
 
   /// This node's loop has its turns. To be called from it every timing.heartbeat.
   virtual void loop_turns() {}
@@ -39,13 +39,13 @@ class pulse {
 /// While it lives, the loop runs that.
 class loop_work {
  public:
-  loop_work(pulse& where, const char* what) : where_(where) { where_.runs(what); }
+  loop_work(busy_heartbeat& where, const char* what) : where_(where) { where_.runs(what); }
   ~loop_work() { where_.runs(nullptr); }
   loop_work(const loop_work&) = delete;
   loop_work& operator=(const loop_work&) = delete;
 
  private:
-  pulse& where_;
+  busy_heartbeat& where_;
 };
 
 }  // namespace us

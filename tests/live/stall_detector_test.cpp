@@ -1,5 +1,5 @@
 // Which handler is blamed for a node whose loop had no turn.
-#include "runtime/live/loop_watch.hpp"
+#include "runtime/live/stall_detector.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
 #include "tests/health/manual_node.hpp"
 
@@ -44,7 +44,7 @@ struct LoopWatch : testing::Test {
   std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
   std::shared_ptr<told_lines> log = std::make_shared<told_lines>();
   node_ptr node;
-  loop_watch watch;
+  stall_detector watch;
 };
 
 TEST_F(LoopWatch, NamesTheHandlerThatTakesLong) {

@@ -15,7 +15,7 @@
 
 namespace us {
 
-class loop_watch {
+class stall_detector {
  public:
   // -- from the loop
   void turns(time_point now) {

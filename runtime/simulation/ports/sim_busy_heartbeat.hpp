@@ -2,7 +2,7 @@
 /// The pulse port of one incarnation: knows of each node that is at work (node::work), as long as
 /// the link from there is not cut. Costs no events.
 
-#include "runtime/ports/pulse.hpp"
+#include "runtime/ports/busy_heartbeat.hpp"
 
 #include <memory>
 
@@ -10,6 +10,6 @@ namespace us::sim {
 
 class incarnation;
 
-std::shared_ptr<us::pulse> make_pulse_port(std::shared_ptr<incarnation> who);
+std::shared_ptr<us::busy_heartbeat> make_busy_heartbeat_port(std::shared_ptr<incarnation> who);
 
 }  // namespace us::sim

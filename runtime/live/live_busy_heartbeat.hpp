@@ -11,10 +11,10 @@
 /// Errors: where datagrams do not pass, long work looks like a failure; that is logged once.
 
 #include "runtime/live/live_clock.hpp"
-#include "runtime/live/loop_watch.hpp"
+#include "runtime/live/stall_detector.hpp"
 #include "runtime/live/socket.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/ports/pulse.hpp"
+#include "runtime/ports/busy_heartbeat.hpp"
 
 #include <functional>
 #include <mutex>
@@ -25,9 +25,9 @@
 
 namespace us {
 
-class live_pulse final : public pulse {
+class live_busy_heartbeat final : public busy_heartbeat {
  public:
-  ~live_pulse() override;
+  ~live_busy_heartbeat() override;
 
   struct sources {
     std::function<bool()> on_disk;               ///< the loop waits for the disk at this moment
@@ -46,7 +46,7 @@ class live_pulse final : public pulse {
   time_point at_work(node_id node) const override;
 
  private:
-  struct peer_pulse {
+  struct peer_state {
     sockaddr_storage where{};
     socklen_t size = 0;             ///< 0: not known yet
     std::uint64_t incarnation = 0;  ///< that is believed
@@ -60,9 +60,9 @@ class live_pulse final : public pulse {
   void run();
   void receive();
   void take(const frame& f, const sockaddr_storage& by, socklen_t size);
-  void beat();
+  void send_heartbeats();
   bool clogged(node_id to) const;
-  void send(const peer_pulse& to, std::chrono::milliseconds work) const;
+  void send(const peer_state& to, std::chrono::milliseconds work) const;
   /// Those that live, and of which nothing has come for long.
   std::vector<node_id> newly_silent(time_point now);
 
@@ -70,10 +70,10 @@ class live_pulse final : public pulse {
   sources from_;
   owned_socket socket_;
   owned_socket stop_;  ///< an eventfd, readable when it is time to end
-  loop_watch loop_;
+  stall_detector loop_;
   bool stuck_ = false;  ///< the loop may never turn again: nothing is told
   mutable std::mutex mutex_;
-  std::unordered_map<node_id, peer_pulse> peers_;
+  std::unordered_map<node_id, peer_state> peers_;
   std::thread thread_;
 };
 

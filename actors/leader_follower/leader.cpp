@@ -11,7 +11,7 @@
 #include "actors/leader_follower/replication/replication.hpp"
 #include "actors/leader_follower/requests/reading.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
-#include "actors/replica/upkeep.hpp"
+#include "actors/replica/periodic_tasks.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/probe.hpp"
@@ -173,13 +173,13 @@ void schedule_heartbeat(leader_actor* self) {
   });
 }
 
-std::optional<executed_upkeep> run_upkeep(leader_actor* self, const service::upkeep& work) {
+std::optional<periodic_task_result> run_periodic_task(leader_actor* self, const service::periodic_task& work) {
   if (self->ending()) return std::nullopt;
   const auto limits = committing::limits_now(self);
   if (limits.overloaded() || limits.disk_full || limits.stopping)
-    return executed_upkeep{};  // no time for it
+    return periodic_task_result{};  // no time for it
   auto& turn = *self->state.turn;
-  auto ended = turn.upkeep(work, self->log().last_index().next(), limits);
+  auto ended = turn.run_periodic_task(work, self->log().last_index().next(), limits);
   if (!turn.empty()) {
     quieting::wake(self);
     committing::schedule_end_of_turn(self);
@@ -285,7 +285,7 @@ caf::behavior leader(leader_actor* self) {
   start_heartbeats(self);
   quieting::watch(self);
   keep_up(*self, self->group().service, self->group().name,
-          [self](const service::upkeep& work) { return run_upkeep(self, work); });
+          [self](const service::periodic_task& work) { return run_periodic_task(self, work); });
   return self->serve_role(
       quieting::waking(self, handlers(self)),
       {.on_member = [self](const member_changed& change) { quieting::hear_of(self, change); },

@@ -2,7 +2,7 @@
 
 #include "actors/client/service_client.hpp"
 #include "actors/multi_writer/reporting.hpp"
-#include "actors/replica/upkeep.hpp"
+#include "actors/replica/periodic_tasks.hpp"
 #include "runtime/mutants.hpp"
 
 #include <caf/actor_system.hpp>
@@ -226,12 +226,12 @@ void replica_base::begin() {
   node().ports.log->write(severity::event, node().name + " takes requests of " + name_);
   if (!std::exchange(keeps_up_, true))
     keep_up(*this, group_.service, name_,
-            [this](const service::upkeep& work) -> std::optional<executed_upkeep> {
+            [this](const service::periodic_task& work) -> std::optional<periodic_task_result> {
               if (phase_ == phase::ending) return std::nullopt;
               // Every replica would do the same work on the same records.
-              const bool more = takes_requests() && keeps_up() && requests_->upkeep(work);
+              const bool more = takes_requests() && keeps_up() && requests_->run_periodic_task(work);
               end_turn_soon();
-              return executed_upkeep{more};
+              return periodic_task_result{more};
             });
   changed();
   tell_watchers();

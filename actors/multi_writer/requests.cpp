@@ -352,7 +352,7 @@ request_notes requests::notes_of(const running& in, const request_reader& reques
   return what;
 }
 
-bool requests::upkeep(const service::upkeep& work) {
+bool requests::run_periodic_task(const service::periodic_task& work) {
   now_ms_ = now_ms();
   watched_view view{store_, now_ms_, group_};
   auto ran = us::execute(work, view, *self_.node().ports.busy_heartbeat);

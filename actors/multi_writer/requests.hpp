@@ -42,7 +42,7 @@ class requests {
   void execute(message::SubmitBatch::Reader batch, std::size_t bytes, const sender& from,
                const terms& how);
   /// Runs one of the service's upkeeps; true: it has more to do now.
-  bool upkeep(const service::upkeep& work);
+  bool run_periodic_task(const service::periodic_task& work);
   /// Ends the turn: what it changed is written and sent.
   void end_turn();
   /// Sends the answers whose time has come: more is on the disks, here or elsewhere.

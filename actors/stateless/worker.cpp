@@ -1,7 +1,7 @@
 #include "actors/stateless/worker.hpp"
 
 #include "actors/replica/client_messages.hpp"
-#include "actors/replica/upkeep.hpp"
+#include "actors/replica/periodic_tasks.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/service/partition.hpp"
 
@@ -61,7 +61,7 @@ void stateless_worker::on_exit() {
 
 caf::behavior stateless_worker::make_behavior() {
   listen_as(replica_key(service_.name()));
-  keep_up(*this, service_, service_.name(), [this](const service::upkeep& work) {
+  keep_up(*this, service_, service_.name(), [this](const service::periodic_task& work) {
     no_records none{node().date_ms()};
     return std::optional{us::execute(work, none, *node().ports.busy_heartbeat)};
   });

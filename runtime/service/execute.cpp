@@ -45,7 +45,7 @@ executed execute(const service& of, message::Request::Reader request, record_vie
   }
 }
 
-executed_upkeep execute(const service::upkeep& work, record_view& records, busy_heartbeat& loop) {
+periodic_task_result execute(const service::periodic_task& work, record_view& records, busy_heartbeat& loop) {
   try {
     const loop_work now{loop, work.label};
     return {work.run(records)};

@@ -31,11 +31,11 @@ struct executed {
 executed execute(const service& of, message::Request::Reader request, record_view& records,
                  busy_heartbeat& loop, std::size_t reply_max);
 
-struct executed_upkeep {
+struct periodic_task_result {
   bool more = false;  ///< there is more to do now
   std::optional<refusal> refused = {};
 };
-executed_upkeep execute(const service::upkeep& work, record_view& records, busy_heartbeat& loop);
+periodic_task_result execute(const service::periodic_task& work, record_view& records, busy_heartbeat& loop);
 
 /// What the exception that is being handled means for its request. Throws state_failure on.
 refusal refusal_of_exception();

@@ -196,7 +196,7 @@ class service {
       using records_type = typename detail::handler_shape<Handler>::first;
       using type = typename records_type::type;
       kinds_->uses(capnp::Schema::from<type>());
-      upkeep_.push_back({interval,
+      periodic_tasks_.push_back({interval,
                          [handler, kinds = kinds_](record_view& view) {
                            bool more = false;
                            kinds->within(view, capnp::typeId<type>(), [&](record_view& own) {
@@ -229,7 +229,7 @@ class service {
         series = {};
     const char* label = "";  ///< "Add of counter"; stays for ever
   };
-  struct upkeep {
+  struct periodic_task {
     std::chrono::milliseconds interval;
     std::function<bool(record_view&)> run;  ///< true: there is more to do now
     const char* label = "";                 ///< "upkeep of counter"; stays for ever
@@ -250,7 +250,7 @@ class service {
   /// Where a request belongs; refused when the service has none such, or it does not say.
   request_place place(std::uint64_t type, capnp::AnyPointer::Reader request,
                       std::uint32_t partitions) const;
-  const std::vector<upkeep>& upkeeps() const { return upkeep_; }
+  const std::vector<periodic_task>& periodic_tasks() const { return periodic_tasks_; }
   const record_kinds& kinds() const { return *kinds_; }
   /// What would go wrong later, for its author: a program with such a service does not start.
   /// Empty: nothing.
@@ -290,7 +290,7 @@ class service {
 
   std::string name_;
   std::vector<request_type> requests_;
-  std::vector<upkeep> upkeep_;
+  std::vector<periodic_task> periodic_tasks_;
   key_part decides_ = nullptr;
   bool captures_ = false;
   std::shared_ptr<record_kinds> kinds_ = std::make_shared<record_kinds>();  ///< the handlers' too

@@ -89,13 +89,13 @@ void connection_set(benchmark::State& state) {
 }
 
 // One tick of upkeep over many records of which none expires.
-void upkeep_idle(benchmark::State& state) {
+void periodic_task_idle(benchmark::State& state) {
   map_view view;
   prepared fill{{"SET", "key:", std::string(128, 'v')}};
   for (int i = 0; i < keys; ++i) fill.run(i, view);
   const auto service = make_service();
-  for (int i = 0; i < 64; ++i) service.upkeeps().at(0).run(view);
-  for (auto _ : state) service.upkeeps().at(0).run(view);
+  for (int i = 0; i < 64; ++i) service.periodic_tasks().at(0).run(view);
+  for (auto _ : state) service.periodic_tasks().at(0).run(view);
 }
 
 BENCHMARK(handler_set);
@@ -103,7 +103,7 @@ BENCHMARK(handler_get);
 BENCHMARK(handler_incr);
 BENCHMARK(handler_set_expiring);
 BENCHMARK(connection_set);
-BENCHMARK(upkeep_idle);
+BENCHMARK(periodic_task_idle);
 
 }  // namespace
 }  // namespace kv::test

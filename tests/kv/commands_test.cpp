@@ -73,7 +73,7 @@ TEST(Expiry, UpkeepRemovesWhatHasExpiredAndNothingElse) {
     server.command({"SET", "ever" + std::to_string(i), "v"});
   }
   server.view.now += 10;
-  for (int i = 0; i < 64; ++i) server.upkeep();
+  for (int i = 0; i < 64; ++i) server.periodic_task();
   EXPECT_EQ(server.view.size(), 10'000u);
   EXPECT_EQ(server.command({"DBSIZE"}), ":10000\r\n");
 }
@@ -82,12 +82,12 @@ TEST(Expiry, UpkeepTakesAPieceAtATimeAndSaysThatThereIsMore) {
   in_process_kv server;
   for (int i = 0; i < 20'000; ++i) server.command({"SET", std::to_string(i), "v", "PX", "10"});
   for (int i = 0; i < 1000; ++i) server.command({"SET", "ever" + std::to_string(i), "v"});
-  EXPECT_FALSE(server.upkeep());
+  EXPECT_FALSE(server.periodic_task());
   server.view.now += 10;
   int pieces = 0;
   for (bool more = true; more && pieces < 1000; ++pieces) {
     const auto [size, walked] = std::pair{server.view.size(), server.view.walked};
-    more = server.upkeep();
+    more = server.periodic_task();
     EXPECT_LE(size - server.view.size(), 300u);
     EXPECT_LE(server.view.walked - walked, us::walk_budget::one_turn + 100);
   }
@@ -99,12 +99,12 @@ TEST(Expiry, UpkeepChangesNothingWhileNothingExpires) {
   in_process_kv server;
   for (int i = 0; i < 1000; ++i) server.command({"SET", "k" + std::to_string(i), "v"});
   const auto before = server.view.writes;
-  for (int i = 0; i < 200; ++i) server.upkeep();
+  for (int i = 0; i < 200; ++i) server.periodic_task();
   EXPECT_EQ(server.view.writes, before);
   // It notices when that ends, though it went to sleep.
   for (int i = 0; i < 1000; ++i) server.command({"PEXPIRE", "k" + std::to_string(i), "1"});
   server.view.now += 1;
-  for (int i = 0; i < 200; ++i) server.upkeep();
+  for (int i = 0; i < 200; ++i) server.periodic_task();
   EXPECT_EQ(server.view.size(), 0u);
 }
 

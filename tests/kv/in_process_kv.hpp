@@ -60,7 +60,7 @@ class in_process_kv {
   }
   bool closing() const { return connections_.front().closing(); }
   /// Runs the service's upkeep once. True: it has more to do now.
-  bool upkeep() { return service_.upkeeps().at(0).run(view); }
+  bool periodic_task() { return service_.periodic_tasks().at(0).run(view); }
 
   static std::string as_resp(const std::vector<std::string>& arguments) {
     std::string bytes = "*" + std::to_string(arguments.size()) + "\r\n";

@@ -127,7 +127,7 @@ TEST(AllPartitions, ExpireEachByItsOwnWalk) {
     parts[i].view.now += 10;
   }
   for (int ticks = 0; ticks < 64; ++ticks)
-    for (auto& each : parts) each.upkeep();
+    for (auto& each : parts) each.periodic_task();
   for (auto& each : parts) EXPECT_EQ(each.view.size(), 0u);
 }
 

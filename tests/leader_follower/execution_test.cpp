@@ -277,19 +277,19 @@ TEST(SessionTable, AnExpiredSessionIsNotRevivedByALaterMark) {
 }
 
 TEST_F(Execution, KeepsNothingOfAnUpkeepThatThrowsOrChangesTooMuch) {
-  const service::upkeep writes{std::chrono::seconds{1}, [](record_view& view) {
+  const service::periodic_task writes{std::chrono::seconds{1}, [](record_view& view) {
                                  view.put("a", "12345");
                                  view.put("b", "67890");
                                  return true;
                                }};
-  const service::upkeep throws{std::chrono::seconds{1}, [&](record_view& view) -> bool {
+  const service::periodic_task throws{std::chrono::seconds{1}, [&](record_view& view) -> bool {
                                  writes.run(view);
                                  throw std::runtime_error{"not today"};
                                }};
-  EXPECT_EQ(now->upkeep(throws, next(), {}).refused->text, "not today");
-  EXPECT_TRUE(now->upkeep(writes, next(), {.request_bytes = 11}).refused);
+  EXPECT_EQ(now->run_periodic_task(throws, next(), {}).refused->text, "not today");
+  EXPECT_TRUE(now->run_periodic_task(writes, next(), {.request_bytes = 11}).refused);
   EXPECT_TRUE(now->empty());
-  const auto kept = now->upkeep(writes, next(), {.request_bytes = 12});
+  const auto kept = now->run_periodic_task(writes, next(), {.request_bytes = 12});
   EXPECT_FALSE(kept.refused);
   EXPECT_TRUE(kept.more);
   EXPECT_EQ(ahead->size(), 2u);

@@ -324,7 +324,7 @@ TEST_F(Leader, AnswersALocalReadOnceItsStateIsExact) {
   EXPECT_TRUE(answered());
 }
 
-service failing_upkeep() {
+service failing_periodic_task() {
   service s{"lists"};
   s.every(std::chrono::milliseconds{10}, [](records<Register>& all) {
     all["x"].edit().setValue(1);
@@ -333,12 +333,12 @@ service failing_upkeep() {
   return s;
 }
 
-class LeaderWithFailingUpkeep : public Leader {
+class LeaderWithFailingPeriodicTask : public Leader {
  protected:
-  LeaderWithFailingUpkeep() : Leader(failing_upkeep()) {}
+  LeaderWithFailingPeriodicTask() : Leader(failing_periodic_task()) {}
 };
 
-TEST_F(LeaderWithFailingUpkeep, SaysSoOnceAndLeadsOn) {
+TEST_F(LeaderWithFailingPeriodicTask, SaysSoOnceAndLeadsOn) {
   const auto last = store_->log->last_index();
   at_.advance(std::chrono::milliseconds{35});
   const auto said = at_.log().of(severity::error);

@@ -60,9 +60,9 @@ TEST(TailLosses, NameRequestsThatMayHaveBeenAnsweredAndTheRestOfTheEntry) {
 
 TEST(TailLosses, UpkeepAndEmptyEntriesAreNone) {
   test::manual_node b{"b"};
-  entry_content upkeep;
-  upkeep.changes = {{change_kind::erased, "expired", {}}};
-  EXPECT_TRUE(losses_of(encode_entry({9}, {3}, upkeep), "lists", {3, 8}, *b.node(), "").empty());
+  entry_content periodic_task;
+  periodic_task.changes = {{change_kind::erased, "expired", {}}};
+  EXPECT_TRUE(losses_of(encode_entry({9}, {3}, periodic_task), "lists", {3, 8}, *b.node(), "").empty());
   EXPECT_TRUE(losses_of(encode_entry({9}, {3}, {}), "lists", {3, 8}, *b.node(), "").empty());
 }
 

@@ -127,7 +127,7 @@ TEST_F(Service, RunsItsUpkeepOverAllRecords) {
     all["interest"].edit().setBalance(static_cast<std::int64_t>(all.size()));
   });
   deposit("a", 1);
-  tested.upkeeps().at(0).run(view);
+  tested.periodic_tasks().at(0).run(view);
   EXPECT_EQ(balance("interest"), 2) << "itself is counted: it was edited before";
 }
 
@@ -182,7 +182,7 @@ TEST_F(SeveralKinds, AreCountedWalkedAndClearedApart) {
       .every(std::chrono::milliseconds{100}, [&](records<Holder>& all) {
         (void)all.walk(0, [&](std::string_view key, Holder::Reader) { holders.emplace_back(key); });
       });
-  for (const auto& each : tested.upkeeps()) each.run(view);
+  for (const auto& each : tested.periodic_tasks()) each.run(view);
   EXPECT_EQ(accounts, 2u);
   EXPECT_EQ(holders, std::vector<std::string>{"a"});
 }

@@ -218,7 +218,7 @@ gated_reply turn::open_session(message::OpenSession::Reader request, const sende
   return {next, 0, from.where(), {std::move(answer)}, acknowledgement::quorum};
 }
 
-executed_upkeep turn::upkeep(const service::upkeep& work, log_index next,
+periodic_task_result turn::run_periodic_task(const service::periodic_task& work, log_index next,
                              const turn_limits& limits) {
   transaction view{ahead_, now_ms(), group_.partition};
   auto ended = us::execute(work, view, *node_.ports.busy_heartbeat);

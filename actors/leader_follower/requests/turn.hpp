@@ -51,7 +51,7 @@ class turn {
   gated_reply open_session(message::OpenSession::Reader request, const sender& from,
                            us::epoch epoch, log_index next);
   /// Nothing is kept of one that was refused: it threw, or changed too much.
-  executed_upkeep upkeep(const service::upkeep& work, log_index next, const turn_limits& limits);
+  periodic_task_result run_periodic_task(const service::periodic_task& work, log_index next, const turn_limits& limits);
 
   bool empty() const { return ahead_.being_made() == nullptr; }
   std::size_t bytes() const { return bytes_; }

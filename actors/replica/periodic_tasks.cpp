@@ -1,4 +1,4 @@
-#include "actors/replica/upkeep.hpp"
+#include "actors/replica/periodic_tasks.hpp"
 
 #include <memory>
 #include <utility>
@@ -8,9 +8,9 @@ namespace us {
 namespace {
 
 struct kept_up {
-  const service::upkeep& work;
+  const service::periodic_task& work;
   std::string group;
-  std::function<std::optional<executed_upkeep>(const service::upkeep&)> run;
+  std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run;
   std::string said = {};  ///< to the log, the last time
 };
 
@@ -31,8 +31,8 @@ void go_on(node_actor& self, const std::shared_ptr<kept_up>& what, bool more) {
 }  // namespace
 
 void keep_up(node_actor& self, const service& of, const std::string& group,
-             std::function<std::optional<executed_upkeep>(const service::upkeep&)> run) {
-  for (const auto& work : of.upkeeps())
+             std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run) {
+  for (const auto& work : of.periodic_tasks())
     go_on(self, std::make_shared<kept_up>(kept_up{work, group, run}), false);
 }
 

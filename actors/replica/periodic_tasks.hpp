@@ -14,6 +14,6 @@ namespace us {
 /// to do. nullopt: never again. What is refused is logged, once while the reason stays the same.
 /// `of` lives as long as the actor; `group`: its name for people.
 void keep_up(node_actor& self, const service& of, const std::string& group,
-             std::function<std::optional<executed_upkeep>(const service::upkeep&)> run);
+             std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run);
 
 }  // namespace us

@@ -18,7 +18,7 @@ std::size_t rank(const contender& own, const std::vector<contender>& others) {
       }));
 }
 
-time_point takeover_at(const watched& known, const patience& with, std::size_t rank) {
+time_point takeover_at(const watched& known, const takeover_timing& with, std::size_t rank) {
   if (known.active_gone) return *known.active_gone + with.skew(rank);
   const auto heard = known.active_heard.value_or(known.listening_since);
   return std::max(heard, known.listening_since) + with.silence() + with.skew(rank);

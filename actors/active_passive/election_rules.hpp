@@ -33,7 +33,7 @@ struct contender {
 /// How many of the others come before `own`.
 std::size_t rank(const contender& own, const std::vector<contender>& others);
 
-struct patience {
+struct takeover_timing {
   duration heartbeat;
   unsigned missed = 3;
 
@@ -52,7 +52,7 @@ struct watched {
   std::optional<time_point> active_gone;   ///< it said goodbye, or its machine refuses it
 };
 /// When to take over if nothing more is heard until then.
-time_point takeover_at(const watched& known, const patience& with, std::size_t rank);
+time_point takeover_at(const watched& known, const takeover_timing& with, std::size_t rank);
 
 /// How long two were active at once, when the other's claim reaches the one that yields: both have
 /// been since the later of their starts, and the one that yields until `own_ended_ago` before now.

@@ -52,7 +52,7 @@ time_point takeover_at(passive_actor* self) {
   } else if (!self->group().chosen_by.empty() && view.let_go > view.listening_since) {
     known.active_gone = view.let_go;  // only this node may stand: there is nobody to leave time to
   }
-  return std::max({rules::takeover_at(known, self->patience(), self->own_rank()), view.claims_from,
+  return std::max({rules::takeover_at(known, self->takeover_timing(), self->own_rank()), view.claims_from,
                    others_turn_until(self)});
 }
 
@@ -146,7 +146,7 @@ void judge_holders(passive_actor* self, const std::vector<hardware_address>& fou
 void probe_first(passive_actor* self) {
   if (self->view().probed) return;
   self->state.probing = true;
-  const auto silence = self->patience().silence();
+  const auto silence = self->takeover_timing().silence();
   self->owner().probe(silence, self->handle(), [self, silence](const auto& found) {
     if (self->ending()) return;
     if (self->stranger_among(found).empty()) return judge_holders(self, found);

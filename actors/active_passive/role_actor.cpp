@@ -127,7 +127,7 @@ void role_base::tick() {
   const auto late = now() - tick_due_;
   tick_due_ = std::max(tick_due_ + timing().heartbeat, now());
   after(tick_due_ - now(), [this] { tick(); });
-  if (functions_.on_tick) functions_.on_tick(late > patience().pause_max() ? late : duration{0});
+  if (functions_.on_tick) functions_.on_tick(late > takeover_timing().pause_max() ? late : duration{0});
   if (!ending_) broadcast_heartbeat();
 }
 

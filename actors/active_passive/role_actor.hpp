@@ -45,7 +45,7 @@ class role_base : public node_actor {
   address_owner& owner() { return *group_->owner; }
   const std::string& why() const { return start_.why; }
   const us::active_passive::term& term() const { return start_.term; }
-  rules::patience patience() const { return {timing().heartbeat, timing().missed_max}; }
+  rules::takeover_timing takeover_timing() const { return {timing().heartbeat, timing().missed_max}; }
   bool ending() const { return ending_; }
   /// The epoch that this role's frames carry.
   us::epoch epoch() const { return epoch_; }

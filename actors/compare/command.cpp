@@ -46,7 +46,7 @@ struct options {
   std::optional<std::uint64_t> seed;
   std::optional<std::uint64_t> seeds;
   std::optional<unsigned> within_ms;
-  std::optional<unsigned> patience_ms;
+  std::optional<unsigned> timeout_ms;
   std::optional<unsigned> silence_ms;
   std::optional<unsigned> jobs;
   std::string html;
@@ -57,7 +57,7 @@ struct options {
 std::string told(const clients_options& how) {
   return "Clients ask every " + write_duration(how.interval) +
          ", leave a node that has been silent for " + write_duration(how.silence) +
-         ", and give a request up after " + write_duration(how.patience) + ".\n";
+         ", and give a request up after " + write_duration(how.timeout) + ".\n";
 }
 
 /// Leaves out the plans that `why_not` gives a reason against, and tells it.
@@ -94,7 +94,7 @@ experiment chosen(const options& how, experiment what) {
   what.seeds = how.seeds.value_or(what.seeds);
   what.jobs = how.jobs.value_or(what.jobs);
   if (how.within_ms) what.bound = std::chrono::milliseconds{*how.within_ms};
-  if (how.patience_ms) what.clients.patience = std::chrono::milliseconds{*how.patience_ms};
+  if (how.timeout_ms) what.clients.timeout = std::chrono::milliseconds{*how.timeout_ms};
   if (how.silence_ms) what.clients.silence = std::chrono::milliseconds{*how.silence_ms};
   // The plans that come with the lab are for three nodes; a single plan is meant as it is.
   if (what.faults.size() > 1)
@@ -202,7 +202,7 @@ void add_options(CLI::App& command, int& exit_code, const experiment& what) {
   command.add_option("--within", how->within_ms, "An answer in time takes no longer, in ms (100)")
       ->check(CLI::Range(1, 60'000));
   command
-      .add_option("--patience", how->patience_ms,
+      .add_option("--patience", how->timeout_ms,
                   "How long a client waits before it gives a request up, in ms (1000)")
       ->check(CLI::Range(1, 60'000));
   command

@@ -179,7 +179,7 @@ void check(const experiment& what) {
         "[[ask]]"};
   const auto& clients = what.clients;
   if (clients.clients == 0 ||
-      std::min({clients.interval, clients.patience, clients.silence}) <= duration{0})
+      std::min({clients.interval, clients.timeout, clients.silence}) <= duration{0})
     throw std::invalid_argument{
         "there is no load without clients, an interval, patience and a time of silence"};
 }

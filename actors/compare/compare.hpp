@@ -78,7 +78,7 @@ class workload {
 struct clients_options {
   std::uint32_t clients = 6;
   duration interval = std::chrono::milliseconds{10};  ///< between two requests of a client
-  duration patience = std::chrono::seconds{1};        ///< until it gives a request up
+  duration timeout = std::chrono::seconds{1};        ///< until it gives a request up
   /// Of a node that answers a client nothing at all, until the client asks the next one. Longer
   /// than an election, in which the nodes that live are silent too.
   duration silence = std::chrono::milliseconds{250};

@@ -28,7 +28,7 @@ void read_clients(const toml_reader& from, experiment& into) {
   clients.clients =
       static_cast<std::uint32_t>(from.integer_or("clients", 1, 10'000, clients.clients));
   clients.interval = duration_or(from, "interval", clients.interval);
-  clients.patience = duration_or(from, "patience", clients.patience);
+  clients.timeout = duration_or(from, "patience", clients.timeout);
   clients.silence = duration_or(from, "silence", clients.silence);
   into.bound = duration_or(from, "within", into.bound);
   into.only = from.texts_or("only", into.only);

@@ -102,7 +102,7 @@ bool role_base::promised() const {
 duration role_base::election_timeout() {
   const auto min = static_cast<std::uint64_t>(duration{node().timing.election_timeout_min}.count());
   const duration once{static_cast<duration::rep>(node().ports.random->between(min, 2 * min))};
-  return rules::election_patience(epoch(), store_->led) * once + slow_votes * store_->vote_took;
+  return rules::election_backoff(epoch(), store_->led) * once + slow_votes * store_->vote_took;
 }
 
 void role_base::attach_log(std::function<void()> durable) {

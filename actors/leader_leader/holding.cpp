@@ -31,8 +31,8 @@ void holding::take(const frame& request, const sender& from) {
     return execute_(request, from,
                     refusal{message::Reason::OVERLOADED,
                             "too many requests wait for what other leaders have, try again"});
-  const duration patience = std::chrono::milliseconds{batch.getTimeoutMillis()};
-  next.until += has_all(next) ? 2 * duration{self_.node().timing.leader_heartbeat} : patience * 9 / 10;
+  const duration timeout = std::chrono::milliseconds{batch.getTimeoutMillis()};
+  next.until += has_all(next) ? 2 * duration{self_.node().timing.leader_heartbeat} : timeout * 9 / 10;
   bytes_ += request.size();
   waiting_.push_back(std::move(next));
   others_.refresh();

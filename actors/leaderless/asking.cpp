@@ -179,8 +179,8 @@ std::vector<asking::waiting> asking::drop() {
 /// moment, or begin to take requests, are there in the next.
 std::optional<refusal> asking::too_few() const {
   const auto reached = others_.serving() + 1;
-  const duration patience = self_.node().timing.heartbeat_silence_max;
-  if (reached >= needed_ || self_.now() - served_ < patience) return std::nullopt;
+  const duration timeout = self_.node().timing.heartbeat_silence_max;
+  if (reached >= needed_ || self_.now() - served_ < timeout) return std::nullopt;
   return refusal{message::Reason::UNREACHABLE, too_few_text(needed_, group_, reached)};
 }
 

@@ -149,7 +149,7 @@ node_id owner_states::choose() {
   };
   if (first.none() || std::none_of(owners_.data(), find(first), missed)) return first;
   if (!std::exchange(waits_, true)) {
-    self_.after(start_patience, [this] {
+    self_.after(startup_timeout, [this] {
       for (auto& each : owners_) each.met = true;
       learn(owners_.front(), owners_.front().able);
     });

@@ -23,7 +23,7 @@ class owner_states {
  public:
   using ability = message::OwnerState::Ability;
 
-  static constexpr duration start_patience = std::chrono::milliseconds{300};
+  static constexpr duration startup_timeout = std::chrono::milliseconds{300};
 
   /// `table`: stands for the table of owners that this node goes by. `changed`: executor() or
   /// answering() is another one.

@@ -241,9 +241,9 @@ void exchange::repeat(const peer& to, flow& f) {
     return;
   }
   const std::chrono::microseconds to_write{f.bytes / disk_bytes_per_us};
-  const auto patience =
+  const auto timeout =
       (heartbeats(retransmit_after_heartbeats) + to_write) * (1 << std::min(f.tries, doublings_max));
-  if (self_.now() - f.moved < patience) return;
+  if (self_.now() - f.moved < timeout) return;
   ++f.tries;
   f.moved = self_.now();
   f.again(f.sent.front().index);

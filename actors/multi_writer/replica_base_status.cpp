@@ -31,9 +31,9 @@ std::string replica_base::why_waiting() const {
 
 /// Not at once: when a cluster starts, the others come in a moment.
 void replica_base::complain() {
-  constexpr duration patience = std::chrono::seconds{3};
+  constexpr duration timeout = std::chrono::seconds{3};
   const auto why = why_waiting();
-  if (why == waits_ || now() - since_ < patience) return;
+  if (why == waits_ || now() - since_ < timeout) return;
   waits_ = why;
   // A node's partitions find the same: one of them tells people.
   if (!why.empty() && group_.partition.index == 0)

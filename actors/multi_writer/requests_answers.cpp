@@ -11,9 +11,9 @@ namespace us::multi_writer {
 
 /// A little before its client does.
 time_point requests::gives_up_at(message::SubmitBatch::Reader batch, std::size_t bytes) const {
-  const std::chrono::milliseconds patience{batch.getTimeoutMillis()};
+  const std::chrono::milliseconds timeout{batch.getTimeoutMillis()};
   const auto usual = self_.node().timing.request_timeout;
-  return self_.now() + (patience.count() > 0 ? patience : usual) * 9 / 10 + time_to_carry(bytes);
+  return self_.now() + (timeout.count() > 0 ? timeout : usual) * 9 / 10 + time_to_carry(bytes);
 }
 
 void requests::end_turn() {

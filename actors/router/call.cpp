@@ -6,7 +6,7 @@ namespace us {
 
 namespace {
 
-duration patience_of(const attempt& a, const call_times& times) {
+duration resend_timeout(const attempt& a, const call_times& times) {
   return times.attempt_timeout * (1u << std::min(a.sends - 1, 10u));
 }
 
@@ -48,7 +48,7 @@ call_step next_step(const call& c, time_point now, const call_times& times) {
   const auto* newest = c.newest_open();
   if (!c.idempotent) {
     const auto& only = c.attempts.back();
-    return now - only.sent_at >= patience_of(only, times) ? call_step::resend : call_step::wait;
+    return now - only.sent_at >= resend_timeout(only, times) ? call_step::resend : call_step::wait;
   }
   if (c.attempts.size() >= attempts_max) return call_step::wait;
   if (newest == nullptr) return call_step::retry;
@@ -64,7 +64,7 @@ time_point due(const call& c, time_point now, const call_times& times) {
     const bool may_hedge = c.idempotent && !c.hedged && times.hedge_delay > duration{0};
     next = newest->sent_at + (may_hedge      ? times.hedge_delay
                               : c.idempotent ? times.attempt_timeout
-                                             : patience_of(*newest, times));
+                                             : resend_timeout(*newest, times));
     if (next <= now) next = now + times.again;
   }
   return std::min(next, c.deadline);

@@ -87,10 +87,10 @@ class proxy final : public node_actor {
     const session_id session{batch.getSession()};
     answers_.advance(session, {batch.getFirstOpen()});
     // So that the client hears the outcome within its own patience.
-    const milliseconds patience{batch.getTimeoutMillis() - batch.getTimeoutMillis() / 20};
+    const milliseconds timeout{batch.getTimeoutMillis() - batch.getTimeoutMillis() / 20};
     const auto requests = batch.getRequests();
     for (unsigned i = 0; i < requests.size(); ++i)
-      take_one({from.where(), session, {requests[i].getSequence()}, f, i}, now() + patience);
+      take_one({from.where(), session, {requests[i].getSequence()}, f, i}, now() + timeout);
   }
 
   void take_one(client who, time_point deadline) {

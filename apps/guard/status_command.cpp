@@ -18,14 +18,14 @@ namespace guard {
 
 namespace {
 
-constexpr std::chrono::milliseconds patience{2500};
+constexpr std::chrono::milliseconds admin_timeout{2500};
 /// How long a hand-over may take before it counts as failed, and how often is asked.
 constexpr std::chrono::milliseconds hand_over_max{3000};
 constexpr std::chrono::milliseconds ask_again{50};
 
 us::result<std::string> status_of(const config& settings, const us::node_config& node) {
   if (node.admin.port == 0) return us::failure{us::errc::not_found, "it has no admin address"};
-  auto answer = us::call_node(settings.cluster, node, {"GET", "/api/v1/status", ""}, patience);
+  auto answer = us::call_node(settings.cluster, node, {"GET", "/api/v1/status", ""}, admin_timeout);
   if (!answer) return answer.error();
   if (answer->status != 200)
     return us::failure{us::errc::unreachable, "it answers " + answer->body};
@@ -131,7 +131,7 @@ int ask(const config& settings, const std::string& name, const std::string& path
   if (node->admin.port == 0)
     return us::usage_error(settings.cluster.file + ": node " + name +
                            " has no admin address, so it cannot be asked for anything");
-  auto answer = us::call_node(settings.cluster, *node, {"POST", path, "{}"}, patience);
+  auto answer = us::call_node(settings.cluster, *node, {"POST", path, "{}"}, admin_timeout);
   if (answer && answer->status == 202) return exit_ok;
   return us::failed(name + ": " + (answer ? answer->body : answer.error().text));
 }

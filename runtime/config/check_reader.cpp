@@ -70,8 +70,8 @@ check_config read_check(const toml_reader& from, const check_config& otherwise) 
   only_for(from, {"command"}, probe_kind::command, probe.kind);
   check.interval =
       milliseconds{from.integer_or("interval_ms", 5, hour_ms, otherwise.interval.count())};
-  const auto patience = std::min(otherwise.timeout, check.interval);
-  check.timeout = milliseconds{from.integer_or("timeout_ms", 1, hour_ms, patience.count())};
+  const auto default_timeout = std::min(otherwise.timeout, check.interval);
+  check.timeout = milliseconds{from.integer_or("timeout_ms", 1, hour_ms, default_timeout.count())};
   if (check.timeout > check.interval)
     from.fail("timeout_ms", "must be at most interval_ms (" +
                                 std::to_string(check.interval.count()) + "), is " +

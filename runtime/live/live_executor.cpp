@@ -93,7 +93,7 @@ void run_in_idle_time(const std::function<void()>& job) {
 }
 
 /// Runs steps. False: there are more, and this thread gets hardly any time for them.
-bool work_in_idle_time(const std::function<bool()>& step, std::chrono::nanoseconds patience) {
+bool work_in_idle_time(const std::function<bool()>& step, std::chrono::nanoseconds starvation_timeout) {
   using std::chrono::steady_clock;
   const auto worked = [] {
     timespec used{};
@@ -104,7 +104,7 @@ bool work_in_idle_time(const std::function<bool()>& step, std::chrono::nanosecon
   auto before = worked();
   while (step()) {
     const auto passed = steady_clock::now() - since;
-    if (passed < patience) continue;
+    if (passed < starvation_timeout) continue;
     if (10 * (worked() - before) < passed) return false;
     since += passed;
     before = worked();
@@ -144,8 +144,8 @@ class live_executor::worker {
   std::jthread thread_;
 };
 
-live_executor::live_executor(std::chrono::nanoseconds distrust, std::chrono::nanoseconds patience)
-    : distrust_(distrust), patience_(patience), hurried_(std::make_shared<worker>(lane::bulk)) {
+live_executor::live_executor(std::chrono::nanoseconds distrust, std::chrono::nanoseconds starvation_timeout)
+    : distrust_(distrust), starvation_timeout_(starvation_timeout), hurried_(std::make_shared<worker>(lane::bulk)) {
   for (std::size_t i = 0; i < workers_.size(); ++i)
     workers_[i] = std::make_unique<worker>(static_cast<lane>(i));
 }
@@ -171,9 +171,9 @@ void live_executor::run_steps(std::function<bool()> step, caf::actor receiver, t
   // It may be at work for minutes.
   if (!workers_[static_cast<std::size_t>(lane::idle)]->idle())
     return hurried_->push(std::move(all));
-  auto job = [step = std::move(step), all = std::move(all), patience = patience_,
+  auto job = [step = std::move(step), all = std::move(all), starvation_timeout = starvation_timeout_,
               hurried = hurried_] {
-    if (!work_in_idle_time(step, patience)) return hurried->push(all);
+    if (!work_in_idle_time(step, starvation_timeout)) return hurried->push(all);
     run_and_answer({[] {}, all.receiver, all.then});
   };
   run(lane::idle, std::move(job), {}, {});

@@ -25,7 +25,7 @@ class live_executor final : public executor {
   /// `distrust`: how long brief jobs are handed over after one that was not brief. `patience`: how
   /// long a job in steps may get less than a tenth of a processor.
   explicit live_executor(std::chrono::nanoseconds distrust = std::chrono::seconds{2},
-                         std::chrono::nanoseconds patience = std::chrono::seconds{2});
+                         std::chrono::nanoseconds starvation_timeout = std::chrono::seconds{2});
   ~live_executor() override;
   live_executor(const live_executor&) = delete;
   live_executor& operator=(const live_executor&) = delete;
@@ -46,7 +46,7 @@ class live_executor final : public executor {
   bool busy() const;
 
   std::chrono::nanoseconds distrust_;
-  std::chrono::nanoseconds patience_;
+  std::chrono::nanoseconds starvation_timeout_;
   std::shared_ptr<worker> hurried_;                              ///< for what starves on lane::idle
   std::array<std::unique_ptr<worker>, count_of_lanes> workers_;  ///< by lane
   std::atomic<std::int64_t> distrusted_until_{0};                ///< steady clock, ns

@@ -24,9 +24,9 @@ class disk_cluster : public testing::Test {
   static constexpr auto small_logs =
       "[log]\nsegment_bytes = 65536\nsnapshot_bytes = 65536\nretain_bytes = 0\n";
   /// What nobody commits is soon told to be unknown.
-  static constexpr auto short_patience = "[timing]\nrequest_timeout_ms = 1500\n";
+  static constexpr auto short_timeout = "[timing]\nrequest_timeout_ms = 1500\n";
 
-  explicit disk_cluster(const std::string& extra = short_patience, const std::string& service = "",
+  explicit disk_cluster(const std::string& extra = short_timeout, const std::string& service = "",
                         std::size_t value_bytes = 200)
       : cluster_({"a", "b", "c"}, extra, service), writes_(cluster_, value_bytes) {
     for (const auto& node : cluster_.nodes()) disks_.emplace(node, failing_disk{cluster_, node});

@@ -108,7 +108,7 @@ TEST_F(FailingDiskThatCatchesUp, BeginsAnew) {
 /// How durable entries are.
 class TornWrite : public disk_cluster, public testing::WithParamInterface<const char*> {
  protected:
-  TornWrite() : disk_cluster(short_patience, GetParam()) {}
+  TornWrite() : disk_cluster(short_timeout, GetParam()) {}
 };
 
 // kill -9 in the middle of a write of the log, of two nodes and then of the third.

@@ -32,8 +32,8 @@ int raw_connection(std::uint16_t port) {
 
 std::string talk(std::uint16_t port, const std::string& bytes) {
   const int fd = raw_connection(port);
-  timeval patience{5, 0};
-  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+  timeval wait_timeout{5, 0};
+  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &wait_timeout, sizeof wait_timeout);
   (void)!::send(fd, bytes.data(), bytes.size(), MSG_NOSIGNAL);
   std::string answer;
   char part[4096];

@@ -12,7 +12,7 @@
 namespace us::test {
 namespace {
 
-constexpr int patience_ms = 60'000;
+constexpr int wait_timeout_ms = 60'000;
 
 /// As long as that, and another one for each `seed`.
 std::string value_of(std::size_t bytes, std::size_t seed) {
@@ -34,7 +34,7 @@ std::size_t elections(const process_cluster& cluster) {
 
 void expect_values(const process_cluster& cluster) {
   for (const auto& node : cluster.nodes()) {
-    redis_client client{cluster.redis_port(node), patience_ms};
+    redis_client client{cluster.redis_port(node), wait_timeout_ms};
     for (std::size_t i = 0; i < cluster.nodes().size(); ++i)
       EXPECT_TRUE(client.run({"GET", "large" + std::to_string(i)}).text == value_of(16'000'000, i))
           << i << " at " << node;
@@ -57,10 +57,10 @@ std::uint64_t page_faults(pid_t process) {
 TEST(LargeRequests, UseTheMemoryOfThoseBefore) {
   process_cluster cluster{{"a"}};
   cluster.start("a");
-  redis_client client{cluster.redis_port("a"), patience_ms};
+  redis_client client{cluster.redis_port("a"), wait_timeout_ms};
   const auto value = value_of(16'000'000, 0);
   ASSERT_TRUE(eventually([&] {
-    client.connect(cluster.redis_port("a"), patience_ms);
+    client.connect(cluster.redis_port("a"), wait_timeout_ms);
     return client.run({"SET", "k", value}).text == "OK";
   }));
   const auto get = [&](int times) {
@@ -80,7 +80,7 @@ TEST(LargeRequests, ChangeNoLeaderAndAreThereAfterAllWereKilled) {
   ASSERT_FALSE(cluster.wait_for_leader().empty());
   const auto before = elections(cluster);
   for (std::size_t i = 0; i < cluster.nodes().size(); ++i) {
-    redis_client client{cluster.redis_port(cluster.nodes()[i]), patience_ms};
+    redis_client client{cluster.redis_port(cluster.nodes()[i]), wait_timeout_ms};
     const auto set = client.run({"SET", "large" + std::to_string(i), value_of(16'000'000, i)});
     EXPECT_EQ(set.text, "OK") << cluster.nodes()[i];
   }
@@ -89,7 +89,7 @@ TEST(LargeRequests, ChangeNoLeaderAndAreThereAfterAllWereKilled) {
     many.push_back("many" + std::to_string(i));
     many.push_back(value_of(4096, i));
   }
-  redis_client client{cluster.redis_port("b"), patience_ms};
+  redis_client client{cluster.redis_port("b"), wait_timeout_ms};
   EXPECT_EQ(client.run(many).text, "OK");
   expect_values(cluster);
   EXPECT_EQ(elections(cluster), before);

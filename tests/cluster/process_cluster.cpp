@@ -216,8 +216,8 @@ std::string process_cluster::http(const std::string& node, const std::string& re
   at.sin_family = AF_INET;
   at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   at.sin_port = htons(admin_port(node));
-  timeval patience{2, 0};
-  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+  timeval wait_timeout{2, 0};
+  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &wait_timeout, sizeof wait_timeout);
   std::string answer;
   if (::connect(fd, reinterpret_cast<sockaddr*>(&at), sizeof at) == 0) {
     (void)!::write(fd, request.data(), request.size());

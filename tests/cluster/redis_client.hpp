@@ -17,15 +17,15 @@ namespace us::test {
 class redis_client {
  public:
   redis_client() = default;
-  redis_client(std::uint16_t port, int patience_ms) { connect(port, patience_ms); }
+  redis_client(std::uint16_t port, int wait_timeout_ms) { connect(port, wait_timeout_ms); }
 
-  bool connect(std::uint16_t port, int patience_ms) {
-    return connect("127.0.0.1", port, patience_ms);
+  bool connect(std::uint16_t port, int wait_timeout_ms) {
+    return connect("127.0.0.1", port, wait_timeout_ms);
   }
-  bool connect(const char* host, std::uint16_t port, int patience_ms) {
+  bool connect(const char* host, std::uint16_t port, int wait_timeout_ms) {
     // As every program with hiredis has to: a connection may end between two commands.
     std::signal(SIGPIPE, SIG_IGN);
-    timeval t{patience_ms / 1000, (patience_ms % 1000) * 1000};
+    timeval t{wait_timeout_ms / 1000, (wait_timeout_ms % 1000) * 1000};
     context_.reset(::redisConnectWithTimeout(host, port, t));
     if (!connected()) return false;
     ::redisSetTimeout(context_.get(), t);

@@ -64,7 +64,7 @@ std::optional<duration> left_at(std::function<bool(int)> first_answers) {
               stateless,
               none,
               load,
-              {.clients = 1, .interval = 10ms, .patience = 1s, .silence = 200ms},
+              {.clients = 1, .interval = 10ms, .timeout = 1s, .silence = 200ms},
               chance};
   one.start();
   (void)both.run_until([] { return false; }, 900ms);

@@ -83,8 +83,8 @@ TEST(Compare, TellsAKilledProcessFromAMachineWithoutPower) {
   const auto seen = run(what)[leaders];
   EXPECT_GE(seen.outage, what.clients.silence);
   EXPECT_LT(seen.outage, what.clients.silence + 50ms);
-  what.clients.silence = what.clients.patience;
-  EXPECT_GE(run(what)[leaders].outage, what.clients.patience);
+  what.clients.silence = what.clients.timeout;
+  EXPECT_GE(run(what)[leaders].outage, what.clients.timeout);
 }
 
 // Its kernel took the requests.

@@ -14,7 +14,7 @@ namespace kv::test {
 
 namespace {
 
-constexpr int patience_ms = 60'000;
+constexpr int wait_timeout_ms = 60'000;
 
 int connected(const sockaddr* to, socklen_t size) {
   const int socket = ::socket(to->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -62,7 +62,7 @@ bool raw_client::send(std::string_view bytes) {
 
 bool raw_client::read_some(std::size_t bytes_max) {
   pollfd readable{socket_, POLLIN, 0};
-  if (::poll(&readable, 1, patience_ms) != 1) throw std::runtime_error{"no reply in time"};
+  if (::poll(&readable, 1, wait_timeout_ms) != 1) throw std::runtime_error{"no reply in time"};
   std::string buffer(std::min<std::size_t>(bytes_max, 1u << 16), '\0');
   const auto got = ::recv(socket_, buffer.data(), buffer.size(), 0);
   if (got <= 0) return false;

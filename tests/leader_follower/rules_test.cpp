@@ -47,12 +47,12 @@ TEST(PreVote, IsRefusedWhileALeaderIsHeard) {
 }
 
 TEST(ElectionPatience, DoublesWithEpochsThatNobodyLed) {
-  EXPECT_EQ(rules::election_patience({5}, {5}), 1u);
-  EXPECT_EQ(rules::election_patience({6}, {5}), 1u) << "the first election after a leader";
-  EXPECT_EQ(rules::election_patience({7}, {5}), 2u);
-  EXPECT_EQ(rules::election_patience({8}, {5}), 4u);
-  EXPECT_EQ(rules::election_patience({500}, {5}), 8u);
-  EXPECT_EQ(rules::election_patience({4}, {5}), 1u);
+  EXPECT_EQ(rules::election_backoff({5}, {5}), 1u);
+  EXPECT_EQ(rules::election_backoff({6}, {5}), 1u) << "the first election after a leader";
+  EXPECT_EQ(rules::election_backoff({7}, {5}), 2u);
+  EXPECT_EQ(rules::election_backoff({8}, {5}), 4u);
+  EXPECT_EQ(rules::election_backoff({500}, {5}), 8u);
+  EXPECT_EQ(rules::election_backoff({4}, {5}), 1u);
 }
 
 TEST(Tally, CountsEveryVoterOnce) {

@@ -34,7 +34,7 @@ TEST(Rank, CountsThoseThatComeBefore) {
 }
 
 TEST(Takeover, ComesAfterThreeMissedIntervalsAndTheSkewOfTheRank) {
-  const patience with{20ms, 3};
+  const takeover_timing with{20ms, 3};
   EXPECT_EQ(takeover_at({at(0s), at(1s), {}}, with, 0), at(1060ms));
   EXPECT_EQ(takeover_at({at(0s), at(1s), {}}, with, 1), at(1100ms));
 }

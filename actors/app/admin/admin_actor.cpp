@@ -15,7 +15,7 @@ namespace us {
 
 namespace {
 
-constexpr auto patience = std::chrono::milliseconds{500};
+constexpr auto replica_reply_timeout = std::chrono::milliseconds{500};
 constexpr std::size_t asked_at_once = 32;
 
 class admin_actor final : public node_actor {
@@ -72,7 +72,7 @@ class admin_actor final : public node_actor {
     missing_ = unqueried_replicas_.size();
     if (missing_ == 0) return answer();
     send_status_requests();
-    after(patience, [this, round = round_] {
+    after(replica_reply_timeout, [this, round = round_] {
       if (round == round_) answer();
     });
   }
@@ -116,7 +116,7 @@ class admin_actor final : public node_actor {
                                                  request.setNode(what.to.id.value);
                                                  request.setNumber(number);
                                                });
-    after(patience, [this, number] {
+    after(replica_reply_timeout, [this, number] {
       const auto at = asked_.find(number);
       if (at != asked_.end() && !at->second.begun)
         finish(at, change_outcome::kind::unknown, "its seat does not answer");

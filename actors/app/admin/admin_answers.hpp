@@ -12,7 +12,7 @@
 namespace us {
 
 /// What a request to the node's loop may take beyond its own timeout.
-constexpr std::chrono::milliseconds loop_patience{1000};
+constexpr std::chrono::milliseconds event_loop_grace{1000};
 
 /// For a replay of lost requests: what the records that a request changes must be, and what they
 /// are after it; digests (runtime/state/records_digest.hpp). With other ones it is refused, 409.

@@ -29,7 +29,7 @@ using std::chrono::milliseconds;
 constexpr std::string_view services_path = "/api/v1/services/";
 constexpr std::string_view singletons_path = "/api/v1/singletons/";
 constexpr std::string_view leaders_path = "/api/v1/leaders/";
-constexpr milliseconds status_patience{2000};
+constexpr milliseconds status_timeout{2000};
 
 std::optional<std::uint64_t> whole_number(std::string_view text) {
   std::uint64_t number = 0;
@@ -187,8 +187,8 @@ void admin_api::post(const http_request& request, const http_reply& reply) const
 void admin_api::health(const http_reply& reply) const {
   // At one long piece of work it lives, and a restart would cost more than waiting.
   const bool works =
-      node_->ports.clock->now() - node_->ports.busy_heartbeat->at_work(node_->id) < loop_patience;
-  reply.otherwise(loop_patience,
+      node_->ports.clock->now() - node_->ports.busy_heartbeat->at_work(node_->id) < event_loop_grace;
+  reply.otherwise(event_loop_grace,
                   works ? http_response{200, "{\"status\":\"at work\"}"}
                         : error_response(503, "the node's loop did not answer within 1 s"));
   if (auto admin = node_->directory->find(admin_key()))
@@ -197,7 +197,7 @@ void admin_api::health(const http_reply& reply) const {
 
 void admin_api::with_view(const http_reply& reply,
                           std::function<void(const node_view&)> then) const {
-  reply.otherwise(status_patience, error_response(503, "the node does not answer"));
+  reply.otherwise(status_timeout, error_response(503, "the node does not answer"));
   if (auto admin = node_->directory->find(admin_key()))
     us::post(admin, collect_view{[reply, then = std::move(then)](const view_ptr& seen) {
                reply.work([seen, then] { then(*seen); });
@@ -281,7 +281,7 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
   auto gateway = node_->directory->find(gateway_key(name));
   if (!gateway) return reply.give(not_done(503, "rejected", "stopping", "the node is not serving"));
   reply.otherwise(
-      node_->timing.request_timeout + loop_patience,
+      node_->timing.request_timeout + event_loop_grace,
       options.only_reads
           ? rejected_response(message::Reason::TIMED_OUT,
                               "the node ended or was silent: send it again")

@@ -13,13 +13,13 @@ namespace {
 
 using cluster_status = message::ClusterStatus;
 
-constexpr std::chrono::milliseconds node_patience{2500};
+constexpr std::chrono::milliseconds node_query_timeout{2500};
 
 status ask(const cluster_config& config, const node_config& node,
            cluster_status::Node::Builder into) {
   if (node.admin.port == 0) return failure{errc::not_found, "it has no admin address"};
   auto answer = call_node(config, node, {"GET", "/api/v1/status", "", {{"partitions", "true"}}},
-                          node_patience);
+                          node_query_timeout);
   if (!answer) return answer.error();
   if (answer->status != 200) return failure{errc::unreachable, "it answers " + answer->body};
   if (auto read = from_json(answer->body, into.initStatus(), unknown_members::skip); !read)

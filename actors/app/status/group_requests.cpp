@@ -62,7 +62,7 @@ struct gathered {
 template <class Ask>
 void ask_all(const node_context& node, const std::string& service,
              const std::vector<partition_id>& groups, const http_reply& reply, Ask ask) {
-  reply.otherwise(node.timing.request_timeout + loop_patience, unknown_response(silent().text));
+  reply.otherwise(node.timing.request_timeout + event_loop_grace, unknown_response(silent().text));
   const auto outcomes = std::make_shared<gathered>(service, groups, reply);
   for (std::size_t i = 0; i < groups.size(); ++i)
     ask(groups[i], [outcomes, i](const change_outcome& outcome) { outcomes->all[i] = outcome; });

@@ -90,7 +90,7 @@ void clients::ask(std::uint32_t client) {
     what->mark = request.mark;
   }
   open_[number].what = what;
-  through_.after(how_.patience, [this, number] { give_up(number); });
+  through_.after(how_.timeout, [this, number] { give_up(number); });
   send(number);
 }
 

@@ -10,7 +10,7 @@ void real_access::ask(std::uint32_t client, std::size_t node,
   std::optional<cables::inside> there;
   if (nodes_.hosts() != nullptr)
     there.emplace(*nodes_.hosts(), client % nodes_.size(), cables::host::clients);
-  loop_.call(what_.ask(one_address_ ? *holder(client) : node, *what), patience_,
+  loop_.call(what_.ask(one_address_ ? *holder(client) : node, *what), timeout_,
              [this, then = std::move(then)](const exchange_loop::answer& came) {
                then(what_.read_answer(came));
              });

@@ -17,11 +17,11 @@ namespace us::compare {
 class real_access final : public access {
  public:
   /// All of them outlive this. `patience`: after which a client has given up.
-  real_access(processes& nodes, const system_under_test& what, bool one_address, duration patience)
+  real_access(processes& nodes, const system_under_test& what, bool one_address, duration timeout)
       : nodes_(nodes),
         what_(what),
         one_address_(one_address),
-        patience_(patience),
+        timeout_(timeout),
         leaders_(nodes.size()) {}
 
   duration now() const override { return loop_.now(); }
@@ -45,7 +45,7 @@ class real_access final : public access {
   processes& nodes_;
   const system_under_test& what_;
   bool one_address_;
-  duration patience_;
+  duration timeout_;
   exchange_loop loop_;
   leadership leaders_;
 };

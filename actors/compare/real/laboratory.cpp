@@ -59,7 +59,7 @@ real_laboratory::real_laboratory(const experiment& what, const combination& unde
       chance_(sim::seed_tree{seed}.stream("clients")),
       system_(system_for(under, service_, marks)),
       nodes_(what.nodes, *system_, hosts_for(what.nodes)),
-      through_(nodes_, *system_, under.one_address(), what.clients.patience),
+      through_(nodes_, *system_, under.one_address(), what.clients.timeout),
       clients_(through_, under, service_, load, what.clients, chance_),
       roles_(nodes_, through_, *system_) {
   for (std::size_t i = 0; i < nodes_.size(); ++i) start(i);

@@ -71,7 +71,7 @@ run_record run_for_real(const experiment& what, const combination& under, const 
     seen.node_names.push_back(where.nodes().place(i).name);
   seen.faults = spans_of(plan);
   where.mend();
-  where.advance(what.clients.patience + 5s);
+  where.advance(what.clients.timeout + 5s);
   auto left = where.clients().read_all(60s);
   if (!left)
     throw does_not_work{"healed, and yet some records cannot be read:\n" +

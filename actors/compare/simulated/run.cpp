@@ -144,7 +144,7 @@ run_record simulate(const experiment& what, const combination& under, const faul
   seen.faults = spans_of(cluster.plan());
   cluster.network().watch({});
   cluster.world().heal_everything();
-  cluster.advance(what.clients.patience + 5s);
+  cluster.advance(what.clients.timeout + 5s);
   auto left = where.clients().read_all(30s);
   if (!left) cluster.world().fail("healed, and yet some records cannot be read");
   seen.at_end = std::move(*left);

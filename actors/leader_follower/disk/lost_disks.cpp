@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::uint64_t attempts_in_vain = 3;
 /// Those that lost nothing but what was not synced count again sooner.
-constexpr duration patience = std::chrono::seconds{5};
+constexpr duration report_delay = std::chrono::seconds{5};
 
 std::string names_of(const role_base& self, const std::set<node_id>& nodes) {
   std::string names;
@@ -34,7 +34,7 @@ void judge(const role_base& self, lost_disks& lost) {
     return;
   }
   if (!lost.since) lost.since = self.now();
-  if (!lost.why.empty() || self.now() - *lost.since < patience) return;
+  if (!lost.why.empty() || self.now() - *lost.since < report_delay) return;
   lost.why = text_of(self, lost.nodes);
   self.node().ports.log->write(self.group().of_common(), lost.why);
 }

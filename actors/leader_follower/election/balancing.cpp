@@ -61,8 +61,8 @@ namespace us::lead_balancing {
 
 namespace {
 
-constexpr int patience_timeouts = 10;  // of elections
-constexpr int patience_timeouts_max = 640;
+constexpr int backoff_timeouts_min = 10;  // of elections
+constexpr int backoff_timeouts_max = 640;
 constexpr std::uint32_t steps = 64;
 
 duration timeout(const role_base& self) {
@@ -77,9 +77,9 @@ bool fit(leader_actor* self, node_id node) {
 }
 
 /// Partitions that wait for the same node do not move at once.
-duration patience(leader_actor* self, const balance& now) {
+duration transfer_delay(leader_actor* self, const balance& now) {
   const auto step = self->group().partition.index % steps;
-  return now.patience + step * duration{self->node().timing.leader_heartbeat};
+  return now.backoff + step * duration{self->node().timing.leader_heartbeat};
 }
 
 }  // namespace
@@ -102,11 +102,11 @@ void look_after(leader_actor* self) {
       fit(self, own))
     wanted = own;
   auto& b = s.balance;
-  if (b.wanted != wanted) b = {wanted, self->now(), patience_timeouts * timeout(*self)};
+  if (b.wanted != wanted) b = {wanted, self->now(), backoff_timeouts_min * timeout(*self)};
   if (wanted.none() || wanted == own) return;
-  if (self->now() - b.since < patience(self, b)) return;
+  if (self->now() - b.since < transfer_delay(self, b)) return;
   b.since = self->now();
-  b.patience = std::min(2 * b.patience, patience_timeouts_max * timeout(*self));
+  b.backoff = std::min(2 * b.backoff, backoff_timeouts_max * timeout(*self));
   (void)handing::to_node(self, wanted, false);  // it says itself why not
 }
 

@@ -56,7 +56,7 @@ bool outranked(node_id own, const std::vector<node_id>& voters,
 struct balance {
   node_id wanted;     ///< it has been fit to lead
   time_point since;   ///< since then, or since it was asked the last time
-  duration patience;  ///< until it is asked
+  duration backoff;  ///< until it is asked
 };
 
 namespace lead_balancing {

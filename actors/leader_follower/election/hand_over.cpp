@@ -52,15 +52,15 @@ void ask_one(leader_actor* self) {
 /// LeadNow may have been lost, or the one that was asked is gone.
 void ask_again(leader_actor* self) {
   auto& h = *self->state.handing_over;
-  const duration patience = self->node().timing.election_timeout_min;
+  const duration timeout = self->node().timing.election_timeout_min;
   const auto* f = self->state.find(h.successor);
-  if (f != nullptr && self->now() - f->heard < patience / 2) return tell(self, h);
+  if (f != nullptr && self->now() - f->heard < timeout / 2) return tell(self, h);
   h.successor = {};
   ask_one(self);
 }
 
-void begin(leader_actor* self, node_id wanted, duration patience, bool chosen = false) {
-  self->state.handing_over = hand_over{wanted, self->now() + patience, {}, chosen};
+void begin(leader_actor* self, node_id wanted, duration timeout, bool chosen = false) {
+  self->state.handing_over = hand_over{wanted, self->now() + timeout, {}, chosen};
   gathering::send_all(self);
   committing::schedule_end_of_turn(self);  // what a busy disk keeps open must be in the log
   ask_one(self);

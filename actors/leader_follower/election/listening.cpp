@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 void watch_timer(follower_actor* self);
 
 /// A leader that was silent for less is there.
-duration patience(follower_actor* self) {
+duration leader_timeout(follower_actor* self) {
   return self->node().timing.election_timeout_min;
 }
 
@@ -46,7 +46,7 @@ void timer_fired(follower_actor* self, time_point due) {
     s.deadline = now + self->election_timeout();
     return watch_timer(self);
   }
-  if (const auto at_work = lived(self); at_work > s.heard && now - at_work < patience(self)) {
+  if (const auto at_work = lived(self); at_work > s.heard && now - at_work < leader_timeout(self)) {
     probe(rare::leader_at_work);
     s.deadline = at_work + self->election_timeout();
   }
@@ -95,7 +95,7 @@ bool hears_leader(follower_actor* self, node_id asker) {
   if (self->leader().none() || s.leader_suspected) return false;
   if (s.rests && !mutant(bug::resting_grants_pre_vote))
     return asker != self->leader() || mutant(bug::resting_refuses_former_leader);
-  return self->now() - lived(self) < patience(self);
+  return self->now() - lived(self) < leader_timeout(self);
 }
 
 /// A learner, and who is no member, gives its vote to whoever asks: it may not know yet that it is

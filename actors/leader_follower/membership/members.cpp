@@ -39,9 +39,9 @@ change_situation situation(leader_actor* self, const asked_change& asked) {
   if (const auto at = listed.find(named); at != listed.end()) now.listed_at = at->second;
   for (const auto& [node, priority] : self->group().priorities)
     if (priority == 0) now.never_lead.push_back(node);
-  const duration patience = 2 * self->node().timing.election_timeout_min;
+  const duration timeout = 2 * self->node().timing.election_timeout_min;
   for (const auto& f : s.followers)
-    now.others.push_back({f.node, self->now() - f.heard <= patience && f.round >= asked.round,
+    now.others.push_back({f.node, self->now() - f.heard <= timeout && f.round >= asked.round,
                           f.recovering, f.sync.lag(f.heard, self->now())});
   return now;
 }

@@ -148,8 +148,8 @@ void expire(role_base* self, waiting_reads& reads) {
 
 /// One question for all that wait, unless what is known or asked already will do.
 void ask_if_needed(role_base* self, waiting_reads& reads) {
-  const duration patience = 2 * self->node().timing.leader_heartbeat;
-  if (reads.asked_nonce != 0 && self->now() - reads.asked > patience) reads.asked_nonce = 0;
+  const duration timeout = 2 * self->node().timing.leader_heartbeat;
+  if (reads.asked_nonce != 0 && self->now() - reads.asked > timeout) reads.asked_nonce = 0;
   const auto leader = self->leader();
   if (leader.none() || leader == self->node().id || reads.asked_nonce != 0) return;
   const auto newest = self->store().fresh.newest();

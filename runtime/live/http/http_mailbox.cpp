@@ -16,7 +16,7 @@ void http_connection::answer(const http_response& response) {
   out = http_text(response, !reader.head_only());
   body_size = 0;
   now = phase::answering;
-  deadline = steady_clock::now() + progress_patience;
+  deadline = steady_clock::now() + progress_timeout;
 }
 
 owned_socket http_mailbox::make_bell() {
@@ -91,8 +91,8 @@ void http_reply::give(http_response response) const {
   });
 }
 
-void http_reply::otherwise(milliseconds patience, http_response instead) const {
-  const auto until = steady_clock::now() + patience;
+void http_reply::otherwise(milliseconds timeout, http_response instead) const {
+  const auto until = steady_clock::now() + timeout;
   state_->mailbox->post(state_->connection,
                         [until, instead = std::move(instead)](http_connection& c) {
                           if (c.now != http_connection::phase::waiting) return;

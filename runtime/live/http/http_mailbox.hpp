@@ -27,7 +27,7 @@ struct http_connection {
   /// would reset the connection, and the reset overtakes the answer.
   enum class phase { reading, waiting, answering, closing, over };
   /// For what the client must do next: send or take some bytes.
-  static constexpr std::chrono::milliseconds progress_patience{5000};
+  static constexpr std::chrono::milliseconds progress_timeout{5000};
 
   owned_socket socket;
   std::chrono::steady_clock::time_point deadline;

@@ -36,7 +36,7 @@ class http_loop {
   /// Until `ending`, and then until what was being answered is.
   void run(const std::atomic<bool>& ending) {
     while (!ending) turn(true);
-    const auto last = steady_clock::now() + ending_patience;
+    const auto last = steady_clock::now() + shutdown_timeout;
     std::erase_if(connections_, [](const auto& each) { return each.second.now == phase::reading; });
     while (!idle() && steady_clock::now() < last) turn(false);
   }
@@ -46,10 +46,10 @@ class http_loop {
   static constexpr std::size_t connections_max = 1024;
   static constexpr std::size_t held_max = 128u << 20;
   static constexpr std::size_t waiting_max = 512;
-  static constexpr milliseconds head_patience{10'000};
+  static constexpr milliseconds header_timeout{10'000};
   static constexpr milliseconds accept_pause{100};
   static constexpr milliseconds turn_max{1000};
-  static constexpr milliseconds ending_patience{1000};
+  static constexpr milliseconds shutdown_timeout{1000};
   static constexpr std::size_t piece_size = 64u << 10;
 
   void turn(bool accepting) {
@@ -96,7 +96,7 @@ class http_loop {
       }
       auto& c = connections_[++last_id_];
       c.socket = std::move(taken);
-      c.deadline = now_ + head_patience;
+      c.deadline = now_ + header_timeout;
     }
   }
 
@@ -126,7 +126,7 @@ class http_loop {
       constexpr std::string_view invitation = "HTTP/1.1 100 Continue\r\n\r\n";
       (void)::send(c.socket.get(), invitation.data(), invitation.size(), MSG_NOSIGNAL);
     }
-    if (c.reader.body_size() > 0) c.deadline = now_ + http_connection::progress_patience;
+    if (c.reader.body_size() > 0) c.deadline = now_ + http_connection::progress_timeout;
   }
 
   void ask(std::uint64_t id, http_connection& c) {
@@ -168,7 +168,7 @@ class http_loop {
     if (count < 0 && errno != EAGAIN && errno != EINTR) c.now = phase::over;
     if (count <= 0) return;
     c.sent += static_cast<std::size_t>(count);
-    c.deadline = now_ + http_connection::progress_patience;
+    c.deadline = now_ + http_connection::progress_timeout;
     if (c.sent < c.out.size()) return;
     c.out = {};
     c.now = phase::closing;

@@ -38,7 +38,7 @@ class http_reply {
   void give(http_response response) const;
   /// What is answered when nobody has given an answer within `patience`, or when the last copy of
   /// this is gone. The newest counts; without one it is status 500.
-  void otherwise(std::chrono::milliseconds patience, http_response instead) const;
+  void otherwise(std::chrono::milliseconds timeout, http_response instead) const;
   /// Has the server's working thread run `job`, after those that came before. What it throws
   /// becomes status 500.
   void work(std::function<void()> job) const;

@@ -75,7 +75,7 @@ struct live_prober::impl {
     return true;
   }
 
-  int patience_ms() const {
+  int poll_timeout_ms() const {
     auto first = time_of::max();
     for (const auto& each : running)
       if (each.from.receiver) first = std::min(first, each.from.deadline);
@@ -89,7 +89,7 @@ struct live_prober::impl {
     watched.assign(1, {wake.get(), POLLIN, 0});
     for (const auto& each : running)
       watched.push_back({each.job->descriptor(), each.job->events(), 0});
-    if (::poll(watched.data(), watched.size(), patience_ms()) < 0)
+    if (::poll(watched.data(), watched.size(), poll_timeout_ms()) < 0)
       for (auto& each : watched) each.revents = 0;
   }
 

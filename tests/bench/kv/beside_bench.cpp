@@ -35,7 +35,7 @@ using us::test::process_cluster;
 using us::test::redis_client;
 using timer = std::chrono::steady_clock;
 
-constexpr int patience_ms = 60'000;
+constexpr int wait_timeout_ms = 60'000;
 
 /// What runs beside the load until it is told to stop.
 class disturbance {
@@ -57,7 +57,7 @@ std::string encoded(const std::vector<std::string>& command) {
 class command_a_second final : public disturbance {
  public:
   command_a_second(std::uint16_t port, const std::vector<std::string>& command)
-      : client_(port, patience_ms), command_(encoded(command)) {}
+      : client_(port, wait_timeout_ms), command_(encoded(command)) {}
   void run(const std::atomic<bool>& stop) override {
     for (auto next = timer::now() + 500ms; !stop; next += 1s) {
       std::this_thread::sleep_until(next);
@@ -151,7 +151,7 @@ struct choices {
 /// So many keys; `end_s`: they end after that, unless it is 0.
 void fill(std::uint16_t port, std::size_t keys, int end_s) {
   constexpr std::size_t at_once = 2000;
-  redis_client client{port, patience_ms};
+  redis_client client{port, wait_timeout_ms};
   for (std::size_t i = 0; i < keys;) {
     std::size_t sent = 0;
     for (; sent < at_once && i < keys; ++sent, ++i) {
@@ -248,7 +248,7 @@ class violators final : public disturbance {
     for (std::size_t i = 0; i < count_; ++i)
       all.emplace_back([&] {
         while (!stop) {
-          redis_client one{port_, patience_ms};
+          redis_client one{port_, wait_timeout_ms};
           (void)one.run({std::string(1, 'x')});
           lines += one.connected();
           (void)one.run({"POST"});  // the connection is closed for it
@@ -282,7 +282,7 @@ void prepare(const process_cluster& cluster, const std::string& leader, const ch
   if (chosen.what == "keys") fill(port, chosen.size, 0);
   if (chosen.what != "scan") return;
   fill(port, chosen.size, 30);
-  redis_client client{port, patience_ms};
+  redis_client client{port, wait_timeout_ms};
   while (client.run({"DBSIZE"}).text != "0") std::this_thread::sleep_for(100ms);
 }
 

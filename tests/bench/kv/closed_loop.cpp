@@ -99,8 +99,8 @@ class load {
       }
     std::array<epoll_event, 64> events;
     while ((under_way_ > 0 || !due_.empty()) && clock::now() < until_ + std::chrono::seconds{5}) {
-      const auto patience = send_due();
-      const int n = ::epoll_pwait2(epoll_, events.data(), events.size(), &patience, nullptr);
+      const auto wait_timeout = send_due();
+      const int n = ::epoll_pwait2(epoll_, events.data(), events.size(), &wait_timeout, nullptr);
       for (int i = 0; i < n; ++i)
         receive(connections_[events[static_cast<std::size_t>(i)].data.u64]);
     }

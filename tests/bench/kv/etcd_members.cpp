@@ -47,8 +47,8 @@ std::string etcd_client::post(const std::string& path, const std::string& body) 
     at.sin_port = htons(port_);
     const int on = 1;
     ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    const timeval patience{0, 300'000};  // what went to a dead leader is never answered
-    ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    const timeval wait_timeout{0, 300'000};  // what went to a dead leader is never answered
+    ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &wait_timeout, sizeof wait_timeout);
     if (::connect(fd_, reinterpret_cast<sockaddr*>(&at), sizeof at) != 0) {
       ::close(std::exchange(fd_, -1));
       return {};

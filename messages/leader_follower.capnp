@@ -110,10 +110,10 @@ struct StandingQuery {       # from a replica on an empty directory: does the gr
 struct StandingReply {
   kind @0 :UInt8;            # 1 fresh, 2 recovering, 3 member
   disk @1 :UInt64;
-  founders @2 :List(Founder);
+  initialMembers @2 :List(InitialMember);
   asker @3 :UInt64;          # the directory that asked: an answer to a former one counts for nothing
 
-  struct Founder {
+  struct InitialMember {
     node @0 :UInt64;
     disk @1 :UInt64;
   }

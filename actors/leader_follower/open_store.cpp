@@ -232,7 +232,7 @@ class first_look {
   result<std::unique_ptr<replica_store>> begin(std::unique_ptr<replica_store> store, bool empty) {
     us::standing first{.kind = empty ? standing_kind::fresh : standing_kind::member,
                        .disk = new_number(),
-                       .founders = {},
+                       .initial_members = {},
                        .boot = boot_};
     if (mutant(bug::votes_after_disk_loss)) first.kind = standing_kind::member;
     if (older_) go_back(first);
@@ -244,7 +244,7 @@ class first_look {
   result<std::unique_ptr<replica_store>> rebuild(const std::string& why, bool set_aside) {
     probe(rare::data_damaged);
     us::standing next{
-        .kind = standing_kind::recovering, .disk = new_number(), .founders = {}, .boot = boot_};
+        .kind = standing_kind::recovering, .disk = new_number(), .initial_members = {}, .boot = boot_};
     if (boot_ != 0) limits_.log.left = unsynced_tail::lost;
     if (auto stored = store_standing(*with_.disk, path_, next); !stored) return stored.error();
     with_.log->write(

@@ -18,7 +18,7 @@ namespace us {
 
 std::string_view name_of(role r) {
   switch (r) {
-    case role::newcomer: return "newcomer";
+    case role::bootstrap: return "newcomer";
     case role::follower: return "follower";
     case role::candidate: return "candidate";
     case role::leader: return "leader";
@@ -31,17 +31,17 @@ namespace {
 constexpr int slow_votes = 4;  ///< times of a vote's way to the disk that an election is given
 
 /// Who began the group: as was written down then; else whom the configuration file names.
-configuration founders_of(const node_context& node, const group& of, const standing& own) {
+configuration initial_configuration(const node_context& node, const group& of, const standing& own) {
   std::vector<group_member> members;
   const auto add = [&](node_id who) {
     const bool witness = std::ranges::find(of.witnesses, who) != of.witnesses.end();
     members.push_back(
         {who, node.name_of(who), {}, witness ? member_kind::witness : member_kind::voter});
   };
-  if (own.founders.empty())
+  if (own.initial_members.empty())
     for (const auto& member : node.members) add(member.id);
   else
-    for (const auto& each : own.founders) add(each.node);
+    for (const auto& each : own.initial_members) add(each.node);
   return {{}, std::move(members)};
 }
 
@@ -67,7 +67,7 @@ role_base::role_base(caf::actor_config& config, role_start start, role what)
       group_(start_.group),
       store_(std::move(*start_.store)) {
   ensure(store_ != nullptr);
-  store_->members.begin_with(founders_of(node(), *group_, store_->standing));
+  store_->members.begin_with(initial_configuration(node(), *group_, store_->standing));
   speak_as(group_->replica);
   learn_members();
   show(*this);

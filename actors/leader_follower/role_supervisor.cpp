@@ -4,7 +4,7 @@
 #include "actors/leader_follower/candidate.hpp"
 #include "actors/leader_follower/follower.hpp"
 #include "actors/leader_follower/leader.hpp"
-#include "actors/leader_follower/membership/newcomer.hpp"
+#include "actors/leader_follower/membership/bootstrap.hpp"
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/ensure.hpp"
@@ -96,7 +96,7 @@ void role_supervisor::opened(result<std::unique_ptr<replica_store>> store) {
   // A restart forgets the lease promise, and whether there was one: assume the longest.
   if (!fresh && !mutant(bug::promise_forgotten_at_start))
     (*store)->promised_until = now() + node().timing.election_timeout_min;
-  start(fresh ? role::newcomer : role::follower,
+  start(fresh ? role::bootstrap : role::follower,
         std::make_shared<std::unique_ptr<replica_store>>(std::move(*store)), "the node started",
         false);
 }
@@ -108,7 +108,7 @@ void role_supervisor::start(role next, store_box store, std::string why, bool tr
       severity::info, "role_started",
       {{"service", group_->name}, {"role", to_string(next)}, {"why", with.why}});
   switch (next) {
-    case role::newcomer: role_ = system().spawn<newcomer_actor>(std::move(with), newcomer); break;
+    case role::bootstrap: role_ = system().spawn<bootstrap_actor>(std::move(with), bootstrap); break;
     case role::follower: role_ = system().spawn<follower_actor>(std::move(with), follower); break;
     case role::candidate:
       role_ = system().spawn<candidate_actor>(std::move(with), candidate);

@@ -22,7 +22,7 @@
 
 namespace us {
 
-enum class role : unsigned char { newcomer, follower, candidate, leader };
+enum class role : unsigned char { bootstrap, follower, candidate, leader };
 std::string_view name_of(role r);
 inline std::string to_string(role r) {
   return std::string{name_of(r)};
@@ -32,7 +32,7 @@ inline std::string to_string(role r) {
 /// opened anew and begins as follower.
 constexpr bool legal(role from, role to) {
   switch (from) {
-    case role::newcomer: return to == role::follower;
+    case role::bootstrap: return to == role::follower;
     case role::follower: return to == role::candidate;
     case role::candidate: return to == role::leader || to == role::follower;
     case role::leader: return to == role::follower;

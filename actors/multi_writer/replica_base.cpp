@@ -185,7 +185,7 @@ void replica_base::wake(bool asked) {
 }
 
 void replica_base::begin_if_possible() {
-  if (phase_ != phase::catching_up || founding_ || !store_->records_on_disk()) return;
+  if (phase_ != phase::catching_up || bootstrapping_ || !store_->records_on_disk()) return;
   const auto others = exchange_->judge();
   if (!may_begin(others, now() - since_)) return;
   if (store_->begun()) return begin();
@@ -213,9 +213,9 @@ void replica_base::found(const exchange::standing& others) {
                                 " is new or was lost. What only these had is gone, also answered "
                                 "writes; the service goes on with what the others have");
   }
-  founding_ = true;
+  bootstrapping_ = true;
   store_->begin(node().id, [this] {
-    founding_ = false;
+    bootstrapping_ = false;
     begin_if_possible();
   });
 }

@@ -159,7 +159,7 @@ class replica_base : public node_actor, private inspected {
   std::string waits_;   ///< why_waiting(), as people were told
   bool turn_ends_ = false;
   bool keeps_up_ = false;  ///< upkeep has begun
-  bool founding_ = false;  ///< its directory is being told that it has begun
+  bool bootstrapping_ = false;  ///< its directory is being told that it has begun
   bool copying_ = false;   ///< all records into the log
   bool full_ = false;      ///< its disk is, as it has said
 };

@@ -237,7 +237,7 @@ class OlderFollower : public Follower {
  protected:
   OlderFollower()
       : Follower(
-            {}, {.kind = standing_kind::recovering, .disk = 7, .founders = {}, .went_back = true}) {
+            {}, {.kind = standing_kind::recovering, .disk = 7, .initial_members = {}, .went_back = true}) {
   }
 };
 

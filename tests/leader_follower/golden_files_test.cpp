@@ -129,7 +129,7 @@ TEST_F(GoldenFiles, HoldTheStanding) {
   auto own = load_standing(*disk_, "kv/standing");
   ASSERT_TRUE(own) << own.error().text;
   EXPECT_EQ(own->disk, 0xd15cu);
-  EXPECT_EQ(own->founders, (std::vector<founder>{{{1}, 0xd15c}, {{2}, 0xd25c}}));
+  EXPECT_EQ(own->initial_members, (std::vector<initial_member>{{{1}, 0xd15c}, {{2}, 0xd25c}}));
   EXPECT_EQ(own->kind, standing_kind::recovering);
   EXPECT_TRUE(own->keeps_votes);
   EXPECT_FALSE(own->witness);
@@ -250,7 +250,7 @@ TEST(GoldenFilesGenerator, DISABLED_Regenerate) {
   ASSERT_TRUE(store_standing(**disk, "kv/standing",
                              {.kind = standing_kind::recovering,
                               .disk = 0xd15c,
-                              .founders = {{{1}, 0xd15c}, {{2}, 0xd25c}},
+                              .initial_members = {{{1}, 0xd15c}, {{2}, 0xd25c}},
                               .keeps_votes = true}));
   loss_writer journal{*disk, "kv/losses", loss_file_kind::losses, 1 << 20};
   const std::vector<std::string> entries{encode(sample_loss())};

@@ -20,7 +20,7 @@ class StandingFile : public testing::Test {
 
   sim::disk_image image_{sim::random_stream{1}};
   std::shared_ptr<disk> disk_ = sim::make_disk_port(std::make_shared<sim::disk_access>(image_));
-  const standing own_{.kind = standing_kind::member, .disk = 7, .founders = {{{1}, 7}, {{2}, 8}}};
+  const standing own_{.kind = standing_kind::member, .disk = 7, .initial_members = {{{1}, 7}, {{2}, 8}}};
 };
 
 TEST_F(StandingFile, ComesBackAsItWasStored) {
@@ -29,7 +29,7 @@ TEST_F(StandingFile, ComesBackAsItWasStored) {
   ASSERT_TRUE(found) << found.error().text;
   EXPECT_EQ(found->kind, standing_kind::member);
   EXPECT_EQ(found->disk, 7u);
-  EXPECT_EQ(found->founders, own_.founders);
+  EXPECT_EQ(found->initial_members, own_.initial_members);
 }
 
 TEST_F(StandingFile, OfANewerFormatIsRefused) {

@@ -93,36 +93,36 @@ TEST(Standing, IsWhatWasStored) {
     EXPECT_TRUE(store_standing(*disk, "standing", stored));
     auto found = load_standing(*disk, "standing");
     return found && found->kind == stored.kind && found->disk == stored.disk &&
-           found->founders == stored.founders && found->keeps_votes == stored.keeps_votes &&
+           found->initial_members == stored.initial_members && found->keeps_votes == stored.keeps_votes &&
            found->boot == stored.boot && found->witness == stored.witness;
   };
   const auto member = standing_kind::member;
   const auto recovering = standing_kind::recovering;
-  EXPECT_TRUE(round_trips({.kind = member, .disk = 7, .founders = {{a, 7}, {b, 8}}}));
-  EXPECT_TRUE(round_trips({.kind = member, .disk = 7, .founders = {{a, 7}}, .boot = 9}));
-  EXPECT_TRUE(round_trips({.kind = member, .disk = 3, .founders = {}, .witness = true}));
-  EXPECT_TRUE(round_trips({.kind = recovering, .disk = 3, .founders = {}, .keeps_votes = true}));
+  EXPECT_TRUE(round_trips({.kind = member, .disk = 7, .initial_members = {{a, 7}, {b, 8}}}));
+  EXPECT_TRUE(round_trips({.kind = member, .disk = 7, .initial_members = {{a, 7}}, .boot = 9}));
+  EXPECT_TRUE(round_trips({.kind = member, .disk = 3, .initial_members = {}, .witness = true}));
+  EXPECT_TRUE(round_trips({.kind = recovering, .disk = 3, .initial_members = {}, .keeps_votes = true}));
 }
 
 const standing fresh{standing_kind::fresh, 10, {}};
 
 TEST(Founding, NeedsTheAnswerOfEveryMember) {
-  EXPECT_EQ(judge_founding(a, fresh, {}, 3), founding::waits);
-  EXPECT_EQ(judge_founding(a, fresh, {{b, fresh}}, 3), founding::waits);
-  EXPECT_EQ(judge_founding(a, fresh, {{b, fresh}, {c, fresh}}, 3), founding::founds);
-  EXPECT_EQ(judge_founding(a, fresh, {}, 1), founding::founds);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {}, 3), bootstrap_decision::waits);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, fresh}}, 3), bootstrap_decision::waits);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, fresh}, {c, fresh}}, 3), bootstrap_decision::founds);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {}, 1), bootstrap_decision::founds);
 }
 
 TEST(Founding, IsJoinedByWhoWasCountedWithThisDirectory) {
   const standing member{standing_kind::member, 20, {{a, 10}, {b, 20}, {c, 30}}};
-  EXPECT_EQ(judge_founding(a, fresh, {{b, member}}, 3), founding::joins);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, member}}, 3), bootstrap_decision::joins);
 }
 
 TEST(Founding, IsNoMatterForWhoLostItsDisk) {
   const standing member{standing_kind::member, 20, {{a, 9}, {b, 20}, {c, 30}}};
-  EXPECT_EQ(judge_founding(a, fresh, {{b, member}, {c, fresh}}, 3), founding::recovers);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, member}, {c, fresh}}, 3), bootstrap_decision::recovers);
   const standing lost{standing_kind::recovering, 20, {}};
-  EXPECT_EQ(judge_founding(a, fresh, {{b, lost}}, 3), founding::recovers);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, lost}}, 3), bootstrap_decision::recovers);
 }
 
 // Those who confirm and any majority that counts the lost one overlap.

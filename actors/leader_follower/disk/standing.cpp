@@ -26,8 +26,8 @@ constexpr std::uint32_t overruled_flag = 8;
 constexpr std::uint32_t made_bits = ~std::uint32_t{15};  // of made_of(), which shows copies
 constexpr std::size_t fixed_bytes = 28;
 constexpr std::size_t boot_and_flags_bytes = 12;
-constexpr std::size_t founder_bytes = 16;
-constexpr std::size_t founders_max = 4096;
+constexpr std::size_t initial_member_bytes = 16;
+constexpr std::size_t initial_members_max = 4096;
 
 std::string encode(const standing& what, std::uint32_t made) {
   std::string bytes;
@@ -35,8 +35,8 @@ std::string encode(const standing& what, std::uint32_t made) {
   put_u32(bytes, standing_format_version);
   put_u32(bytes, static_cast<std::uint32_t>(what.kind));
   put_u64(bytes, what.disk);
-  put_u32(bytes, static_cast<std::uint32_t>(what.founders.size()));
-  for (const auto& f : what.founders) {
+  put_u32(bytes, static_cast<std::uint32_t>(what.initial_members.size()));
+  for (const auto& f : what.initial_members) {
     put_u64(bytes, f.node.value);
     put_u64(bytes, f.disk);
   }
@@ -57,15 +57,15 @@ result<standing> decode(std::string_view bytes, std::uint32_t made, const std::s
     return newer_format(path, "written in format", version, standing_format_version);
   const std::size_t count = get_u32(bytes.data() + 24);
   const auto kind = get_u32(bytes.data() + 12);
-  const auto founders_end = fixed_bytes + count * founder_bytes;
+  const auto founders_end = fixed_bytes + count * initial_member_bytes;
   const auto length = founders_end + boot_and_flags_bytes;
-  if (count > founders_max || bytes.size() != length + 8 || kind < 1 || kind > 3 ||
+  if (count > initial_members_max || bytes.size() != length + 8 || kind < 1 || kind > 3 ||
       XXH3_64bits(bytes.data(), length) != get_u64(bytes.data() + length))
     return damaged;
   standing found{static_cast<standing_kind>(kind), get_u64(bytes.data() + 16), {}};
   for (std::size_t i = 0; i < count; ++i) {
-    const auto* at = bytes.data() + fixed_bytes + i * founder_bytes;
-    found.founders.push_back({{get_u64(at)}, get_u64(at + 8)});
+    const auto* at = bytes.data() + fixed_bytes + i * initial_member_bytes;
+    found.initial_members.push_back({{get_u64(at)}, get_u64(at + 8)});
   }
   const auto flags = get_u32(bytes.data() + founders_end + 8);
   found.boot = get_u64(bytes.data() + founders_end);
@@ -82,7 +82,7 @@ result<standing> decode(std::string_view bytes, std::uint32_t made, const std::s
 result<standing> load_standing(disk& where, const std::string& path) {
   auto opened = where.open(path, open_mode::read);
   if (!opened) return opened.error();
-  std::string bytes(fixed_bytes + founders_max * founder_bytes + boot_and_flags_bytes + 9, '\0');
+  std::string bytes(fixed_bytes + initial_members_max * initial_member_bytes + boot_and_flags_bytes + 9, '\0');
   auto got = (*opened)->read_at(0, std::as_writable_bytes(std::span{bytes}));
   if (!got) return got.error();
   return decode(std::string_view{bytes}.substr(0, *got), made_of(**opened) & made_bits, path);
@@ -97,7 +97,7 @@ std::optional<standing> read_standing(message::StandingReply::Reader reply) {
   const auto kind = reply.getKind();
   if (kind < 1 || kind > 3) return std::nullopt;
   standing found{static_cast<standing_kind>(kind), reply.getDisk(), {}};
-  for (auto f : reply.getFounders()) found.founders.push_back({{f.getNode()}, f.getDisk()});
+  for (auto f : reply.getInitialMembers()) found.initial_members.push_back({{f.getNode()}, f.getDisk()});
   return found;
 }
 
@@ -109,10 +109,10 @@ typed_handler answer_standing(role_base* self) {
       reply.setAsker(query.getDisk());
       reply.setKind(static_cast<std::uint8_t>(own.kind));
       reply.setDisk(own.disk);
-      auto list = reply.initFounders(static_cast<unsigned>(own.founders.size()));
+      auto list = reply.initInitialMembers(static_cast<unsigned>(own.initial_members.size()));
       for (unsigned i = 0; i < list.size(); ++i) {
-        list[i].setNode(own.founders[i].node.value);
-        list[i].setDisk(own.founders[i].disk);
+        list[i].setNode(own.initial_members[i].node.value);
+        list[i].setDisk(own.initial_members[i].disk);
       }
     });
   });
@@ -139,24 +139,24 @@ void store_standing_durably(role_base* self, standing next, std::function<void()
 
 namespace rules {
 
-std::vector<founder> founders_with(node_id self, const standing& own,
+std::vector<initial_member> find_initial_members(node_id self, const standing& own,
                                    const std::map<node_id, standing>& answers) {
-  const founder me{self, own.disk};
+  const initial_member me{self, own.disk};
   for (const auto& [node, answer] : answers) {
-    const auto& all = answer.founders;
+    const auto& all = answer.initial_members;
     if (answer.votes() && std::find(all.begin(), all.end(), me) != all.end()) return all;
   }
   return {};
 }
 
-founding judge_founding(node_id self, const standing& own,
+bootstrap_decision decide_bootstrap(node_id self, const standing& own,
                         const std::map<node_id, standing>& answers, std::size_t members) {
-  if (!founders_with(self, own, answers).empty()) return founding::joins;
+  if (!find_initial_members(self, own, answers).empty()) return bootstrap_decision::joins;
   const bool exists = std::any_of(answers.begin(), answers.end(), [](const auto& each) {
     return each.second.kind != standing_kind::fresh;
   });
-  if (exists) return mutant(bug::votes_after_disk_loss) ? founding::founds : founding::recovers;
-  return answers.size() + 1 >= members ? founding::founds : founding::waits;
+  if (exists) return mutant(bug::votes_after_disk_loss) ? bootstrap_decision::founds : bootstrap_decision::recovers;
+  return answers.size() + 1 >= members ? bootstrap_decision::founds : bootstrap_decision::waits;
 }
 
 }  // namespace rules

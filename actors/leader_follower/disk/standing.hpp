@@ -43,16 +43,16 @@ namespace us {
 
 enum class standing_kind : std::uint8_t { fresh = 1, recovering = 2, member = 3 };
 
-struct founder {
+struct initial_member {
   node_id node;
   std::uint64_t disk = 0;
-  friend constexpr auto operator<=>(const founder&, const founder&) = default;
+  friend constexpr auto operator<=>(const initial_member&, const initial_member&) = default;
 };
 
 struct standing {
   standing_kind kind = standing_kind::member;
   std::uint64_t disk = 0;         ///< the directory's own number; 0: unknown (tests)
-  std::vector<founder> founders;  ///< of the group, when this replica founded it
+  std::vector<initial_member> initial_members;  ///< of the group, when this replica founded it
   bool keeps_votes = false;       ///< recovering: only entries may be forgotten
   bool went_back = false;         ///< recovering: it is as it was once, votes may be forgotten too
   std::uint64_t boot = 0;         ///< disk::boot() while what was told may not be synced; 0: it is
@@ -92,18 +92,18 @@ std::optional<standing> read_standing(message::StandingReply::Reader reply);
 
 namespace rules {
 
-enum class founding : unsigned char {
+enum class bootstrap_decision : unsigned char {
   waits,   ///< not all members have answered
   founds,  ///< all are fresh
   joins,   ///< another founded the group with this very directory
   recovers,
 };
 /// `answers` of the other members, the newest of each.
-founding judge_founding(node_id self, const standing& own,
+bootstrap_decision decide_bootstrap(node_id self, const standing& own,
                         const std::map<node_id, standing>& answers, std::size_t members);
 
 /// The founders that another one has noted, this very directory among them; empty: none has.
-std::vector<founder> founders_with(node_id self, const standing& own,
+std::vector<initial_member> find_initial_members(node_id self, const standing& own,
                                    const std::map<node_id, standing>& answers);
 
 /// How many voters that are not recovering, the leader among them, must confirm a leadership so

@@ -132,8 +132,8 @@ std::string to_string(const configuration& what) {
   return text;
 }
 
-void membership::begin_with(configuration founders) {
-  if (known_.front().index().none()) known_.front() = std::move(founders);
+void membership::begin_with(configuration initial) {
+  if (known_.front().index().none()) known_.front() = std::move(initial);
 }
 
 const configuration& membership::at(log_index index) const {

@@ -76,7 +76,7 @@ std::string to_string(const configuration& what);
 class membership {
  public:
   /// In force until the log or a snapshot has one.
-  void begin_with(configuration founders);
+  void begin_with(configuration initial);
   const configuration& now() const { return known_.back(); }
   /// The one in force at that entry, which is not before the newest committed one.
   const configuration& at(log_index index) const;

@@ -1,4 +1,4 @@
-#include "actors/leader_follower/membership/newcomer.hpp"
+#include "actors/leader_follower/membership/bootstrap.hpp"
 
 #include "actors/leader_follower/election/vote_messages.hpp"
 #include "actors/leader_follower/requests/reading.hpp"
@@ -17,7 +17,7 @@ constexpr duration complain_after = 3s;
 
 /// Why the group does not begin. Either it is new, or all its disks are missing, which looks the
 /// same from here.
-std::string why_waiting(newcomer_actor* self) {
+std::string why_waiting(bootstrap_actor* self) {
   std::vector<std::string> missing;
   for (const auto& member : self->node().members)
     if (member.id != self->node().id && !self->state.answers.contains(member.id))
@@ -26,32 +26,32 @@ std::string why_waiting(newcomer_actor* self) {
 }
 
 /// All members find the same: the first of them tells people.
-void report_founding(newcomer_actor* self) {
+void report_bootstrap(bootstrap_actor* self) {
   const auto& node = self->node();
   node.ports.log->write(
       node.members.front().id == node.id ? self->group().of_common() : severity::info,
       begins_empty_text(self->group().service.name()));
 }
 
-void become(newcomer_actor* self, standing_kind kind, std::vector<founder> founders) {
+void become(bootstrap_actor* self, standing_kind kind, std::vector<initial_member> initial_members) {
   self->state.decided = true;
   auto next = self->store().standing;
   next.kind = kind;
-  next.founders = std::move(founders);
+  next.initial_members = std::move(initial_members);
   store_standing_durably(self, std::move(next), [self, kind] {
     self->retire(role::follower, kind == standing_kind::member ? "the group is founded"
                                                                : "the group exists already");
   });
 }
 
-void decide(newcomer_actor* self) {
+void decide(bootstrap_actor* self) {
   auto& s = self->state;
   if (s.decided || self->ending()) return;
   const auto& own = self->store().standing;
-  std::vector<founder> founders;
-  switch (rules::judge_founding(self->node().id, own, s.answers, self->node().members.size())) {
-    case rules::founding::waits: return;
-    case rules::founding::recovers:
+  std::vector<initial_member> initial_members;
+  switch (rules::decide_bootstrap(self->node().id, own, s.answers, self->node().members.size())) {
+    case rules::bootstrap_decision::waits: return;
+    case rules::bootstrap_decision::recovers:
       probe(rare::disk_lost);
       self->node().ports.log->write(self->group().of_common(),
                                     self->node().name +
@@ -59,20 +59,20 @@ void decide(newcomer_actor* self) {
                                         "it votes for nobody until it "
                                         "has caught up. If it is new, add it with `members add`");
       return become(self, standing_kind::recovering, {});
-    case rules::founding::founds:
+    case rules::bootstrap_decision::founds:
       if (self->group().existing) return;
-      report_founding(self);
-      founders.push_back({self->node().id, own.disk});
-      for (const auto& [node, answer] : s.answers) founders.push_back({node, answer.disk});
-      return become(self, standing_kind::member, std::move(founders));
-    case rules::founding::joins:
-      report_founding(self);
+      report_bootstrap(self);
+      initial_members.push_back({self->node().id, own.disk});
+      for (const auto& [node, answer] : s.answers) initial_members.push_back({node, answer.disk});
+      return become(self, standing_kind::member, std::move(initial_members));
+    case rules::bootstrap_decision::joins:
+      report_bootstrap(self);
       return become(self, standing_kind::member,
-                    rules::founders_with(self->node().id, own, s.answers));
+                    rules::find_initial_members(self->node().id, own, s.answers));
   }
 }
 
-void complain(newcomer_actor* self) {
+void complain(bootstrap_actor* self) {
   self->state.complained = self->now();
   const bool every = self->state.answers.size() + 1 >= self->node().members.size();
   self->node().ports.log->write(
@@ -81,7 +81,7 @@ void complain(newcomer_actor* self) {
           (every ? "" : ". If the cluster exists, add this node with `members add`"));
 }
 
-void ask(newcomer_actor* self) {
+void ask(bootstrap_actor* self) {
   if (self->state.decided || self->ending()) return;
   std::vector<node_id> others;
   for (const auto& member : self->node().members) others.push_back(member.id);
@@ -94,7 +94,7 @@ void ask(newcomer_actor* self) {
   self->after(duration{self->node().timing.leader_heartbeat}, [self] { ask(self); });
 }
 
-void handle_reply(newcomer_actor* self, message::StandingReply::Reader reply, const sender& from) {
+void handle_reply(bootstrap_actor* self, message::StandingReply::Reader reply, const sender& from) {
   if (reply.getAsker() != self->store().standing.disk)
     return;  // sent to a directory that is no more
   if (auto answer = read_standing(reply)) {
@@ -105,12 +105,12 @@ void handle_reply(newcomer_actor* self, message::StandingReply::Reader reply, co
 
 }  // namespace
 
-void newcomer_state::check_invariants(const replica_store& store) const {
+void bootstrap_state::check_invariants(const replica_store& store) const {
   if (!decided) ensure(!store.standing.votes());
   ensure(store.commit.none(), store.commit.value);
 }
 
-caf::behavior newcomer(newcomer_actor* self) {
+caf::behavior bootstrap(bootstrap_actor* self) {
   self->attach_log();
   self->announce({});
   self->state.complained = self->now();

@@ -11,8 +11,8 @@
 
 namespace us {
 
-struct newcomer_state {
-  static constexpr role is = role::newcomer;
+struct bootstrap_state {
+  static constexpr role is = role::bootstrap;
   void check_invariants(const replica_store& store) const;
 
   std::map<node_id, standing> answers;
@@ -21,7 +21,7 @@ struct newcomer_state {
   std::string waits;  ///< for whom or what, as the seat was told
 };
 
-using newcomer_actor = role_actor<newcomer_state>;
-caf::behavior newcomer(newcomer_actor* self);
+using bootstrap_actor = role_actor<bootstrap_state>;
+caf::behavior bootstrap(bootstrap_actor* self);
 
 }  // namespace us

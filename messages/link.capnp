@@ -16,7 +16,7 @@ struct Hello {               # the first frame on a connection, both ways
 
 struct Refused {             # the last frame before the other side closes
   reason @0 :Text;
-  stranger @1 :Bool;         # the two nodes seem to belong to different clusters of the same name
+  foreignCluster @1 :Bool;         # the two nodes seem to belong to different clusters of the same name
 }
 
 struct ClusterQuery {        # to every other node, from one that does not know its cluster's id

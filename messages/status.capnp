@@ -19,7 +19,7 @@ struct NodeStatus {
     name @0 :Text;
     state @1 :Text;          # alive | suspected | unknown
     lastHeardMillis @2 :Int64 $Json.name("last_heard_ms");   # -1: never
-    stranger @3 :Text;       # why a node that calls itself so is refused as one of another cluster; else empty
+    foreign @3 :Text;       # why a node that calls itself so is refused as one of another cluster; else empty
     clockAheadMillis @4 :Int64 $Json.name("clock_ahead_ms"); # of what the other nodes' clocks show; negative: behind
   }
 }

@@ -111,7 +111,7 @@ enum class bug : unsigned char {
   resting_grants_pre_vote,
   resting_refuses_former_leader,
   // who belongs to the cluster
-  strangers_linked,
+  foreign_nodes_linked,
   // the change log
   sync_skipped,
   sync_error_ignored,

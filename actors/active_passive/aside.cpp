@@ -19,12 +19,12 @@ void check(aside_actor* self) {
 }
 
 void probe_later(aside_actor* self) {
-  if (self->view().stranger.empty()) return;
+  if (self->view().address_conflict.empty()) return;
   self->after(probe_again, [self] {
     if (self->ending()) return;
     self->owner().probe(probe_wait, self->handle(), [self](const auto& found) {
       if (self->ending()) return;
-      self->view().stranger = self->stranger_among(found);
+      self->view().address_conflict = self->find_address_conflict(found);
       check(self);
       if (!self->ending()) probe_later(self);
     });

@@ -67,7 +67,7 @@ std::vector<rules::contender> group_view::contenders(time_point now, duration si
 
 std::string group_view::problem() const {
   const auto known = own.problem();
-  return known.empty() ? stranger : known;
+  return known.empty() ? address_conflict : known;
 }
 
 bool group_view::is_member(const hardware_address& who) const {

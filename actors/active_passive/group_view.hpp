@@ -34,7 +34,7 @@ struct group_view {
   us::epoch newest;  ///< heard or used
   std::map<node_id, peer_view> peers;
   conditions own;
-  std::string stranger;  ///< who has the address and is no member, as a probe found; empty: nobody
+  std::string address_conflict;  ///< who has the address and is no member, as a probe found; empty: nobody
   time_point listening_since{};
   time_point claims_from{};  ///< not before: a claim failed, or an address could not be added
   /// When one that was heard as active was first heard as something else: it holds them no more.

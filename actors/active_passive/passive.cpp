@@ -138,8 +138,8 @@ void on_hand_over(passive_actor* self, bool in_order, const us::sender& from) {
 void judge_holders(passive_actor* self, const std::vector<hardware_address>& found) {
   self->state.probing = false;
   self->view().probed = true;
-  auto& stranger = self->view().stranger = self->stranger_among(found);
-  if (!stranger.empty()) return self->retire(role::aside, stranger);
+  auto& conflict = self->view().address_conflict = self->find_address_conflict(found);
+  if (!conflict.empty()) return self->retire(role::aside, conflict);
   look(self);
 }
 
@@ -149,7 +149,7 @@ void probe_first(passive_actor* self) {
   const auto silence = self->takeover_timing().silence();
   self->owner().probe(silence, self->handle(), [self, silence](const auto& found) {
     if (self->ending()) return;
-    if (self->stranger_among(found).empty()) return judge_holders(self, found);
+    if (self->find_address_conflict(found).empty()) return judge_holders(self, found);
     // A member's interface may have a new hardware address: its next beats tell.
     self->after(silence, [self, found] {
       if (!self->ending()) judge_holders(self, found);

@@ -43,7 +43,7 @@ std::string role_base::reason(const std::string& why) const {
   return chosen.empty() ? why : chosen + "; " + why;
 }
 
-std::string role_base::stranger_among(const std::vector<hardware_address>& found) {
+std::string role_base::find_address_conflict(const std::vector<hardware_address>& found) {
   for (const auto& who : found) {
     if (who == owner().hardware()) return "another program has set the address on this machine";
     if (!view().is_member(who)) return "the address is in use by a stranger, " + us::to_string(who);

@@ -77,7 +77,7 @@ class role_base : public node_actor {
   /// Why it takes over: who chose it, if anybody, and what happened.
   std::string reason(const std::string& why) const;
   /// What a probe found that is no member: "the address is in use by ..."; empty: nothing.
-  std::string stranger_among(const std::vector<hardware_address>& found);
+  std::string find_address_conflict(const std::vector<hardware_address>& found);
   void log_event(const std::string& text);
   /// Reports how long this node and `rival` were active at once, once per term.
   void report_overlap(node_id rival, const peer_view& heard);

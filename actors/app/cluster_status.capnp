@@ -14,7 +14,7 @@ struct ClusterStatus {
     reachable @1 :Bool;
     error @2 :Text;          # why it is not
     status @3 :NodeStatus;   # as GET /api/v1/status
-    stranger @4 :Bool;       # it belongs to another cluster of the same name
+    foreign @4 :Bool;       # it belongs to another cluster of the same name
   }
 }
 

@@ -29,25 +29,25 @@ void leader::heard() {
 }
 
 void leader::beaten() {
-  look_for_strangers();
+  check_for_foreign_nodes();
   heard();
 }
 
 /// Until it has met a node of its own cluster, one that refuses it is reason enough not to begin.
 /// While it takes requests, a majority has to: a single one may itself be wrong.
-void leader::look_for_strangers() {
+void leader::check_for_foreign_nodes() {
   const auto unmet = others().unmet();
   if (unmet.size() + 1 < of().replicas.size()) return apart_.clear();
-  std::size_t strangers = 0;
+  std::size_t foreign_nodes = 0;
   std::string why;
   for (const auto each : unmet) {
-    auto one = node().identity->stranger(each, now());
+    auto one = node().identity->foreign_reason(each, now());
     if (one.empty()) continue;
-    ++strangers;
+    ++foreign_nodes;
     why = std::move(one);
   }
-  if (strangers == 0) return apart_.clear();
-  if (!apart_.empty() || strangers < (takes_requests() ? of().majority() : 1)) return;
+  if (foreign_nodes == 0) return apart_.clear();
+  if (!apart_.empty() || foreign_nodes < (takes_requests() ? of().majority() : 1)) return;
   apart_ = std::move(why);
   if (takes_requests()) step_back();
 }

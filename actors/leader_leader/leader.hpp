@@ -32,7 +32,7 @@ class leader final : public multi_writer::replica_base {
   std::string why_staying_out() const override { return apart_; }
   void heard() override;
   void beaten() override;
-  void look_for_strangers();
+  void check_for_foreign_nodes();
 
   std::unique_ptr<holding> holding_;
   std::string apart_;  ///< why this node seems to be one of another cluster

@@ -27,15 +27,15 @@ cluster_id read_cluster_id(disk& where) {
 
 }  // namespace
 
-void cluster_identity::met_stranger(node_id node, std::string why, time_point when) {
+void cluster_identity::record_foreign_node(node_id node, std::string why, time_point when) {
   std::lock_guard lock{mutex_};
-  strangers_[node] = {std::move(why), when};
+  foreign_nodes_[node] = {std::move(why), when};
 }
 
-std::string cluster_identity::stranger(node_id node, time_point now) const {
+std::string cluster_identity::foreign_reason(node_id node, time_point now) const {
   std::lock_guard lock{mutex_};
-  const auto at = strangers_.find(node);
-  if (at == strangers_.end() || now - at->second.when > remembered) return {};
+  const auto at = foreign_nodes_.find(node);
+  if (at == foreign_nodes_.end() || now - at->second.when > remembered) return {};
   return at->second.why;
 }
 
@@ -56,9 +56,9 @@ std::string shown(cluster_id id) {
 
 namespace rules {
 
-std::string stranger(const std::string& cluster, const introduction& self,
+std::string check_same_cluster(const std::string& cluster, const introduction& self,
                      const introduction& other, const endpoint& known_at) {
-  if (mutant(bug::strangers_linked)) return {};
+  if (mutant(bug::foreign_nodes_linked)) return {};
   if (!self.id.none() && !other.id.none()) {
     if (self.id == other.id) return {};
     return "node '" + other.name + "' (cluster id " + shown(other.id) + ") and node '" + self.name +

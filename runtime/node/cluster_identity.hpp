@@ -29,9 +29,9 @@ class cluster_identity {
   void learn(cluster_id id) { id_ = id; }
 
   /// A node that calls itself `node` was refused, or refused this one, as one of another cluster.
-  void met_stranger(node_id node, std::string why, time_point when);
+  void record_foreign_node(node_id node, std::string why, time_point when);
   /// Why, if that was in the last seconds: a stranger tries again and again. Empty: none.
-  std::string stranger(node_id node, time_point now) const;
+  std::string foreign_reason(node_id node, time_point now) const;
 
  private:
   struct meeting {
@@ -41,7 +41,7 @@ class cluster_identity {
 
   std::atomic<cluster_id> id_;
   mutable std::mutex mutex_;
-  std::map<node_id, meeting> strangers_;
+  std::map<node_id, meeting> foreign_nodes_;
 };
 
 /// None: there is no file, it is damaged, or two readings differ. The others know the id then; with
@@ -63,7 +63,7 @@ struct introduction {
 
 /// Why `other` is taken for a node of another cluster named `cluster`; empty: it is not.
 /// `known_at`: where this node's configuration has it.
-std::string stranger(const std::string& cluster, const introduction& self,
+std::string check_same_cluster(const std::string& cluster, const introduction& self,
                      const introduction& other, const endpoint& known_at);
 
 }  // namespace rules

@@ -17,12 +17,12 @@
 namespace us::sim {
 
 node::node(world& where, std::size_t index, std::string name, node_program program, bool member,
-           std::optional<stranger_traits> stranger)
+           std::optional<foreign_identity> identity)
     : world_(where),
       index_(index),
       name_(std::move(name)),
-      stranger_(std::move(stranger)),
-      id_(node_id_of(stranger_ ? stranger_->called : name_)),
+      foreign_(std::move(identity)),
+      id_(node_id_of(foreign_ ? foreign_->called : name_)),
       member_(member),
       program_(std::move(program)),
       seeds_(where.seeds().branch("node/" + name_)),
@@ -62,7 +62,7 @@ std::shared_ptr<incarnation> node::make_incarnation() {
   who->jobs = std::make_shared<executor_port>(who, executor_chance_, *disk_);
   auto context = std::make_shared<node_context>();
   context->cluster = world_.options().cluster;
-  context->name = stranger_ ? stranger_->called : name_;
+  context->name = foreign_ ? foreign_->called : name_;
   context->id = id_;
   context->incarnation = life_chance_.next() | 1;
   context->members = world_.members();

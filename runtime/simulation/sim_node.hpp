@@ -24,8 +24,8 @@ class world;
 class incarnation;
 struct event;
 
-/// Of a node of another cluster that has the same name: see strangers.hpp.
-struct stranger_traits {
+/// Of a node of another cluster that has the same name: see foreign_cluster.hpp.
+struct foreign_identity {
   std::string called;    ///< as it calls itself
   std::string mistaken;  ///< whose address its configuration file has from this cluster
 };
@@ -33,13 +33,13 @@ struct stranger_traits {
 class node {
  public:
   node(world& where, std::size_t index, std::string name, node_program program, bool member,
-       std::optional<stranger_traits> stranger = {});
+       std::optional<foreign_identity> identity = {});
   ~node();
 
   const std::string& name() const { return name_; }
   node_id id() const { return id_; }
   bool member() const { return member_; }
-  const std::optional<stranger_traits>& stranger() const { return stranger_; }
+  const std::optional<foreign_identity>& foreign() const { return foreign_; }
   const node_program& program() const { return program_; }
 
   // -- life
@@ -119,7 +119,7 @@ class node {
   world& world_;
   std::size_t index_;
   std::string name_;
-  std::optional<stranger_traits> stranger_;
+  std::optional<foreign_identity> foreign_;
   node_id id_;
   bool member_;
   node_program program_;

@@ -25,7 +25,7 @@ world::world(simulation_options how)
     : options_(std::move(how)),
       seeds_(options_.seed),
       workload_(seeds_.stream("workload")),
-      strangers_(*this),
+      foreign_(*this),
       fabric_(*this) {
   system().await_actors_before_shutdown(false);
 }
@@ -69,7 +69,7 @@ std::string world::leader() const {
   return named.empty() && !names_.empty() ? names_.front() : named;
 }
 
-node& world::add_stranger(const std::string& name, node_program program, stranger_traits traits) {
+node& world::add_foreign_node(const std::string& name, node_program program, foreign_identity traits) {
   nodes_.push_back(std::make_unique<node>(*this, nodes_.size(), name, std::move(program), false,
                                           std::move(traits)));
   fabric_.grow(nodes_.size());
@@ -181,7 +181,7 @@ void world::inspect(node& where) {
   try {
     for (const auto* replica : where.replicas()) {
       replica->check_invariants();
-      if (where.stranger()) continue;
+      if (where.foreign()) continue;
       for (const auto& check : replica_checks_)
         if (auto wrong = check(where, *replica)) violated(where.name() + ": " + *wrong);
     }

@@ -9,7 +9,7 @@
 #include "runtime/caf/systems.hpp"
 #include "runtime/probe.hpp"
 #include "runtime/simulation/event_queue.hpp"
-#include "runtime/simulation/faults/strangers.hpp"
+#include "runtime/simulation/faults/foreign_cluster.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/simulation.hpp"
 #include "runtime/simulation/trace_hash.hpp"
@@ -39,8 +39,8 @@ class world {
   std::vector<std::unique_ptr<node>>& nodes() { return nodes_; }
   const std::vector<std::string>& names() const { return names_; }
   node& add(const std::string& name, node_program program, bool member);
-  node& add_stranger(const std::string& name, node_program program, stranger_traits traits);
-  us::sim::strangers& strangers() { return strangers_; }
+  node& add_foreign_node(const std::string& name, node_program program, foreign_identity traits);
+  us::sim::foreign_cluster& foreign() { return foreign_; }
   node& find(std::string_view name);
   node* find(node_id id);
   std::vector<peer> members() const;
@@ -115,7 +115,7 @@ class world {
   std::function<std::string()> leader_;
   std::function<bool(const std::string&)> guard_;
   std::vector<std::string> names_;  ///< sorted
-  us::sim::strangers strangers_;
+  us::sim::foreign_cluster foreign_;
   fabric fabric_;
   std::vector<std::pair<std::string, std::function<std::optional<std::string>()>>> checks_;
   std::vector<simulation::replica_check> replica_checks_;

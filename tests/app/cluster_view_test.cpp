@@ -23,7 +23,7 @@ struct Answers : testing::Test {
   message::ClusterStatus::Builder cluster = memory->initRoot<message::ClusterStatus>();
 
   /// Those that are not believed.
-  std::vector<std::string> strangers(const std::vector<std::string>& ids) {
+  std::vector<std::string> foreign_nodes(const std::vector<std::string>& ids) {
     cluster.setCluster("demo");
     auto nodes = cluster.initNodes(static_cast<unsigned>(ids.size()));
     for (unsigned i = 0; i < nodes.size(); ++i) {
@@ -31,28 +31,28 @@ struct Answers : testing::Test {
       nodes[i].setReachable(true);
       if (!ids[i].empty()) nodes[i].getStatus().setClusterId(ids[i]);
     }
-    leave_out_strangers(cluster);
+    exclude_foreign_nodes(cluster);
     std::vector<std::string> found;
     for (auto node : nodes)
-      if (node.getStranger()) found.emplace_back(node.getNode().cStr());
+      if (node.getForeign()) found.emplace_back(node.getNode().cStr());
     return found;
   }
 };
 
 // A test system's file still has production's address of one node.
 TEST_F(Answers, OfAnotherClusterOfTheSameNameAreLeftOut) {
-  EXPECT_THAT(strangers({"1", "1", "2"}), ElementsAre("c"));
+  EXPECT_THAT(foreign_nodes({"1", "1", "2"}), ElementsAre("c"));
   const auto c = cluster.asReader().getNodes()[2];
   EXPECT_FALSE(c.getReachable());
   EXPECT_FALSE(c.hasStatus());
   EXPECT_THAT(c.getError().cStr(),
               HasSubstr("it belongs to another cluster named demo (id 2) than a (1)"));
-  EXPECT_THAT(strangers({"1", "", "2"}), ElementsAre("a", "c")) << "nobody says which is meant";
+  EXPECT_THAT(foreign_nodes({"1", "", "2"}), ElementsAre("a", "c")) << "nobody says which is meant";
 }
 
 TEST_F(Answers, OfOneClusterAreBelieved) {
-  EXPECT_THAT(strangers({"1", "1", "1"}), IsEmpty());
-  EXPECT_THAT(strangers({"1", "", "1"}), IsEmpty()) << "b is new";
+  EXPECT_THAT(foreign_nodes({"1", "1", "1"}), IsEmpty());
+  EXPECT_THAT(foreign_nodes({"1", "", "1"}), IsEmpty()) << "b is new";
 }
 
 }  // namespace

@@ -5,7 +5,7 @@
 namespace us {
 namespace {
 
-constexpr node_id a{1}, b{2}, c{3}, stranger{4};
+constexpr node_id a{1}, b{2}, c{3}, foreign{4};
 constexpr request_sequence request{7};
 
 class OwnerDisks : public testing::Test {
@@ -17,7 +17,7 @@ class OwnerDisks : public testing::Test {
 TEST_F(OwnerDisks, AreCountedOnceEach) {
   EXPECT_FALSE(disks_.enough(request, 50, a, 2));
   EXPECT_FALSE(disks_.enough(request, 50, a, 2)) << "the answer came twice";
-  EXPECT_FALSE(disks_.enough(request, 50, stranger, 2));
+  EXPECT_FALSE(disks_.enough(request, 50, foreign, 2));
   EXPECT_EQ(disks_.told_of(request), "1 of 2 owners have it on their disks");
   EXPECT_TRUE(disks_.enough(request, 50, c, 2));
 }
@@ -46,7 +46,7 @@ TEST_F(OwnerDisks, HadWhatWasSentSinceTheyAreThere) {
   EXPECT_FALSE(disks_.had(a, later));
   EXPECT_TRUE(disks_.had(a, later + duration{1}));
   EXPECT_TRUE(disks_.had(b, later));
-  EXPECT_FALSE(disks_.had(stranger, later));
+  EXPECT_FALSE(disks_.had(foreign, later));
 }
 
 }  // namespace

@@ -39,11 +39,11 @@ TEST_F(RateLimit, TakesIpv6NetworksOf56Bits) {
   std::array<std::uint8_t, 16> one{0xfd, 0, 0, 0, 0, 0, 1, 1};
   auto neighbour = one;
   neighbour[7] = 2;
-  auto stranger = one;
-  stranger[6] = 2;
+  auto foreign = one;
+  foreign[6] = 2;
   for (int i = 0; i < 100; ++i) EXPECT_EQ(limiter.judge(one, now), ruling::send);
   EXPECT_NE(limiter.judge(neighbour, now), ruling::send);
-  EXPECT_EQ(limiter.judge(stranger, now), ruling::send);
+  EXPECT_EQ(limiter.judge(foreign, now), ruling::send);
 }
 
 TEST_F(RateLimit, LetsEverySecondOneTryTcp) {

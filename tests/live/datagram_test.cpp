@@ -58,16 +58,16 @@ TEST_F(Datagrams, OfAnotherClusterAreNotDelivered) {
   (void)a->node()->send(b->node()->id, test::make_heartbeat(a->node(), "x", "listener", 1));
   EXPECT_TRUE(b->log->wait_for("this is cluster 'demo', not 'shop'"));
   EXPECT_FALSE(
-      b->node()->identity->stranger(node_id_of("a"), b->node()->ports.clock->now()).empty());
+      b->node()->identity->foreign_reason(node_id_of("a"), b->node()->ports.clock->now()).empty());
 }
 
 // A test system's configuration file has the address of one of these nodes.
 TEST_F(Datagrams, FromAnUnknownAddressAreNotDeliveredAndToldOf) {
   auto b = start(1, "demo");
   cluster.nodes[0].address.port = test::free_port();
-  auto stranger = start(0, "demo");
-  (void)stranger->node()->send(b->node()->id,
-                               test::make_heartbeat(stranger->node(), "x", "listener", 1));
+  auto foreign = start(0, "demo");
+  (void)foreign->node()->send(b->node()->id,
+                               test::make_heartbeat(foreign->node(), "x", "listener", 1));
   EXPECT_TRUE(b->log->wait_for("it says that it is node 'a', which is at"));
 }
 

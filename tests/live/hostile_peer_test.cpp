@@ -33,10 +33,10 @@ struct HostilePeer : testing::Test {
     return a;
   }
   std::string refused(const hello_words& words) {
-    raw_peer stranger{port()};
-    stranger.send(test::make_hello(words));
-    auto answer = stranger.receive();
-    stranger.await_close();
+    raw_peer foreign{port()};
+    foreign.send(test::make_hello(words));
+    auto answer = foreign.receive();
+    foreign.await_close();
     return answer ? read_refused(*answer).value_or(refused_link{"no refusal"}).why : "nothing";
   }
   /// b knows its cluster's id.
@@ -76,7 +76,7 @@ TEST_F(HostilePeer, OfAnotherClusterOfTheSameNameIsRefused) {
   EXPECT_THAT(refused({.node = "a", .expects = "b", .cluster_id = 2}),
               testing::HasSubstr("belong to two clusters that are both named 'demo'"));
   EXPECT_TRUE(b.log->wait_for("b is not linked with"));
-  EXPECT_THAT(b.node()->identity->stranger(node_id_of("a"), b.node()->ports.clock->now()),
+  EXPECT_THAT(b.node()->identity->foreign_reason(node_id_of("a"), b.node()->ports.clock->now()),
               testing::HasSubstr("two clusters"));
 }
 
@@ -158,29 +158,29 @@ TEST_F(HostilePeer, OfAProtocolThatIsTooOldIsRefused) {
 
 TEST_F(HostilePeer, ThatStartsWithAnotherFrameIsRefused) {
   start_b();
-  raw_peer stranger{port()};
-  stranger.send(test::make_heartbeat(b.node(), "x", "y", 1));
-  stranger.await_close();
+  raw_peer foreign{port()};
+  foreign.send(test::make_heartbeat(b.node(), "x", "y", 1));
+  foreign.await_close();
   EXPECT_TRUE(b.log->wait_for("link_refused"));
 }
 
 TEST_F(HostilePeer, ThatSendsGarbageIsClosed) {
   start_b();
-  raw_peer stranger{port()};
+  raw_peer foreign{port()};
   std::vector<std::byte> garbage(4096, std::byte{0x5a});
-  stranger.send(garbage);
-  stranger.await_close();
+  foreign.send(garbage);
+  foreign.await_close();
   EXPECT_TRUE(b.log->wait_for("no frame"));
 }
 
 TEST_F(HostilePeer, ThatClaimsALongFrameBeforeItsHelloIsClosedAfterAFewBytes) {
   start_b();
-  raw_peer stranger{port()};
+  raw_peer foreign{port()};
   const std::uint32_t header[2] = {32u << 20, 0};
-  stranger.send(std::as_bytes(std::span{header}));
+  foreign.send(std::as_bytes(std::span{header}));
   std::vector<std::byte> some(hello_bytes_max, std::byte{});
-  stranger.send(some);
-  stranger.await_close();
+  foreign.send(some);
+  foreign.await_close();
 }
 
 TEST_F(HostilePeer, ThatSaysNothingIsClosedAfterTheDeadline) {
@@ -190,12 +190,12 @@ TEST_F(HostilePeer, ThatSaysNothingIsClosedAfterTheDeadline) {
 
 TEST_F(HostilePeer, IsOneOfAFewStrangersOnly) {
   start_b();
-  std::vector<std::unique_ptr<raw_peer>> strangers;
-  for (int i = 0; i < 100; ++i) strangers.push_back(std::make_unique<raw_peer>(port()));
+  std::vector<std::unique_ptr<raw_peer>> foreign_nodes;
+  for (int i = 0; i < 100; ++i) foreign_nodes.push_back(std::make_unique<raw_peer>(port()));
   // The last ones are over the bound and closed at once; members are still let in after the
   // strangers' deadline.
-  strangers.back()->await_close();
-  for (auto& each : strangers) each->await_close();
+  foreign_nodes.back()->await_close();
+  for (auto& each : foreign_nodes) each->await_close();
   linked();
 }
 

@@ -69,7 +69,7 @@ TEST_F(ClusterId, OutlivesARestartOfAllAndIsLearntByWhoLostItsDisk) {
 TEST_F(ClusterId, IsNotLearntByStrangers) {
   ASSERT_TRUE(sim->run_until([&] { return agree(); }, 5s));
   const auto first = ids();
-  sim->play({{{0s, 5s, fault_kind::strangers, {"c"}}}, 5s});
+  sim->play({{{0s, 5s, fault_kind::foreign_cluster, {"c"}}}, 5s});
   sim->run_for(4s);
   EXPECT_TRUE(id_of("strange-a-to-c").none());
   EXPECT_EQ(sim->network().counts("strange-a-to-c", "c").delivered, 0u);

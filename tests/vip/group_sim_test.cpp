@@ -145,13 +145,13 @@ TEST(ActivePassive, AStrangerWithTheAddressKeepsAllAside) {
   sim_group group{{.seed = test_seed()}};
   group.sim().node("a").crash();
   group.sim().node("b").crash();
-  group.board().stranger = hardware_address{0xaa, 0xbb, 0xcc, 0, 0, 1};
+  group.board().conflicting_host = hardware_address{0xaa, 0xbb, 0xcc, 0, 0, 1};
   group.sim().node("a").start();
   group.sim().node("b").start();
   group.sim().run_for(5s);
   EXPECT_TRUE(group.board().holders().empty());
   EXPECT_GT(group.said("in use by a stranger, aa:bb:cc:00:00:01"), 0u);
-  group.board().stranger.reset();
+  group.board().conflicting_host.reset();
   EXPECT_TRUE(group.settles());
 }
 

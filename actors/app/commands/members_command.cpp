@@ -182,10 +182,10 @@ int list_members(const cluster_config& config, const std::string& service,
 }
 
 /// What must not be asked of them: nodes of another cluster of the same name.
-void leave_out_strangers(std::vector<const node_config*>& nodes,
+void exclude_foreign_nodes(std::vector<const node_config*>& nodes,
                          message::ClusterStatus::Reader cluster) {
   for (auto seen : cluster.getNodes())
-    if (seen.getStranger())
+    if (seen.getForeign())
       std::erase_if(nodes,
                     [&](const node_config* each) { return each->name == seen.getNode().cStr(); });
 }
@@ -221,7 +221,7 @@ int run_members_command(const cluster_config& config, const members_choice& choi
     if (const auto why = why_unknown(config, cluster.asReader(), service, choice.node);
         !why.empty())
       return usage_error(why);
-  leave_out_strangers(nodes, cluster.asReader());
+  exclude_foreign_nodes(nodes, cluster.asReader());
   if (nodes.empty())
     return usage_error(config.file + ": the nodes that were reached belong to several clusters");
   auto body = "{\"action\":" + to_json(choice.action) + ",\"node\":" + to_json(choice.node);

@@ -160,12 +160,12 @@ void print_losses(cluster_status::Reader cluster) {
 }
 
 /// Nodes of other clusters that have, or are reached at, the address of one of this.
-void print_strangers(cluster_status::Reader cluster) {
+void print_foreign_nodes(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     for (auto peer : node.getStatus().getNodes())
-      if (peer.getStranger().size() > 0)
+      if (peer.getForeign().size() > 0)
         fmt::print("{} refuses a stranger named {}: {}\n", node.getNode().cStr(),
-                   peer.getName().cStr(), peer.getStranger().cStr());
+                   peer.getName().cStr(), peer.getForeign().cStr());
 }
 
 /// Each node says it of itself.
@@ -212,7 +212,7 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster, b
   print_nobody(config, cluster);
   print_why_stuck(config, cluster);
   print_full_disks(cluster);
-  print_strangers(cluster);
+  print_foreign_nodes(cluster);
   print_clocks(cluster);
   print_addresses(cluster);
   print_losses(cluster);

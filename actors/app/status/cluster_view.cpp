@@ -59,10 +59,10 @@ void gather_status(const cluster_config& config, cluster_status::Builder into) {
     nodes[i].disownStatus();
     nodes[i].setError(asked.error().text);
   }
-  leave_out_strangers(into);
+  exclude_foreign_nodes(into);
 }
 
-void leave_out_strangers(cluster_status::Builder cluster) {
+void exclude_foreign_nodes(cluster_status::Builder cluster) {
   std::map<std::string, std::vector<std::string>> members;  // by the id that they say
   for (auto node : cluster.getNodes())
     if (node.getReachable() && node.getStatus().hasClusterId())
@@ -76,7 +76,7 @@ void leave_out_strangers(cluster_status::Builder cluster) {
     const std::string id = node.getStatus().getClusterId().cStr();
     if (decided && id == most->first) continue;
     const auto& [others_id, others] = id == most->first ? *members.rbegin() : *most;
-    node.setStranger(true);
+    node.setForeign(true);
     node.setReachable(false);
     node.setError(
         "it belongs to another cluster named " + std::string{cluster.getCluster().cStr()} +

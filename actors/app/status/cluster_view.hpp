@@ -21,7 +21,7 @@ void gather_status(const cluster_config& config, message::ClusterStatus::Builder
 /// Part of it: marks nodes of another cluster of the same name, at whose address the configuration
 /// file has one of this, and forgets what they said. Which cluster is meant most of the nodes
 /// decide; where they do not, no node is believed.
-void leave_out_strangers(message::ClusterStatus::Builder cluster);
+void exclude_foreign_nodes(message::ClusterStatus::Builder cluster);
 
 /// What a node says of each of its replicas: of each partition where a service has several.
 std::vector<message::ServiceStatus::Reader> groups_of(message::ClusterStatus::Node::Reader node);

@@ -21,8 +21,8 @@ void fill_peer(message::NodeStatus::Peer::Builder into, const node_view& seen, c
   into.setName(member.name);
   into.setState(self ? "alive" : "unknown");
   into.setLastHeardMillis(self ? 0 : -1);
-  if (const auto why = by.identity->stranger(member.id, seen.now); !why.empty())
-    into.setStranger(why);
+  if (const auto why = by.identity->foreign_reason(member.id, seen.now); !why.empty())
+    into.setForeign(why);
   for (const auto& heard : seen.members) {
     if (heard.node != member.id) continue;
     into.setState(to_string(heard.state));

@@ -203,7 +203,7 @@ void datagram_network::deliver(path& from, std::span<const std::byte> datagram,
   if (f.head().from.node != sender) return drop("wrong_sender");
   auto& known = from.peers.at(sender);
   if (greets) return greeted(f, sender, known);
-  if (known.stranger) return drop("stranger");
+  if (known.is_foreign) return drop("stranger");
   if (!node_->directory->deliver(f)) report_dropped(*node_, f, "no_actor");
 }
 
@@ -212,8 +212,8 @@ void datagram_network::greeted(const frame& hello, node_id by, target& from) {
   if (!said) return;
   said->address.clear();  // it is where it should be: the datagram came from there
   const auto reason = refusal(*node_, *said, "", &from.address);
-  const bool known = std::exchange(from.stranger, !reason.why.empty());
-  if (from.stranger) tell_of_stranger(by, to_string(from.address), reason.why, !known);
+  const bool known = std::exchange(from.is_foreign, !reason.why.empty());
+  if (from.is_foreign) report_foreign_node(by, to_string(from.address), reason.why, !known);
 }
 
 /// A test system whose configuration file has this node's address, or a node that has moved.
@@ -223,15 +223,15 @@ void datagram_network::greeted_from_elsewhere(const frame& hello, path& at,
   const auto member = at.peers.find(hello.head().from.node);
   if (!said || member == at.peers.end()) return;
   const bool known = std::exchange(member->second.elsewhere_told, true);
-  tell_of_stranger(member->first, address_text(by),
+  report_foreign_node(member->first, address_text(by),
                    "it says that it is node '" + said->node + "', which is at " +
                        to_string(member->second.address) + " by the configuration file",
                    !known);
 }
 
-void datagram_network::tell_of_stranger(node_id node, const std::string& from,
+void datagram_network::report_foreign_node(node_id node, const std::string& from,
                                         const std::string& why, bool log) {
-  node_->identity->met_stranger(node, why, node_->ports.clock->now());
+  node_->identity->record_foreign_node(node, why, node_->ports.clock->now());
   if (log)
     node_->ports.log->write(severity::event,
                             node_->name + " does not listen to " + from + ": " + why);

@@ -210,7 +210,7 @@ void link_broker::start_handshake_timer(const link_connection& connection) {
 void link_broker::on_handshake_frame(const link_connection_ptr& connection, const frame& received) {
   auto* dialed = connection->dialed;
   if (const auto rejection = read_refused(received); rejection && dialed != nullptr) {
-    const auto foreign_node = rejection->stranger.none() ? node_id{} : dialed->id();
+    const auto foreign_node = rejection->foreign_node.none() ? node_id{} : dialed->id();
     admission_->report_rejection(dialed->name(), dialed->name(),
                                  {"it says: " + rejection->why, foreign_node});
     dialed->reconnect().maximize_backoff();

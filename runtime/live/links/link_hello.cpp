@@ -32,7 +32,7 @@ frame make_refused(const node_context& self, const refused_link& reason) {
   return make_frame<message::Refused>({0, {self.id, {}}, {}, {}},
                                       [&](message::Refused::Builder refused) {
                                         refused.setReason(reason.why);
-                                        refused.setStranger(!reason.stranger.none());
+                                        refused.setForeignCluster(!reason.foreign_node.none());
                                       });
 }
 
@@ -60,7 +60,7 @@ std::optional<refused_link> read_refused(const frame& f) {
     opened_frame opened{f};
     auto body = opened.body<message::Refused>();
     return refused_link{short_text(body.getReason(), reason_length_max),
-                        body.getStranger() ? f.head().from.node : node_id{}};
+                        body.getForeignCluster() ? f.head().from.node : node_id{}};
   } catch (const kj::Exception&) {
     return std::nullopt;
   }
@@ -81,7 +81,7 @@ refused_link refusal(const node_context& self, const hello& h, std::string_view 
     return {"node '" + h.node + "' is no member of cluster '" + self.cluster + "'"};
   // Whoever was dialled is where this node has it.
   auto why =
-      rules::stranger(self.cluster, {self.name, self.identity->id(), {}},
+      rules::check_same_cluster(self.cluster, {self.name, self.identity->id(), {}},
                       {h.node, h.id, dialled.empty() ? h.address : std::string{}}, *known_at);
   if (why.empty()) return {};
   return {std::move(why), node_id_of(h.node)};

@@ -35,7 +35,7 @@ struct hello {
 /// Why a connection does not become a link; no text: it does.
 struct refused_link {
   std::string why;
-  node_id stranger =
+  node_id foreign_node =
       {};  ///< not none: this one seems to belong to another cluster of the same name
 };
 

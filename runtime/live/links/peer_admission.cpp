@@ -86,9 +86,9 @@ bool peer_admission::revoke_if_foreign(node_id peer) {
 void peer_admission::report_rejection(const std::string& remote, std::string_view dialed,
                                       const refused_link& reason) {
   count_rejection();
-  const bool foreign = !reason.stranger.none();
+  const bool foreign = !reason.foreign_node.none();
   if (foreign)
-    node_->identity->met_stranger(reason.stranger, reason.why, node_->ports.clock->now());
+    node_->identity->record_foreign_node(reason.foreign_node, reason.why, node_->ports.clock->now());
   if (!should_log(std::string{dialed} + reason.why)) return;
   if (foreign)
     return node_->ports.log->write(

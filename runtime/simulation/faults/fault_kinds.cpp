@@ -52,7 +52,7 @@ constexpr std::array<fault_traits, 36> table{{
     {k::clock_jump, "clock_jump", 1, any, -1000 * day_ms, 1000 * day_ms, 0, 1},
     {k::clock_drift, "clock_drift", 1, any, -999'000, 1e6, 0, 1},
     {k::moves, "moves", 1, 1, 0, -1, 0, 0},
-    {k::strangers, "strangers", 1, 1, 0, -1, 0, 0},
+    {k::foreign_cluster, "strangers", 1, 1, 0, -1, 0, 0},
 }};
 
 constexpr bool in_order() {

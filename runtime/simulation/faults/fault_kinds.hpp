@@ -51,7 +51,7 @@ enum class fault_kind : std::uint8_t {
   clock_drift,  ///< runs `amount` ppm fast
   // -- addresses
   moves,      ///< killed, and started at another address: who has to dial it finds nobody there
-  strangers,  ///< another cluster of the same name has the address of nodes[0]
+  foreign_cluster,  ///< another cluster of the same name has the address of nodes[0]
 };
 
 struct fault_traits {

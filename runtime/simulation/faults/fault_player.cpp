@@ -104,9 +104,9 @@ undo begin_on(world& where, node& victim, const fault& f) {
     case fault_kind::put_back: return set_back(where, victim, true);
     case fault_kind::rewind: return set_back(where, victim, false);
     case fault_kind::moves: return move(where, victim, f.lasts);
-    case fault_kind::strangers:
-      where.strangers().come(victim);
-      return [&where] { where.strangers().go(); };
+    case fault_kind::foreign_cluster:
+      where.foreign().come(victim);
+      return [&where] { where.foreign().go(); };
     case fault_kind::pause: victim.pause(); return [&victim] { victim.resume(); };
     case fault_kind::work: victim.work(); return [&victim] { victim.resume(); };
     case fault_kind::clock_jump:
@@ -255,9 +255,9 @@ void heal_everything(world& where) {
   ++where.plan_generation;
   where.note("heal everything");
   where.network().heal();
-  where.strangers().go();
+  where.foreign().go();
   for (auto& each : where.nodes()) {
-    if (each->stranger()) continue;
+    if (each->foreign()) continue;
     each->disk().mend();
     each->clock().heal();
     each->resume();

@@ -66,7 +66,7 @@ class sim_address_owner final : public address_owner {
   void probe(duration wait, caf::actor receiver, probe_answer then) override {
     ports_.clock->after(wait, std::move(receiver), task{[this, then = std::move(then)] {
                           std::vector<hardware_address> found;
-                          if (board_.stranger) found.push_back(*board_.stranger);
+                          if (board_.conflicting_host) found.push_back(*board_.conflicting_host);
                           then(found);
                         }});
   }

@@ -52,7 +52,7 @@ class address_board {
   /// The longest time without a holder between `from` and `to`.
   duration longest_gap(duration from, duration to) const;
   /// Another machine has the addresses; probes find it.
-  std::optional<hardware_address> stranger;
+  std::optional<hardware_address> conflicting_host;
 
  private:
   friend class sim_address_owner;

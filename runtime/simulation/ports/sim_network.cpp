@@ -245,7 +245,7 @@ bool fabric::is_cut(const link& l) const {
 // -- frames on their way
 
 errc fabric::send(std::size_t from, node_id to, const frame& f) {
-  auto* receiver = world_.strangers().reached(*world_.nodes()[from], to);
+  auto* receiver = world_.foreign().reached(*world_.nodes()[from], to);
   if (receiver == nullptr) return errc::unreachable;
   auto& l = at(from, receiver->index());
   ++l.counts.sent;

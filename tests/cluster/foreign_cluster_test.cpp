@@ -13,7 +13,7 @@ namespace {
 
 using testing::HasSubstr;
 
-struct Strangers : testing::Test {
+struct ForeignCluster : testing::Test {
   process_cluster production;
   process_cluster staging;
   int written = 0;
@@ -38,7 +38,7 @@ struct Strangers : testing::Test {
 };
 
 // {a, b, c} lead by c | {a, b} whose file has this c. hashicorp/consul#843, hashicorp/nomad#3837.
-TEST_F(Strangers, GetNoRecordsAndCountForNothing) {
+TEST_F(ForeignCluster, GetNoRecordsAndCountForNothing) {
   write(100);
   staging.start("a");
   ASSERT_TRUE(eventually([&] {
@@ -57,7 +57,7 @@ TEST_F(Strangers, GetNoRecordsAndCountForNothing) {
 }
 
 // A new disk in a known node learns the id from the others.
-TEST_F(Strangers, AreNotThoseThatLostTheirDisk) {
+TEST_F(ForeignCluster, AreNotThoseThatLostTheirDisk) {
   write(10);
   production.kill_hard("a");
   std::filesystem::remove_all(production.directory() + "/a");

@@ -49,11 +49,11 @@ std::int64_t adds_at_c(simulated_cluster& cluster, duration length) {
 
 // {a, b, c}, led by c | {a, b} of a test system whose configuration file has this c.
 // hashicorp/consul#843, hashicorp/nomad#3837.
-TEST(Strangers, GetNoRecordsAndCountForNothing) {
+TEST(ForeignCluster, GetNoRecordsAndCountForNothing) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, counter_service()};
   ASSERT_TRUE(cluster.elect("c"));
   ASSERT_TRUE(cluster.advance_until([&] { return agree_on_an_id(cluster); }, 5s));
-  cluster.world().play({{{0s, 5s, fault_kind::strangers, {"c"}}}, 5s});
+  cluster.world().play({{{0s, 5s, fault_kind::foreign_cluster, {"c"}}}, 5s});
   const auto acknowledged = adds_at_c(cluster, 5s);
   EXPECT_GT(acknowledged, 100);
   EXPECT_EQ(cluster.leader(), "c") << "it goes on as if they were not there";
@@ -67,7 +67,7 @@ TEST(Strangers, GetNoRecordsAndCountForNothing) {
 }
 
 // A volume of another cluster is mounted where c had its own.
-TEST(Strangers, AreNodesOnADiskOfAnotherCluster) {
+TEST(ForeignCluster, AreNodesOnADiskOfAnotherCluster) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, counter_service()};
   ASSERT_TRUE(cluster.advance_until([&] { return agree_on_an_id(cluster); }, 5s));
   cluster.node("c").crash();
@@ -90,10 +90,10 @@ TEST(MovedNode, CountsAsBefore) {
   EXPECT_GT(adds_at_c(cluster, 500ms), 0);
 }
 
-TEST(Strangers, ComeAndGoUnderFaults) {
+TEST(ForeignCluster, ComeAndGoUnderFaults) {
   sweep({.nodes = 3, .length = 5s}, 5, [](cluster_options how) {
     plan_recipe recipe{.how = intensity::rough, .length = how.length};
-    recipe.weights[fault_kind::strangers] = recipe.weights[fault_kind::moves] = 8;
+    recipe.weights[fault_kind::foreign_cluster] = recipe.weights[fault_kind::moves] = 8;
     if (!how.plan) how.plan = fault_plan{{}, how.length, recipe};
     simulated_cluster cluster{how, counter_service()};
     std::vector<simulated_call<Total>> calls;

@@ -1,4 +1,4 @@
-#include "runtime/simulation/faults/strangers.hpp"
+#include "runtime/simulation/faults/foreign_cluster.hpp"
 
 #include "runtime/simulation/world.hpp"
 
@@ -20,25 +20,25 @@ bool takes(const node& by, const node& other) {
   const auto own = self->identity->id();
   const auto its = greets->identity->id();
   const bool known = !own.none() && !its.none();
-  if (known ? own == its : !other.stranger()) return true;
-  const auto why = rules::stranger(self->cluster, {self->name, own, {}},
+  if (known ? own == its : !other.foreign()) return true;
+  const auto why = rules::check_same_cluster(self->cluster, {self->name, own, {}},
                                    {greets->name, its, to_string(address_of(other.name()))},
                                    address_of(greets->name));
   if (why.empty()) return true;
-  self->identity->met_stranger(greets->id, why, self->ports.clock->now());
-  greets->identity->met_stranger(self->id, why, greets->ports.clock->now());
+  self->identity->record_foreign_node(greets->id, why, self->ports.clock->now());
+  greets->identity->record_foreign_node(self->id, why, greets->ports.clock->now());
   return false;
 }
 
 }  // namespace
 
-void strangers::come(const node& mistaken) {
+void foreign_cluster::come(const node& mistaken) {
   world_.note("strangers have the address of " + mistaken.name());
   for (const auto& name : std::vector{world_.names()}) {
     if (name == mistaken.name()) continue;
     auto* there = named(node_id_of(name), mistaken);
     if (there == nullptr) {
-      there = &world_.add_stranger("strange-" + name + "-to-" + mistaken.name(),
+      there = &world_.add_foreign_node("strange-" + name + "-to-" + mistaken.name(),
                                    world_.find(name).program(), {name, mistaken.name()});
       all_.push_back(there);
     }
@@ -46,34 +46,34 @@ void strangers::come(const node& mistaken) {
   }
 }
 
-void strangers::go() {
+void foreign_cluster::go() {
   for (auto* each : all_) each->kill();
 }
 
-node* strangers::named(node_id id, const node& mistaken) const {
+node* foreign_cluster::named(node_id id, const node& mistaken) const {
   for (auto* each : all_)
-    if (each->id() == id && each->stranger()->mistaken == mistaken.name()) return each;
+    if (each->id() == id && each->foreign()->mistaken == mistaken.name()) return each;
   return nullptr;
 }
 
 /// The stranger that has the link of the member with this id.
-node* strangers::accepted(const node& by, node_id id) const {
+node* foreign_cluster::accepted(const node& by, node_id id) const {
   auto* other = named(id, by);
   return other != nullptr && other->running() && by.running() && takes(by, *other) ? other
                                                                                    : nullptr;
 }
 
-node* strangers::reached(const node& from, node_id to) const {
+node* foreign_cluster::reached(const node& from, node_id to) const {
   auto* member = world_.find(to);
   if (member == nullptr) return nullptr;
   if (all_.empty()) return takes(*member, from) ? member : nullptr;
-  if (!from.stranger()) {
+  if (!from.foreign()) {
     if (auto* instead = accepted(from, to)) return instead;
     return accepted(*member, from.id()) == nullptr && takes(*member, from) ? member : nullptr;
   }
-  if (member->name() == from.stranger()->mistaken)
+  if (member->name() == from.foreign()->mistaken)
     return accepted(*member, from.id()) != nullptr ? member : nullptr;
-  return named(to, world_.find(from.stranger()->mistaken));
+  return named(to, world_.find(from.foreign()->mistaken));
 }
 
 }  // namespace us::sim

@@ -16,9 +16,9 @@ namespace us::sim {
 class node;
 class world;
 
-class strangers {
+class foreign_cluster {
  public:
-  explicit strangers(world& where) : world_(where) {}
+  explicit foreign_cluster(world& where) : world_(where) {}
 
   /// They start. Those that came for this node before come again, with their disks.
   void come(const node& mistaken);

@@ -5,13 +5,13 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("us::message");
 
-struct WatchOwner {          # to an owner: say OwnerState now. It also says so whenever that changes
+struct WatchReplica {          # to an owner: say OwnerState now. It also says so whenever that changes
   anew @0 :Bool;             # the sender had not heard it for a while: another owner may have executed requests meanwhile
   executes @1 :Bool;         # the sender itself may have
   leaves @2 :Bool;           # the sender's clients ask another owner now, also for what they had asked of this one
 }
 
-struct OwnerState {
+struct ReplicaAvailability {
   ability @0 :Ability;
   table @1 :UInt64;          # stands for the table of owners that it goes by: who has another one asks it nothing
   ended @2 :Bool;            # its seat is gone, though its node may live: it answers no questions either

@@ -111,7 +111,7 @@ struct Reply {
 struct LeaderChanged {       # a seat tells the clients on its own node
   leader @0 :UInt64;         # 0: none known
   unharmed @1 :Bool;         # the one before did not die: what it was asked is not to blame for the change
-  owners @2 :List(UInt64);   # leaderless: the client sends its requests to all of these (SubmitBatch.executor); empty:
+  replicas @2 :List(UInt64);   # leaderless: the client sends its requests to all of these (SubmitBatch.executor); empty:
                              # to its own node's seat
   why @3 :Text;              # nobody executes requests: whom or what the service waits for, for people
 }

@@ -122,7 +122,7 @@ enum class bug : unsigned char {
   unsynced_tail_trusted,
   former_segment_not_synced,
   // owners that nobody leads
-  no_owner_asked,
+  read_quorum_skipped,
   unsynced_told,
   answered_before_majority,
   executed_elsewhere_forgotten,
@@ -132,14 +132,14 @@ enum class bug : unsigned char {
   earlier_answer_counts,
   answer_before_entries,
   entries_of_restarted_ignored,
-  owner_lease_outlives,
-  owner_lease_ignored,
+  quorum_lease_outlives_grant,
+  quorum_lease_ignored,
   // pipelines at the next owner
   idle_write_without_entry,
   passed_request_executed,
   pipelined_read_forgotten,
   stops_before_all_have,
-  starting_owner_passed_over,
+  starting_replica_skipped,
   leaving_node_executed_for,
   executes_right_after_records,
   // clients that count the disks of owners

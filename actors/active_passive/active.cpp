@@ -21,12 +21,12 @@ constexpr milliseconds announce_often_for{5000};
 
 void announce_after_a_while(active_actor* self, std::uint64_t series, milliseconds delay) {
   self->after(delay, [self, series] {
-    if (!self->ending() && self->state.announcements == series) self->owner().announce();
+    if (!self->ending() && self->state.announcements == series) self->vip().announce();
   });
 }
 
 void announce_series(active_actor* self) {
-  self->owner().announce();
+  self->vip().announce();
   const auto series = ++self->state.announcements;
   for (const auto delay : announce_after) announce_after_a_while(self, series, delay);
   for (auto delay = announce_often_every; delay <= announce_often_for;
@@ -37,7 +37,7 @@ void announce_series(active_actor* self) {
 void announce_for_ever(active_actor* self) {
   self->after(self->timing().announce_every, [self] {
     if (self->ending()) return;
-    self->owner().announce();
+    self->vip().announce();
     announce_for_ever(self);
   });
 }
@@ -56,7 +56,7 @@ void let_go(active_actor* self, role next, std::string why, bool planned = false
     self->state.draining = true;
   else
     self->begin_ending();
-  self->owner().release(
+  self->vip().release(
       self->handle(), [self, next, planned, why = std::move(why)](const status& how) {
         auto& view = self->view();
         if (how && planned) view.former.in_order = !failed(self);
@@ -92,7 +92,7 @@ void hold_until(active_actor* self, time_point until) {
   auto& s = self->state;
   if (until <= s.until) return;
   s.until = until;
-  self->owner().hold_until(until);
+  self->vip().hold_until(until);
 }
 
 /// Safety "heartbeat": as long as the others would wait; longer when nobody is there to take over.
@@ -120,7 +120,7 @@ void give_to(active_actor* self, node_id successor, role next, const std::string
   if (s.tally || self->group().release_first) {
     // Never two: the addresses go before the other may have them.
     s.draining = true;
-    self->owner().release(self->handle(), [self, next, why, tell](const status& how) {
+    self->vip().release(self->handle(), [self, next, why, tell](const status& how) {
       if (how) {
         self->view().former.in_order = !failed(self);
         if (self->state.tally)
@@ -205,7 +205,7 @@ void on_heartbeat(active_actor* self, node_id from, const peer_view& peer) {
     self->log_event(name + " is active too, and will let go: the claim of " + self->node().name +
                     " (epoch " + to_string(self->epoch()) + ") is newer, or of higher priority");
   self->send_heartbeat(from);
-  self->owner().announce();
+  self->vip().announce();
 }
 
 void on_tick(active_actor* self) {
@@ -241,7 +241,7 @@ void on_address(active_actor* self, const address_event& event) {
           .add();
       self->log_event("duplicate address: " + event.why + ", which is no member; " +
                       self->node().name + " announces it again");
-      return self->owner().announce();
+      return self->vip().announce();
     }
     case address_event_kind::moved: return announce_series(self);
     case address_event_kind::link_down:
@@ -250,7 +250,7 @@ void on_address(active_actor* self, const address_event& event) {
 }
 
 void assume(active_actor* self) {
-  self->owner().assume(self->state.until, self->handle(), [self](const status& how) {
+  self->vip().assume(self->state.until, self->handle(), [self](const status& how) {
     if (self->ending() || how) return;
     self->view().claims_from = self->now() + std::chrono::seconds{1};
     self->view().probed = false;  // somebody may have them on this very interface

@@ -103,13 +103,13 @@ std::string leader_address_name(const std::string& service) {
 
 caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
                                 const std::string& service, const address_config& how,
-                                const std::shared_ptr<address_owner>& owner) {
+                                const std::shared_ptr<vip_manager>& vip) {
   auto group = std::make_shared<active_passive::group>(
       active_passive::configured(leader_address_name(service), how));
   group->timing.announce_every = how.announce_every;
   group->chosen_by = "the leader of " + service;
   group->release_first = true;
-  group->owner = owner;
+  group->vip = vip;
   supervisor_spec spec;
   spec.name = group->name;
   spec.strategy = strategy::rest_for_one;

@@ -10,7 +10,7 @@
 
 #include "runtime/config/address_config.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/ports/address_owner.hpp"
+#include "runtime/ports/vip_manager.hpp"
 
 #include <caf/actor.hpp>
 #include <caf/fwd.hpp>
@@ -27,6 +27,6 @@ std::string leader_address_name(const std::string& service);
 /// the addresses go in order.
 caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
                                 const std::string& service, const address_config& how,
-                                const std::shared_ptr<address_owner>& owner);
+                                const std::shared_ptr<vip_manager>& vip);
 
 }  // namespace us

@@ -22,7 +22,7 @@ void probe_later(aside_actor* self) {
   if (self->view().address_conflict.empty()) return;
   self->after(probe_again, [self] {
     if (self->ending()) return;
-    self->owner().probe(probe_wait, self->handle(), [self](const auto& found) {
+    self->vip().probe(probe_wait, self->handle(), [self](const auto& found) {
       if (self->ending()) return;
       self->view().address_conflict = self->find_address_conflict(found);
       check(self);

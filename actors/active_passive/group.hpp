@@ -5,7 +5,7 @@
 #include "runtime/config/group_config.hpp"
 #include "runtime/health/member.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/ports/address_owner.hpp"
+#include "runtime/ports/vip_manager.hpp"
 
 #include <caf/actor.hpp>
 
@@ -77,7 +77,7 @@ struct group {
   std::string chosen_by;
   /// Hands over only once the addresses are off, with heartbeats too: nobody holds them meanwhile.
   bool release_first = false;
-  std::shared_ptr<address_owner> owner;  ///< null: witness
+  std::shared_ptr<vip_manager> vip;  ///< null: witness
   fence_function fence;                  ///< null: none
   /// Called by an active before it assumes the addresses; may be null.
   std::function<void(const term_start&)> on_term;

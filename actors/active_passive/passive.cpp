@@ -147,7 +147,7 @@ void probe_first(passive_actor* self) {
   if (self->view().probed) return;
   self->state.probing = true;
   const auto silence = self->takeover_timing().silence();
-  self->owner().probe(silence, self->handle(), [self, silence](const auto& found) {
+  self->vip().probe(silence, self->handle(), [self, silence](const auto& found) {
     if (self->ending()) return;
     if (self->find_address_conflict(found).empty()) return judge_holders(self, found);
     // A member's interface may have a new hardware address: its next beats tell.

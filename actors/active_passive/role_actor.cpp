@@ -45,7 +45,7 @@ std::string role_base::reason(const std::string& why) const {
 
 std::string role_base::find_address_conflict(const std::vector<hardware_address>& found) {
   for (const auto& who : found) {
-    if (who == owner().hardware()) return "another program has set the address on this machine";
+    if (who == vip().hardware()) return "another program has set the address on this machine";
     if (!view().is_member(who)) return "the address is in use by a stranger, " + us::to_string(who);
   }
   return {};
@@ -67,8 +67,8 @@ void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bo
   heartbeat.setLastActive(former.node.value);
   heartbeat.setLastEpoch(former.epoch.value);
   heartbeat.setLastInOrder(former.in_order);
-  if (group_->owner) {
-    const auto hardware = group_->owner->hardware();
+  if (group_->vip) {
+    const auto hardware = group_->vip->hardware();
     heartbeat.setHardware(kj::arrayPtr(hardware.data(), hardware.size()));
   }
 }

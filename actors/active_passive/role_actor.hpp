@@ -42,7 +42,7 @@ class role_base : public node_actor {
   group_view& view() { return *view_; }
   const us::active_passive::group& group() const { return *group_; }
   const group_timing& timing() const { return group_->timing; }
-  address_owner& owner() { return *group_->owner; }
+  vip_manager& vip() { return *group_->vip; }
   const std::string& why() const { return start_.why; }
   const us::active_passive::term& term() const { return start_.term; }
   rules::takeover_timing takeover_timing() const { return {timing().heartbeat, timing().missed_max}; }

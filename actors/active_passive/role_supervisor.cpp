@@ -32,9 +32,9 @@ void role_supervisor::on_exit() {
   if (role_) caf::anon_send_exit(role_, caf::exit_reason::kill);
   role_ = nullptr;  // it holds its seat
   // The addresses go, whatever ended the seat: no role is left to hold them.
-  if (group_->owner) {
-    group_->owner->watch({}, {});
-    group_->owner->release({}, {});
+  if (group_->vip) {
+    group_->vip->watch({}, {});
+    group_->vip->release({}, {});
   }
   next_.reset();
   kept_.clear();
@@ -45,9 +45,9 @@ caf::behavior role_supervisor::make_behavior() {
   listen_as(group_->supervisor_key);
   own_.witness = group_->witness;
   if (!group_->chosen_by.empty()) own_.choice = {false, group_->chosen_by + " is not known yet"};
-  if (group_->owner) {
-    group_->owner->watch(handle(), [this](const address_event& event) { on_address(event); });
-    if (!group_->owner->link_up()) own_.link_down = "its link is down";
+  if (group_->vip) {
+    group_->vip->watch(handle(), [this](const address_event& event) { on_address(event); });
+    if (!group_->vip->link_up()) own_.link_down = "its link is down";
   }
   open();
   dispatch_table table{
@@ -227,8 +227,8 @@ void role_supervisor::reply_status(const us::sender& from) {
         const auto active = role_now_ == role::active ? node().id : active_;
         if (!active.none()) status.setLeader(node().name_of(active));
         status.setWhy(own_.choice.why.empty() || role_now_ == role::aside ? why_ : own_.choice.why);
-        if (!group_->owner || group_->owner->addresses().empty()) return;
-        const auto& held = group_->owner->addresses();
+        if (!group_->vip || group_->vip->addresses().empty()) return;
+        const auto& held = group_->vip->addresses();
         auto addresses = status.initAddresses(static_cast<unsigned>(held.size()));
         for (unsigned i = 0; i < addresses.size(); ++i) addresses.set(i, to_string(held[i]));
       },

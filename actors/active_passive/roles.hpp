@@ -17,7 +17,7 @@
 
 #include "messages/ids.hpp"
 #include "runtime/caf/post.hpp"
-#include "runtime/ports/address_owner.hpp"
+#include "runtime/ports/vip_manager.hpp"
 
 #include <deque>
 #include <memory>

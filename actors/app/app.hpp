@@ -4,7 +4,7 @@
 #include "actors/singleton/singleton.hpp"
 #include "runtime/config/config.hpp"
 #include "runtime/node/program.hpp"
-#include "runtime/ports/address_owner.hpp"
+#include "runtime/ports/vip_manager.hpp"
 #include "runtime/service/service.hpp"
 
 #include <caf/actor.hpp>
@@ -62,14 +62,14 @@ std::vector<service> described(const app& application);
 std::vector<service> shown(const app& application, const cluster_config& config);
 
 /// A node's owner of the addresses that follow the leader of a service.
-using address_owners =
-    std::function<std::shared_ptr<address_owner>(const node_ptr&, const std::string& service)>;
+using vip_manager_factory =
+    std::function<std::shared_ptr<vip_manager>(const node_ptr&, const std::string& service)>;
 
 /// The program of a node of this app: heartbeat monitor, a seat per configured service with its
 /// addresses, and each singleton's part, under one supervisor. `owners`: needed when a service has
 /// addresses.
 node_program make_program(const app& application, const cluster_config& config,
-                          const address_owners& owners = {});
+                          const vip_manager_factory& make_vip_manager = {});
 
 /// Throws std::invalid_argument for a service that cannot work: see service::mistake().
 void check_services(const app& application);

@@ -1,13 +1,13 @@
 // Whether a node's data directory belongs to the services as they are configured.
 #include "actors/app/app.hpp"
-#include "actors/leaderless/owner_table.hpp"
+#include "actors/leaderless/placement.hpp"
 #include "actors/replica/partition_files.hpp"
 
 namespace us {
 
 namespace {
 
-status claim_owners(const cluster_config& config, const service_config& service, disk& data) {
+status claim_placement(const cluster_config& config, const service_config& service, disk& data) {
   std::vector<std::string> nodes;
   for (const auto& each : config.nodes) nodes.push_back(each.name);
   return leaderless::claim_table(
@@ -40,7 +40,7 @@ status check_data(const cluster_config& config, disk& data) {
   for (const auto& service : config.services) {
     auto fits = check_service_data(service, data);
     if (fits && service.replication == replication_pattern::leaderless)
-      fits = claim_owners(config, service, data);
+      fits = claim_placement(config, service, data);
     if (!fits) return failure{fits.error().code, config.file + ": " + fits.error().text};
   }
   return done{};

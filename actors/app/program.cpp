@@ -33,7 +33,7 @@ struct plan {
   std::map<std::string, endpoint> frontends;
   std::vector<service_config> services;      ///< those that are configured
   std::vector<singleton_config> singletons;  ///< likewise
-  address_owners owners;
+  vip_manager_factory make_vip_manager;
   std::vector<shown_service> shown;  ///< whose seats tell their status
 
   const service_config* find(const std::string& service) const {
@@ -136,7 +136,7 @@ caf::actor start_leader(caf::actor_system& system, const node_ptr& node, const p
   return leader_leader::spawn_replica(system, node, group_of(*plan, of, partition));
 }
 
-caf::actor start_owner(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
+caf::actor start_leaderless(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
                        const service& of, const partition_id& partition) {
   const auto& how = *plan->find(of.name());
   auto group = group_of(*plan, of, partition);
@@ -152,7 +152,7 @@ struct replica_factory {
 constexpr replica_factory replica_factories[]{{replication_pattern::none, start_stateless},
                             {replication_pattern::leader_follower, start_follower},
                             {replication_pattern::leader_leader, start_leader},
-                            {replication_pattern::leaderless, start_owner}};
+                            {replication_pattern::leaderless, start_leaderless}};
 
 child_spec replica_child(const node_ptr& node, const plan_ptr& plan, const service& of,
                       const partition_id& partition) {
@@ -166,8 +166,8 @@ child_spec replica_child(const node_ptr& node, const plan_ptr& plan, const servi
 child_spec address_child(const node_ptr& node, const plan_ptr& plan, const service_config& of) {
   return {.name = leader_address_name(of.name),
           .start = [node, name = of.name, how = *of.addresses,
-                    owner = plan->owners(node, of.name)](caf::actor_system& system) {
-            return spawn_leader_address(system, node, name, how, owner);
+                    vip = plan->make_vip_manager(node, of.name)](caf::actor_system& system) {
+            return spawn_leader_address(system, node, name, how, vip);
           }};
 }
 
@@ -357,11 +357,11 @@ std::vector<service> shown(const app& application, const cluster_config& config)
 }
 
 node_program make_program(const app& application, const cluster_config& config,
-                          const address_owners& owners) {
+                          const vip_manager_factory& make_vip_manager) {
   const auto all = shown(application, config);
   check_names(all);
   check_services(application);
-  if (all.size() > described(application).size() && !owners)
+  if (all.size() > described(application).size() && !make_vip_manager)
     throw std::invalid_argument{
         "a service has addresses, and this program was given nothing that holds them"};
   std::vector<shown_service> names;
@@ -377,7 +377,7 @@ node_program make_program(const app& application, const cluster_config& config,
   std::map<std::string, std::map<std::string, endpoint>> frontends;
   for (const auto& node : config.nodes) frontends[node.name] = node.frontends;
   return [application, frontends, services = config.services, singletons = config.singletons,
-          limits = limits_of(config.log, config.link), rocks = rocks_for(config), owners, names,
+          limits = limits_of(config.log, config.link), rocks = rocks_for(config), make_vip_manager, names,
           priorities = priorities_of(config), addresses = addresses_of(config),
           existing = config.existing](caf::actor_system& system, const node_ptr& node) {
     auto at = frontends.find(node->name);
@@ -390,7 +390,7 @@ node_program make_program(const app& application, const cluster_config& config,
     plan->existing = existing;
     plan->limits = limits;
     plan->rocks = rocks;
-    plan->owners = owners;
+    plan->make_vip_manager = make_vip_manager;
     plan->shown = names;
     if (at != frontends.end()) plan->frontends = at->second;
     return spawn_supervisor(system, node, root_of(node, plan)).root;

@@ -13,12 +13,12 @@ constexpr std::size_t fanout_bytes_max = 64u << 10;
 
 void client_coordinator::update_replicas(message::LeaderChanged::Reader notice) {
   std::vector<node_id> replicas;
-  for (const auto id : notice.getOwners()) replicas.push_back({id});
+  for (const auto id : notice.getReplicas()) replicas.push_back({id});
   acks_.become(replicas, channel_.now());
 }
 
 node_id client_coordinator::choose_executor(node_id leader, std::size_t bytes) const {
-  return bytes <= fanout_bytes_max && !acks_.owners().empty() ? leader : node_id{};
+  return bytes <= fanout_bytes_max && !acks_.replicas().empty() ? leader : node_id{};
 }
 
 bool client_coordinator::has_standby_copy(const fanout& state, node_id replica,
@@ -30,7 +30,7 @@ bool client_coordinator::has_standby_copy(const fanout& state, node_id replica,
 errc client_coordinator::send_to_replicas(fanout& state, node_id executor, const frame& batch) {
   state = {executor, channel_.now()};
   auto executor_result = errc::unreachable;
-  for (const auto& replica : acks_.owners()) {
+  for (const auto& replica : acks_.replicas()) {
     const auto result = channel_.node().send(replica.node, batch);
     if (replica.node == executor) executor_result = result;
   }

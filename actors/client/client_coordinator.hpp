@@ -12,7 +12,7 @@
 /// Sends SubmitBatch and ExecuteCopy to the replicas.
 
 #include "actors/client/client_channel.hpp"
-#include "actors/client/owner_disks.hpp"
+#include "actors/client/write_quorum.hpp"
 
 #include <cstddef>
 #include <string>
@@ -65,7 +65,7 @@ class client_coordinator {
 
  private:
   client_channel channel_;
-  owner_disks acks_;
+  write_quorum acks_;
 };
 
 }  // namespace us

@@ -1,7 +1,7 @@
 #include "actors/leaderless/replica.hpp"
 
 #include "actors/client/service_client.hpp"
-#include "actors/leaderless/owner_table.hpp"
+#include "actors/leaderless/placement.hpp"
 #include "actors/multi_writer/reporting.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 constexpr duration proxy_tick_interval = 1s;
 /// By then the requests that were under way have their answers, unless another fault strikes.
 constexpr duration yields_for = 1s;
-constexpr const char* no_owner = "no owner of it takes requests now";
+constexpr const char* no_replica_text = "no owner of it takes requests now";
 
 /// Early: when the next owner goes on by mistake, each still sees what the other one executes.
 void watch_members(node_actor& self) {
@@ -35,7 +35,7 @@ node_id executor_named_by(const frame& f) {
   return {opened.body<message::SubmitBatch>().getExecutor()};
 }
 
-std::vector<node_id> sent_by_clients_of(const multi_writer::group& of, const owner_states& there) {
+std::vector<node_id> sent_by_clients_of(const multi_writer::group& of, const replica_tracker& there) {
   return of.clients_coordinate ? there.answering() : std::vector<node_id>{};
 }
 
@@ -49,7 +49,7 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_
     nodes.push_back(each.id);
     names.push_back(each.name);
   }
-  of.replicas = owners_of(of.partition, nodes, replicas);
+  of.replicas = replicas_of(of.partition, nodes, replicas);
   of.strict = true;
   of.table = digest(make_table(std::move(names), replicas, of.partition.count));
   if (std::ranges::find(of.replicas, node->id) == of.replicas.end())
@@ -61,7 +61,7 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_
 
 replica::replica(caf::actor_config& config, node_ptr node, multi_writer::group with)
     : multi_writer::replica_base(config, std::move(node), std::move(with)),
-      owner_states_(*this, of().replicas, of().table, [this] { executor_changed(); }),
+      tracker_(*this, of().replicas, of().table, [this] { executor_changed(); }),
       misdirected_(of().limits.unanswered_bytes),
       copies_(of().limits.unanswered_bytes) {}
 
@@ -71,24 +71,24 @@ caf::behavior replica::make_behavior() {
 }
 
 void replica::on_exit() {
-  owner_states_.leave();  // the node may live on, and nobody shall wait for its answers
+  tracker_.leave();  // the node may live on, and nobody shall wait for its answers
   asking_.reset();
   asking_every_.reset();
   multi_writer::replica_base::on_exit();
 }
 
 std::vector<typed_handler> replica::more_frames() {
-  return {on<message::OwnerState>([this](auto state, const us::sender& from) {
-            const bool executes = state.getAbility() == owner_states::ability::EXECUTES;
+  return {on<message::ReplicaAvailability>([this](auto state, const us::sender& from) {
+            const bool executes = state.getAbility() == replica_tracker::ability::EXECUTES;
             if (state.getEnded())
               lost(from.node);
             else if (executes && state.getTable() == of().table)
               expect(from.node);
-            owner_states_.heard(state, from);
+            tracker_.heard(state, from);
             look_at_answers();
           }),
-          on<message::WatchOwner>([this](auto watch, const us::sender& from) {
-            owner_states_.tell(from.where());
+          on<message::WatchReplica>([this](auto watch, const us::sender& from) {
+            tracker_.tell(from.where());
             if (watch.getLeaves() && !mutant(bug::leaving_node_executed_for))
               misdirected_.left(from.node);
             if (!watch.getAnew() || !asking_) return;
@@ -107,13 +107,13 @@ local_handlers replica::more_handlers() {
     // reached.
     if (change.state == member_state::suspected) lost(change.node);
     if (change.state == member_state::unknown) doubt(change.node);
-    owner_states_.heard(change);
+    tracker_.heard(change);
     look_at_answers();
   }};
 }
 
 void replica::take_request(const frame& f, const us::sender& from) {
-  owner_states_.used();
+  tracker_.used();
   const auto named = executor_named_by(f);
   if (named.none() || named == node().id) return take_here(f, from);
   if (!takes_requests()) return;
@@ -130,7 +130,7 @@ void replica::tell_of_copies() {
 }
 
 std::vector<node_id> replica::sent_by_clients() const {
-  return sent_by_clients_of(of(), owner_states_);
+  return sent_by_clients_of(of(), tracker_);
 }
 
 /// Clients ask again for what nobody takes now.
@@ -141,7 +141,7 @@ void replica::take_here(const frame& f, const us::sender& from) {
     if (by == answerer::this_one) return execute(f, from);
     if (by == answerer::this_one_with_all) return asking_every().take(f, from);
   }
-  const auto to = owner_states_.executor();
+  const auto to = tracker_.executor();
   if (from.node == node().id && to != node().id) {
     if (!to.none()) (void)node().send(to, f);
     return;
@@ -208,23 +208,23 @@ void replica::look_at_answers() {
 /// then it can only say so.
 bool replica::may_begin(const multi_writer::exchange::standing& known, duration waited) const {
   if (others().doubted() || !tail_settled_) return false;
-  if (!own().begun() && known.begun == 0 && !owner_states_.table_agreed()) return false;
+  if (!own().begun() && known.begun == 0 && !tracker_.table_agreed()) return false;
   if (!own().begun())
     return known.every || known.serve >= of().majority() || mutant(bug::lost_disk_trusted);
   const bool patient = waited >= duration{node().timing.heartbeat_silence_max};
   // Others that begin at the same time are heard within a few heartbeats: both would execute.
   const bool alone = !known.every && waited < 3 * duration{node().timing.heartbeat};
-  if (others().judged()) return known.current && ((owner_states_.complete() && !alone) || patient);
+  if (others().judged()) return known.current && ((tracker_.complete() && !alone) || patient);
   return others().heard() + 1 < of().majority() && patient;
 }
 
 std::string replica::why_staying_out() const {
   if (own().begun()) return {};
-  if (const auto other = owner_states_.of_another_table(); !other.none())
+  if (const auto other = tracker_.of_another_table(); !other.none())
     return "the configuration files of " + node().name + " and " + node().name_of(other) +
            " name other nodes, replicas or partitions";
   const auto known = others().judge();
-  if (!known.every || known.begun > 0 || owner_states_.table_agreed()) return {};
+  if (!known.every || known.begun > 0 || tracker_.table_agreed()) return {};
   return "a new cluster begins once a majority of all nodes has the same nodes, replicas and "
          "partitions in its configuration";
 }
@@ -267,10 +267,10 @@ void replica::took_records() {
 }
 
 void replica::beaten() {
-  if (!own().begun()) owner_states_.seek_agreement();
+  if (!own().begun()) tracker_.seek_agreement();
   look_at_tail();
   if (tail_settled_) others().give();
-  owner_states_.tick();
+  tracker_.tick();
   changed();
   take_strays();
   tell_of_copies();
@@ -280,18 +280,18 @@ void replica::beaten() {
 }
 
 void replica::changed() {
-  owner_states_.become(able());
+  tracker_.become(able());
 }
 
-owner_states::ability replica::able() const {
-  if (!takes_requests()) return owner_states::ability::NONE;
+replica_tracker::ability replica::able() const {
+  if (!takes_requests()) return replica_tracker::ability::NONE;
   // It cannot take what it lacks, and without that it answers nothing: the next owner can.
-  if (own().log().full() && others().behind()) return owner_states::ability::NONE;
+  if (own().log().full() && others().behind()) return replica_tracker::ability::NONE;
   // While it lacks what the others had when it heard them again, the next owner is faster.
   const bool current =
       own().records().applied().covers(others().had_apart()) && now() >= yields_until_;
   const bool can = current && others().serving() + 1 >= of().majority() && !own().log().full();
-  return can ? owner_states::ability::EXECUTES : owner_states::ability::REFUSES;
+  return can ? replica_tracker::ability::EXECUTES : replica_tracker::ability::REFUSES;
 }
 
 std::string replica::why_refusing() const {
@@ -312,7 +312,7 @@ void replica::executor_changed() {
           asking_->take(each.request, each.from);
     }
   }
-  tell_watchers(owner_states_.former_lives());
+  tell_watchers(tracker_.former_lives());
 }
 
 // -- a node that is no owner
@@ -320,7 +320,7 @@ void replica::executor_changed() {
 proxy::proxy(caf::actor_config& config, node_ptr node, multi_writer::group of)
     : node_actor(config, std::move(node)),
       group_(std::move(of)),
-      owner_states_(*this, group_.replicas, group_.table, [this] { watchers_.tell(leading()); }) {}
+      tracker_(*this, group_.replicas, group_.table, [this] { watchers_.tell(leading()); }) {}
 
 caf::behavior proxy::make_behavior() {
   listen_as(replica_key(group_.service.name(), group_.partition));
@@ -330,36 +330,36 @@ caf::behavior proxy::make_behavior() {
   return serve(
       dispatch_table{
           {on_frame<message::SubmitBatch>(pass), on_frame<message::OpenSession>(pass),
-           on<message::OwnerState>(
-               [this](auto state, const us::sender& from) { owner_states_.heard(state, from); }),
-           on<message::WatchOwner>(
-               [this](auto, const us::sender& from) { owner_states_.tell(from.where()); }),
+           on<message::ReplicaAvailability>(
+               [this](auto state, const us::sender& from) { tracker_.heard(state, from); }),
+           on<message::WatchReplica>(
+               [this](auto, const us::sender& from) { tracker_.tell(from.where()); }),
            on<message::WatchLeader>([this](auto, const us::sender& from) {
-             owner_states_.used();  // a client that waits asks now and then
+             tracker_.used();  // a client that waits asks now and then
              watchers_.add(from, leading());
            }),
            on<message::StatusRequest>([this](auto, const us::sender& from) { report(from); })}},
-      {[this](const member_changed& change) { owner_states_.heard(change); }});
+      {[this](const member_changed& change) { tracker_.heard(change); }});
 }
 
 known_leader proxy::leading() const {
-  const auto executes = owner_states_.executor();
+  const auto executes = tracker_.executor();
   return {.leader = executes,
-          .why = executes.none() ? no_owner : "",
-          .unharmed = owner_states_.former_lives(),
-          .owners = sent_by_clients_of(group_, owner_states_)};
+          .why = executes.none() ? no_replica_text : "",
+          .unharmed = tracker_.former_lives(),
+          .replicas = sent_by_clients_of(group_, tracker_)};
 }
 
 void proxy::tick() {
-  owner_states_.tick();
+  tracker_.tick();
   after(proxy_tick_interval, [this] { tick(); });
 }
 
 /// Another node's requests come here only if the configurations differ: they are dropped.
 void proxy::pass_on(const frame& f, const us::sender& from) {
   if (from.node != node().id) return;
-  owner_states_.used();
-  if (const auto to = owner_states_.executor(); !to.none()) (void)node().send(to, f);
+  tracker_.used();
+  if (const auto to = tracker_.executor(); !to.none()) (void)node().send(to, f);
 }
 
 void proxy::report(const us::sender& to) {
@@ -368,9 +368,9 @@ void proxy::report(const us::sender& to) {
       [this](message::ServiceStatus::Builder status) {
         multi_writer::fill_settings(status, node(), group_);
         status.setRole("no owner");
-        const auto now = owner_states_.executor();
+        const auto now = tracker_.executor();
         if (now.none())
-          status.setWhy(no_owner);
+          status.setWhy(no_replica_text);
         else
           status.setLeader(node().name_of(now));
       },

@@ -1,8 +1,8 @@
 #pragma once
 /// The seat of a service with replication "leaderless" on one node, for one partition.
 ///
-/// An owner of the partition (owners.hpp) keeps a replica. Any owner may execute any request. All
-/// nodes go to the first one that says that it does (owner_states.hpp); when that one falls silent,
+/// An owner of the partition (preference_list.hpp) keeps a replica. Any owner may execute any request. All
+/// nodes go to the first one that says that it does (replica_tracker.hpp); when that one falls silent,
 /// to the next one, at once, with all that has no outcome yet: nobody is elected. A request is
 /// executed once the owner has what a majority had when it came (asking.hpp), so it knows what was
 /// executed before, and answered once as many owners as `acknowledge` says have its changes on
@@ -20,7 +20,7 @@
 #include "actors/leaderless/asking.hpp"
 #include "actors/leaderless/copies.hpp"
 #include "actors/leaderless/misdirected_requests.hpp"
-#include "actors/leaderless/owner_states.hpp"
+#include "actors/leaderless/replica_tracker.hpp"
 #include "actors/leaderless/unshared_entries.hpp"
 #include "actors/multi_writer/replica_base.hpp"
 
@@ -46,7 +46,7 @@ class replica final : public multi_writer::replica_base {
 
  private:
   void take_request(const frame& f, const us::sender& from) override;
-  node_id leader() const override { return owner_states_.executor(); }
+  node_id leader() const override { return tracker_.executor(); }
   std::vector<node_id> sent_by_clients() const override;
   bool may_begin(const multi_writer::exchange::standing& others, duration waited) const override;
   std::string why_staying_out() const override;
@@ -66,7 +66,7 @@ class replica final : public multi_writer::replica_base {
   enum class answerer : unsigned char { this_one, this_one_with_all, executor };
   answerer answers(const frame& f) const;
   void look_at_tail();
-  owner_states::ability able() const;
+  replica_tracker::ability able() const;
   void executor_changed();
   void take_strays();
   std::unique_ptr<leaderless::asking> make_asking(bool every);
@@ -74,7 +74,7 @@ class replica final : public multi_writer::replica_base {
   leaderless::asking& asking_every();
   void look_at_answers();
 
-  owner_states owner_states_;
+  replica_tracker tracker_;
   misdirected_requests misdirected_;
   copies copies_;
   std::unique_ptr<leaderless::asking> asking_;        ///< a majority
@@ -101,7 +101,7 @@ class proxy final : public node_actor {
   void report(const us::sender& to);
 
   multi_writer::group group_;
-  owner_states owner_states_;
+  replica_tracker tracker_;
   leader_watchers watchers_{*this};
 };
 

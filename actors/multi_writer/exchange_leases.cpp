@@ -14,7 +14,7 @@ bool exchange::grants(const peer& to, message::ReplicaHas::Reader has) {
 void exchange::heed_lease(peer& of, message::ReplicaHas::Reader has) {
   if (has.getNumber() < of.number) return;
   of.number = has.getNumber();
-  if (!has.getUncounted() || mutant(bug::owner_lease_ignored)) of.counted = of.has;
+  if (!has.getUncounted() || mutant(bug::quorum_lease_ignored)) of.counted = of.has;
   if (of.id != leases_.holder(self_.now())) return;
   for (auto& each : peers_)
     if (each.uncounted && counts_for(each)) tell(each);

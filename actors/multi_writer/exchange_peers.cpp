@@ -97,7 +97,7 @@ void exchange::refresh() {
 }
 
 std::size_t exchange::answered(std::uint64_t question) const {
-  if (mutant(bug::no_owner_asked)) return peers_.size();
+  if (mutant(bug::read_quorum_skipped)) return peers_.size();
   return static_cast<std::size_t>(std::ranges::count_if(peers_, [&](const peer& each) {
     const auto needed = mutant(bug::earlier_answer_counts) ? 1 : question;
     return each.served >= needed && each.serves && !each.went_back;

@@ -33,7 +33,7 @@ void leases::ask(std::uint64_t question, time_point now) {
 time_point leases::end(std::uint64_t question, duration granted) const {
   const auto at = std::ranges::find(asked_, question, &asked::question);
   if (at == asked_.end() || granted <= duration{0}) return {};
-  return at->at + (mutant(bug::owner_lease_outlives) ? 100 * granted : granted - granted / 10);
+  return at->at + (mutant(bug::quorum_lease_outlives_grant) ? 100 * granted : granted - granted / 10);
 }
 
 }  // namespace us::multi_writer

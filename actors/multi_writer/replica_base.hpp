@@ -108,7 +108,7 @@ class replica_base : public node_actor, private inspected {
     return {.leader = leader(),
             .why = why_waiting(),
             .unharmed = unharmed,
-            .owners = sent_by_clients()};
+            .replicas = sent_by_clients()};
   }
 
   enum class phase : unsigned char { opening, damaged, catching_up, leading, ending };

@@ -77,7 +77,7 @@ void requests::answer() {
 void requests::give_up(const held& what) {
   held_bytes_ -= what.bytes;
   if (!group_.strict || what.wrote.none()) return;
-  const auto why = owners_have_text(holders(what.wrote, what.needs), group_.disks(what.when));
+  const auto why = replica_acks_text(holders(what.wrote, what.needs), group_.disks(what.when));
   for (const auto& each : what.frames) {
     opened_frame opened{each};
     const auto batch = opened.body<message::ReplyBatch>();

@@ -49,7 +49,7 @@ frame encode(const address& replica, const sender& to, us::epoch epoch, const an
 
 }  // namespace
 
-std::string owners_have_text(std::size_t have, std::size_t needed) {
+std::string replica_acks_text(std::size_t have, std::size_t needed) {
   return std::to_string(have) + " of " + std::to_string(needed) + " owners have it on their disks";
 }
 

@@ -42,7 +42,7 @@ inline constexpr const char* other_of_that_name =
     "another request was executed under the same Idempotency-Key";
 
 /// "1 of 2 owners have it on their disks": why the outcome of a write is unknown.
-std::string owners_have_text(std::size_t have, std::size_t needed);
+std::string replica_acks_text(std::size_t have, std::size_t needed);
 
 struct answered_batch {
   session_id session;

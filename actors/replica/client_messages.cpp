@@ -55,11 +55,11 @@ void tell_leader(node_actor& self, const address& client, const known_leader& no
         told.setLeader(now.leader.value);
         told.setUnharmed(now.unharmed);
         if (!now.why.empty()) told.setWhy(now.why);
-        if (now.owners.empty()) return;
-        auto all = told.initOwners(static_cast<unsigned>(now.owners.size()));
-        for (unsigned i = 0; i < all.size(); ++i) all.set(i, now.owners[i].value);
+        if (now.replicas.empty()) return;
+        auto all = told.initReplicas(static_cast<unsigned>(now.replicas.size()));
+        for (unsigned i = 0; i < all.size(); ++i) all.set(i, now.replicas[i].value);
       },
-      8 + now.owners.size() + now.why.size() / 8);
+      8 + now.replicas.size() + now.why.size() / 8);
 }
 
 void leader_watchers::add(const sender& client, const known_leader& now) {

@@ -36,7 +36,7 @@ struct known_leader {
   std::string why = {};  ///< nobody does
   /// The one before did not die, so the client's requests may go to any number of others.
   bool unharmed = false;
-  std::vector<node_id> owners = {};
+  std::vector<node_id> replicas = {};
 };
 
 void tell_leader(node_actor& self, const address& client, const known_leader& now);

@@ -42,16 +42,16 @@ std::size_t hash_ring::choose(std::span<const target_load> among, std::uint64_t 
                               double load_factor) const {
   const auto share = load_factor > 0 ? share_of(among, load_factor) : 0;
   auto at = std::lower_bound(points_.begin(), points_.end(), std::pair{key, std::size_t{0}});
-  std::size_t owner = nobody;
+  std::size_t primary = nobody;
   for (std::size_t walked = 0; walked < points_.size(); ++walked, ++at) {
     if (at == points_.end()) at = points_.begin();
     const auto position = position_of(among, at->second);
     if (position == nobody) continue;
-    if (owner == nobody) owner = position;
+    if (primary == nobody) primary = position;
     if (load_factor <= 0 || static_cast<double>(among[position].in_flight + 1) <= share)
       return position;
   }
-  return owner == nobody ? 0 : owner;
+  return primary == nobody ? 0 : primary;
 }
 
 }  // namespace us

@@ -62,7 +62,7 @@ caf::behavior host::make_behavior() {
       {[this](const asked_ended& how) { finish(how); }});
 }
 
-void host::watch(caf::actor watcher, address_owner::watch_function f) {
+void host::watch(caf::actor watcher, vip_manager::watch_function f) {
   watcher_ = std::move(watcher);
   watching_ = std::move(f);
 }

@@ -16,7 +16,7 @@
 #include "actors/singleton/execution_book.hpp"
 #include "actors/singleton/singleton.hpp"
 #include "runtime/node/node_actor.hpp"
-#include "runtime/ports/address_owner.hpp"
+#include "runtime/ports/vip_manager.hpp"
 
 #include <atomic>
 #include <deque>
@@ -32,7 +32,7 @@ class host final : public node_actor {
   /// Ends an order, in the context of who gave it.
   struct answer_to {
     caf::actor receiver;
-    address_owner::answer then;
+    vip_manager::answer then;
   };
 
   host(caf::actor_config& config, node_ptr node, singleton of, singleton_config how);
@@ -41,7 +41,7 @@ class host final : public node_actor {
   void on_exit() override;
 
   // -- orders; in this actor's context
-  void watch(caf::actor watcher, address_owner::watch_function f);
+  void watch(caf::actor watcher, vip_manager::watch_function f);
   void begin_term(const active_passive::term_start& term) { term_ = term; }
   /// Starts the instance, once the one before it is down.
   void assume(std::shared_ptr<us::tenure> with, answer_to then);
@@ -92,7 +92,7 @@ class host final : public node_actor {
   singleton singleton_;
   singleton_config how_;
   caf::actor watcher_;
-  address_owner::watch_function watching_;
+  vip_manager::watch_function watching_;
 
   std::optional<active_passive::term_start> term_;
   std::shared_ptr<us::tenure> tenure_;  ///< null: not this node's turn

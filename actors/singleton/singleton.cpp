@@ -2,7 +2,7 @@
 
 #include "actors/active_passive/role_supervisor.hpp"
 #include "actors/singleton/host.hpp"
-#include "actors/singleton/instance_owner.hpp"
+#include "actors/singleton/instance_adapter.hpp"
 #include "actors/singleton/proxy.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -18,15 +18,15 @@ using namespace singletons;
 struct parts {
   singleton of;
   singleton_config how;
-  std::shared_ptr<instance_owner> owner;  ///< of the present host
+  std::shared_ptr<instance_adapter> adapter;  ///< of the present host
 };
 using parts_ptr = std::shared_ptr<parts>;
 
 active_passive::group group_of(const parts& from) {
   auto made = active_passive::configured(from.of.name, from.how);
   made.release_first = true;
-  made.owner = from.owner;
-  made.on_term = [owner = from.owner](const auto& term) { owner->begin_term(term); };
+  made.vip = from.adapter;
+  made.on_term = [adapter = from.adapter](const auto& term) { adapter->begin_term(term); };
   made.directory = "singleton-" + from.of.name;
   return made;
 }
@@ -35,7 +35,7 @@ child_spec host_child(const node_ptr& node, const parts_ptr& all) {
   return {.name = "host", .start = [node, all](caf::actor_system& system) {
             const auto actor = system.spawn<host>(node, all->of, all->how);
             auto* object = static_cast<host*>(caf::actor_cast<caf::abstract_actor*>(actor));
-            all->owner = std::make_shared<instance_owner>(object);
+            all->adapter = std::make_shared<instance_adapter>(object);
             return caf::actor_cast<caf::actor>(actor);
           }};
 }

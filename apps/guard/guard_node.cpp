@@ -1,7 +1,7 @@
 #include "apps/guard/guard_node.hpp"
 
 #include "actors/active_passive/roles.hpp"
-#include "actors/app/address_owners.hpp"
+#include "actors/app/vip_setup.hpp"
 #include "actors/app/admin/admin_answers.hpp"
 #include "actors/app/commands/node_call.hpp"
 #include "actors/client/service_client.hpp"
@@ -35,7 +35,7 @@ us::status guard_node::prepare(us::log_style style) {
   auto live = us::make_live_node(system_, settings_.cluster, own, options);
   if (!live) return live.error();
   live_ = std::move(*live);
-  return open_owner();
+  return open_vip_manager();
 }
 
 us::status guard_node::open_network() {
@@ -54,13 +54,13 @@ us::status guard_node::open_network() {
   return us::done{};
 }
 
-us::status guard_node::open_owner() {
+us::status guard_node::open_vip_manager() {
   const auto& own = settings_.nodes.at(name_);
   if (own.witness) return us::done{};
-  auto opened = us::open_address_owner(
+  auto opened = us::open_vip_manager(
       *node(), {own.interface, settings_.addresses, settings_.kernel_lifetime_s});
   if (!opened) return opened.error();
-  owner_ = *opened;
+  vip_ = *opened;
   return us::done{};
 }
 
@@ -73,7 +73,7 @@ caf::actor guard_node::start() {
     if (auto group_supervisor = node->directory->find(us::replica_key(group_name)))
       us::post(group_supervisor, us::active_passive::peer_refused{refused});
   });
-  auto root = make_program(settings_, name_, {owner_, hooks_, std::make_shared<us::live_prober>()})(
+  auto root = make_program(settings_, name_, {vip_, hooks_, std::make_shared<us::live_prober>()})(
       system_.actors(), node());
   api_ = std::make_unique<us::admin_api>(node(), std::vector{us::service{group_name}});
   if (admin_)
@@ -86,7 +86,7 @@ caf::actor guard_node::start() {
 void guard_node::stop() {
   admin_.reset();
   if (network_) network_->stop();
-  owner_.reset();
+  vip_.reset();
   if (hooks_) hooks_->finish();
   hooks_.reset();
   if (live_) live_->stop();

@@ -6,7 +6,7 @@
 
 #include "actors/app/admin/admin_api.hpp"
 #include "apps/guard/guard_config.hpp"
-#include "runtime/live/addresses/live_address_owner.hpp"
+#include "runtime/live/addresses/live_vip_manager.hpp"
 #include "runtime/live/dns/datagram_network.hpp"
 #include "runtime/live/http/http_server.hpp"
 #include "runtime/live/live_executor.hpp"
@@ -40,7 +40,7 @@ class guard_node {
       : system_(system), settings_(settings), name_(std::move(name)) {}
   us::status prepare(us::log_style style);
   us::status open_network();
-  us::status open_owner();
+  us::status open_vip_manager();
   void answer(us::http_request request, const us::http_reply& reply) const;
   /// `path`: POST.
   us::http_response change(const std::string& path) const;
@@ -50,7 +50,7 @@ class guard_node {
   std::string name_;
   std::unique_ptr<us::http_server> admin_;
   std::shared_ptr<us::datagram_network> network_;
-  std::shared_ptr<us::live_address_owner> owner_;
+  std::shared_ptr<us::live_vip_manager> vip_;
   std::shared_ptr<us::live_executor> hooks_ = std::make_shared<us::live_executor>();
   std::unique_ptr<us::live_node> live_;
   std::unique_ptr<us::admin_api> api_;
@@ -58,7 +58,7 @@ class guard_node {
 
 /// What a node is made from, beside its configuration.
 struct parts {
-  std::shared_ptr<us::address_owner> owner;  ///< null: witness
+  std::shared_ptr<us::vip_manager> vip;  ///< null: witness
   std::shared_ptr<us::executor> hooks;
   std::shared_ptr<us::prober> prober;
 };

@@ -36,7 +36,7 @@ group make_group(const us::node_ptr& node, const plan& from) {
   made.priority = own.priority;
   made.preempt = from.settings.preempt;
   made.witness = own.witness;
-  made.owner = from.made_from.owner;
+  made.vip = from.made_from.vip;
   made.fence = make_fence(node, from.settings, from.made_from.hooks);
   made.listener = from.guardian;
   made.members = from.members;

@@ -18,7 +18,7 @@ constexpr std::string_view of_one_leader = "needs replication = \"leader-followe
 constexpr std::string_view of_several_writers =
     "conflicts arise only with replication = \"leader-leader\" or \"leaderless\"; leave it out";
 
-constexpr std::string_view of_owners =
+constexpr std::string_view replicas_need_leaderless =
     "every node has all partitions; only replication = \"leaderless\" knows replicas; leave it out";
 
 constexpr std::string_view of_coordinators =
@@ -43,7 +43,7 @@ constexpr refusal by_none[]{
     {"reads", "", nothing_kept}};
 
 constexpr refusal by_leader_follower[]{
-    {"replicas", "", of_owners},
+    {"replicas", "", replicas_need_leaderless},
     {"coordinator", "", of_coordinators},
     {"conflicts", "", of_several_writers},
     {"reads", "local",
@@ -55,7 +55,7 @@ constexpr std::string_view of_newer_elsewhere =
     "and read what the node that is asked has";
 
 constexpr refusal by_leader_leader[]{
-    {"replicas", "", of_owners},
+    {"replicas", "", replicas_need_leaderless},
     {"coordinator", "", of_coordinators},
     {"reads", "linearizable", of_newer_elsewhere},
     {"reads", "quorum", of_newer_elsewhere},

@@ -151,20 +151,20 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
         std::make_shared<link_network>(context->members, context->id, cluster.link);
     context->ports.busy_heartbeat = heartbeat = std::make_shared<live_busy_heartbeat>();
   }
-  std::unique_ptr<live_node> owner{new live_node{system}};
-  owner->heartbeat_ = heartbeat;
-  owner->node_ = context;
-  owner->executor_ = made->executor;
-  owner->disk_ = made->disk;
+  std::unique_ptr<live_node> live{new live_node{system}};
+  live->heartbeat_ = heartbeat;
+  live->node_ = context;
+  live->executor_ = made->executor;
+  live->disk_ = made->disk;
   if (options.local) {
-    owner->local_ = options.local;
-    options.local->join(owner->node_);
+    live->local_ = options.local;
+    options.local->join(live->node_);
   } else if (options.network) {
-    return owner;
-  } else if (auto started = owner->start_links(cluster, own); !started) {
+    return live;
+  } else if (auto started = live->start_links(cluster, own); !started) {
     return started.error();
   }
-  return owner;
+  return live;
 }
 
 }  // namespace us

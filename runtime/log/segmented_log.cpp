@@ -75,7 +75,7 @@ segmented_log::segmented_log(std::shared_ptr<log_files> files, std::shared_ptr<e
 }
 
 segmented_log::~segmented_log() {
-  if (owner_) owner_->log.store(nullptr, std::memory_order_release);
+  if (attachment_) attachment_->log.store(nullptr, std::memory_order_release);
 }
 
 status segmented_log::start(recovered_log found) {
@@ -103,12 +103,12 @@ status segmented_log::start(recovered_log found) {
 }
 
 void segmented_log::attach(caf::actor owner, callbacks calls) {
-  if (owner_) owner_->log.store(nullptr, std::memory_order_release);
-  owner_ = std::make_shared<ownership>();
-  owner_->owner = std::move(owner);
-  owner_->calls = std::move(calls);
-  owner_->log.store(this, std::memory_order_release);
-  on_written_ = for_owner([](segmented_log& log) { log.on_write_done(); });
+  if (attachment_) attachment_->log.store(nullptr, std::memory_order_release);
+  attachment_ = std::make_shared<ownership>();
+  attachment_->owner = std::move(owner);
+  attachment_->calls = std::move(calls);
+  attachment_->log.store(this, std::memory_order_release);
+  on_written_ = bind_to_owner([](segmented_log& log) { log.on_write_done(); });
   votes_.clear();  // these callbacks belong to the previous owner
   retrying_ = sync_timer_armed_ = false;
   if (unsynced_) sync_later();
@@ -117,24 +117,24 @@ void segmented_log::attach(caf::actor owner, callbacks calls) {
   if (writing_) {
     probe(rare::owner_changed_during_write);
     jobs_->run(
-        lane::log, [] {}, owner_->owner, on_written_);
+        lane::log, [] {}, attachment_->owner, on_written_);
   }
   if (syncing_)
     jobs_->run(
-        lane::sync, [] {}, owner_->owner,
-        for_owner([](segmented_log& log) { log.on_sync_done(); }));
+        lane::sync, [] {}, attachment_->owner,
+        bind_to_owner([](segmented_log& log) { log.on_sync_done(); }));
   if (preparing_)
     jobs_->run(
-        lane::bulk, [] {}, owner_->owner,
-        for_owner([](segmented_log& log) { log.on_prepare_done(); }));
+        lane::bulk, [] {}, attachment_->owner,
+        bind_to_owner([](segmented_log& log) { log.on_prepare_done(); }));
   if (removing_)
     jobs_->run(
-        lane::bulk, [] {}, owner_->owner,
-        for_owner([](segmented_log& log) { log.on_remove_done(); }));
+        lane::bulk, [] {}, attachment_->owner,
+        bind_to_owner([](segmented_log& log) { log.on_remove_done(); }));
   if (failed_)
     jobs_->run(
-        lane::log, [] {}, owner_->owner,
-        for_owner([](segmented_log& log) { log.notify_failure(); }));
+        lane::log, [] {}, attachment_->owner,
+        bind_to_owner([](segmented_log& log) { log.notify_failure(); }));
   if (!next_) prepare_next();
   write_next();
 }
@@ -235,7 +235,7 @@ std::vector<log_entry> segmented_log::cached(log_index first, std::size_t bytes_
 
 void segmented_log::read(log_index first, std::size_t bytes_max,
                          std::function<void(read_result)> then) {
-  ensure(owner_ != nullptr, first.value);
+  ensure(attachment_ != nullptr, first.value);
   auto job = std::make_shared<read_job>();
   job->files = files_;
   std::function<void()> work = [] {};
@@ -254,8 +254,8 @@ void segmented_log::read(log_index first, std::size_t bytes_max,
     job->bytes_max = bytes_max;
     work = [job] { job->run(); };
   }
-  jobs_->run(lane::bulk, std::move(work), owner_->owner,
-             for_owner([job, then = std::move(then)](segmented_log& log) {
+  jobs_->run(lane::bulk, std::move(work), attachment_->owner,
+             bind_to_owner([job, then = std::move(then)](segmented_log& log) {
                then(log.drop_truncated(std::move(job->outcome)));
              }));
 }
@@ -295,7 +295,7 @@ status segmented_log::replay(log_index first, log_index last,
 // -- group commit
 
 void segmented_log::write_next() {
-  if (failed_ || writing_ || !owner_ || pending_.empty()) return;
+  if (failed_ || writing_ || !attachment_ || pending_.empty()) return;
   if (!fits(pending_.front().disk_bytes())) {
     auto needed = segment_header_bytes + pending_.front().disk_bytes();
     const bool next_is_ready = next_ && next_->capacity >= needed;
@@ -306,9 +306,9 @@ void segmented_log::write_next() {
   form_group();
   auto job = [job = write_] { job->run(); };
   if (write_->sync || write_->former || write_->bytes > brief_bytes_max) {
-    jobs_->run(lane::log, std::move(job), owner_->owner, on_written_);
+    jobs_->run(lane::log, std::move(job), attachment_->owner, on_written_);
   } else {
-    jobs_->run_brief(lane::log, std::move(job), owner_->owner, on_written_);
+    jobs_->run_brief(lane::log, std::move(job), attachment_->owner, on_written_);
   }
   if (!next_) prepare_next();
 }
@@ -385,7 +385,7 @@ bool segmented_log::must_sync() const {
 
 void segmented_log::sync_later() {
   if (std::exchange(sync_timer_armed_, true)) return;
-  time_->after(options_.sync_interval, owner_->owner, for_owner([](segmented_log& log) {
+  time_->after(options_.sync_interval, attachment_->owner, bind_to_owner([](segmented_log& log) {
                  log.sync_timer_armed_ = false;
                  log.sync_due_ = log.unsynced_;
                  log.sync_if_due();
@@ -395,14 +395,14 @@ void segmented_log::sync_later() {
 /// Starts the interval sync if one is due. Waits for a running write, because that write may have
 /// to sync the previous segment first.
 void segmented_log::sync_if_due() {
-  if (!sync_due_ || syncing_ || writing_ || failed_ || !owner_) return;
+  if (!sync_due_ || syncing_ || writing_ || failed_ || !attachment_) return;
   sync_due_ = unsynced_ = false;
   syncing_ = true;
   syncing_up_to_ = durable_;
   sync_->target = current_->handle;
   jobs_->run(
-      lane::sync, [job = sync_] { job->run(); }, owner_->owner,
-      for_owner([](segmented_log& log) { log.on_sync_done(); }));
+      lane::sync, [job = sync_] { job->run(); }, attachment_->owner,
+      bind_to_owner([](segmented_log& log) { log.on_sync_done(); }));
 }
 
 void segmented_log::on_sync_done() {
@@ -411,7 +411,7 @@ void segmented_log::on_sync_done() {
   if (!sync_->outcome) return fail(sync_->outcome.error());
   synced_ = std::max(synced_, syncing_up_to_);
   sync_if_due();
-  auto attached = owner_;
+  auto attached = attachment_;
   if (attached->calls.durable) attached->calls.durable(durable_);
 }
 
@@ -466,7 +466,7 @@ void segmented_log::on_write_done() {
   const auto operations_done = operations_done_ = operations_grouped_;
   write_next();  // keep the disk busy while the callbacks run
   cache_.trim(durable_);
-  auto attached = owner_;
+  auto attached = attachment_;
   if (attached->calls.durable) attached->calls.durable(durable_);
   // A callback may have attached another owner or destroyed the log.
   while (attached->log.load(std::memory_order_acquire) && !votes_.empty() &&
@@ -489,7 +489,7 @@ std::uint64_t segmented_log::next_segment_bytes() const {
 
 /// Preallocates the next segment, or enlarges that segment for the first pending record.
 void segmented_log::prepare_next() {
-  if (failed_ || preparing_ || retrying_ || !owner_) return;
+  if (failed_ || preparing_ || retrying_ || !attachment_) return;
   preparing_ = true;
   prepare_->bytes = next_segment_bytes();
   if (next_) {
@@ -500,8 +500,8 @@ void segmented_log::prepare_next() {
     prepare_->segment = segment_file{{number, salt_of(*time_, number)}, nullptr, 0};
   }
   jobs_->run(
-      lane::bulk, [job = prepare_] { job->run(); }, owner_->owner,
-      for_owner([](segmented_log& log) { log.on_prepare_done(); }));
+      lane::bulk, [job = prepare_] { job->run(); }, attachment_->owner,
+      bind_to_owner([](segmented_log& log) { log.on_prepare_done(); }));
 }
 
 void segmented_log::on_prepare_done() {
@@ -520,19 +520,19 @@ void segmented_log::on_prepare_done() {
 
 void segmented_log::retry_later() {
   retrying_ = true;
-  time_->after(full_retry, owner_->owner, for_owner([](segmented_log& log) {
+  time_->after(full_retry, attachment_->owner, bind_to_owner([](segmented_log& log) {
                  log.retrying_ = false;
                  log.prepare_next();
                }));
 }
 
 void segmented_log::remove_oldest() {
-  if (removing_ || obsolete_.empty() || !owner_) return;
+  if (removing_ || obsolete_.empty() || !attachment_) return;
   removing_ = true;
   remove_->names = std::exchange(obsolete_, {});
   jobs_->run(
-      lane::bulk, [job = remove_] { job->run(); }, owner_->owner,
-      for_owner([](segmented_log& log) { log.on_remove_done(); }));
+      lane::bulk, [job = remove_] { job->run(); }, attachment_->owner,
+      bind_to_owner([](segmented_log& log) { log.on_remove_done(); }));
 }
 
 /// Handles the completion of a removal. The next compaction retries the segments that remain.
@@ -553,7 +553,7 @@ void segmented_log::fail(const failure& reason) {
 }
 
 void segmented_log::notify_failure() {
-  auto attached = owner_;
+  auto attached = attachment_;
   if (attached->calls.failed) attached->calls.failed(*failed_);
 }
 

@@ -87,8 +87,8 @@ class segmented_log final : public change_log {
 
   /// Returns a task that calls f(log) unless the owner has changed by then.
   template <class F>
-  task for_owner(F f) const {
-    return task{[attached = owner_, f = std::move(f)] {
+  task bind_to_owner(F f) const {
+    return task{[attached = attachment_, f = std::move(f)] {
       if (auto* log = attached->log.load(std::memory_order_acquire)) f(*log);
     }};
   }
@@ -121,7 +121,7 @@ class segmented_log final : public change_log {
   std::shared_ptr<executor> jobs_;
   std::shared_ptr<clock> time_;
   log_options options_;
-  std::shared_ptr<ownership> owner_;  ///< null before the first attach()
+  std::shared_ptr<ownership> attachment_;  ///< null before the first attach()
   task on_written_;                   ///< created once per owner, reused for every group
 
   entry_epochs epochs_;  ///< of all appended entries

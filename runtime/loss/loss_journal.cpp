@@ -37,12 +37,12 @@ result<std::unique_ptr<loss_journal>> loss_journal::open(const ports& with, std:
 }
 
 loss_journal::~loss_journal() {
-  if (owner_) owner_->self = nullptr;
+  if (attachment_) attachment_->self = nullptr;
 }
 
 void loss_journal::attach(caf::actor owner, changed_callback changed) {
-  if (owner_) owner_->self = nullptr;
-  owner_ = std::make_shared<ownership>(ownership{this, std::move(owner)});
+  if (attachment_) attachment_->self = nullptr;
+  attachment_ = std::make_shared<ownership>(ownership{this, std::move(owner)});
   changed_ = std::move(changed);
   tell();
   if (!noting_.empty())
@@ -62,7 +62,7 @@ void loss_journal::run(std::shared_ptr<writing> job, std::function<void(loss_jou
         if (!job->entries.empty()) job->outcome = writer->append(job->entries);
         job->dropped = writer->dropped();
       },
-      owner_->owner, task{[mine = owner_, job, then = std::move(then)] {
+      attachment_->owner, task{[mine = attachment_, job, then = std::move(then)] {
         if (mine->self == nullptr) return;
         mine->self->dropped_ = std::max(mine->self->dropped_, job->dropped);
         then(*mine->self);
@@ -194,9 +194,9 @@ void loss_journal::look_for_replays_later() {
   const auto open = [](const auto& each) {
     return is_lost(each.second.state) || each.second.state == loss_state::REPLAYING;
   };
-  if (!owner_ || replays_timer_ || std::ranges::none_of(noted_, open)) return;
+  if (!attachment_ || replays_timer_ || std::ranges::none_of(noted_, open)) return;
   replays_timer_ = true;
-  clock_->after(replays_every, owner_->owner, task{[mine = owner_] {
+  clock_->after(replays_every, attachment_->owner, task{[mine = attachment_] {
                   if (mine->self != nullptr) mine->self->look_for_replays();
                 }});
 }
@@ -210,7 +210,7 @@ void loss_journal::look_for_replays() {
         (void)read_replays(*where, directory,
                            [&](const loss_mark& each) { marks->push_back(each); });
       },
-      owner_->owner, task{[mine = owner_, marks] {
+      attachment_->owner, task{[mine = attachment_, marks] {
         if (mine->self == nullptr) return;
         auto& self = *mine->self;
         const auto before = self.lost_;
@@ -226,7 +226,7 @@ void loss_journal::tell() const {
 }
 
 void loss_journal::write_marks() {
-  if (marks_.empty() || writing_marks_ || !owner_) return;
+  if (marks_.empty() || writing_marks_ || !attachment_) return;
   writing_marks_ = true;
   auto job = std::make_shared<writing>();
   for (const auto& m : marks_) job->entries.push_back(encode(m));
@@ -244,7 +244,7 @@ void loss_journal::write_marks() {
 void loss_journal::write_marks_later() {
   marks_wait_ = std::clamp(2 * marks_wait_, marks_wait_min, marks_wait_max);
   if (std::exchange(marks_timer_, true)) return;
-  clock_->after(marks_wait_, owner_->owner, task{[mine = owner_] {
+  clock_->after(marks_wait_, attachment_->owner, task{[mine = attachment_] {
                   if (mine->self == nullptr) return;
                   mine->self->marks_timer_ = false;
                   mine->self->write_marks();

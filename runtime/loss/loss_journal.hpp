@@ -108,7 +108,7 @@ class loss_journal {
   std::shared_ptr<executor> executor_;
   std::shared_ptr<clock> clock_;
   std::shared_ptr<loss_writer> writer_;
-  std::shared_ptr<ownership> owner_;
+  std::shared_ptr<ownership> attachment_;
   changed_callback changed_;
   std::map<loss_key, noted> noted_;
   std::multimap<request, loss_key> by_request_;  ///< those still lost

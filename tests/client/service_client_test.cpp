@@ -108,7 +108,7 @@ class ServiceClient : public testing::Test {
     answer<message::LeaderChanged>([&](message::LeaderChanged::Builder changed) {
       changed.setLeader(leader.empty() ? 0 : node_id_of(leader).value);
       changed.setUnharmed(!owners.empty());  // they only take turns
-      auto all = changed.initOwners(static_cast<unsigned>(owners.size()));
+      auto all = changed.initReplicas(static_cast<unsigned>(owners.size()));
       for (unsigned i = 0; i < all.size(); ++i) all.set(i, node_id_of(owners[i]).value);
     });
   }

@@ -16,7 +16,7 @@ if(TARGET kv)
                   SOURCES leaders_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_leaders_test kv)
   understudy_test(cluster_owners_test LABEL cluster
-                  SOURCES owners_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
+                  SOURCES leaderless_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_owners_test kv)
   # The same with coordinator = "client".
   understudy_same_test(cluster_owners_clients_test OF cluster_owners_test LABEL cluster ENVIRONMENT UNDERSTUDY_COORDINATOR=client)

@@ -17,7 +17,7 @@ node_program program_of(std::size_t nodes, bool lease, address_board& board) {
   how.addresses->drift_ppm = 55'000;  // the fault plans let clocks drift by up to 5 %
   config.services.push_back(how);
   return make_program(application, config, [&board](const node_ptr& node, const std::string&) {
-    return board.make_owner(node);
+    return board.make_manager(node);
   });
 }
 

@@ -3,7 +3,7 @@
 /// who holds it.
 
 #include "actors/simulation/simulated_cluster.hpp"
-#include "runtime/simulation/ports/sim_address_owner.hpp"
+#include "runtime/simulation/ports/sim_vip_manager.hpp"
 
 #include <string>
 

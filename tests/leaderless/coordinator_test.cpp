@@ -1,5 +1,5 @@
 // coordinator = "client": the clients send to all owners themselves, and count.
-#include "tests/leaderless/owners.hpp"
+#include "tests/leaderless/cluster_fixture.hpp"
 
 namespace us {
 namespace {

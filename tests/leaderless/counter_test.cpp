@@ -1,5 +1,5 @@
 // The tutorial's service, and kv, where nobody is elected.
-#include "tests/leaderless/owners.hpp"
+#include "tests/leaderless/cluster_fixture.hpp"
 #include "tests/simulated_cluster/simulated_kv.hpp"
 
 #include "messages/leader_leader.capnp.h"

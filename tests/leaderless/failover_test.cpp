@@ -1,6 +1,6 @@
 // Any owner may go at any time. Its requests go on at the next one, and each is executed once.
 #include "runtime/simulation/ports/sim_disk.hpp"
-#include "tests/leaderless/owners.hpp"
+#include "tests/leaderless/cluster_fixture.hpp"
 #include "tests/simulated_cluster/simulated_kv.hpp"
 
 namespace us {

@@ -1,6 +1,6 @@
 // Leases: what one owner grants another, and that no request misses what was acknowledged.
 #include "actors/multi_writer/leases.hpp"
-#include "tests/leaderless/owners.hpp"
+#include "tests/leaderless/cluster_fixture.hpp"
 
 namespace us {
 namespace {

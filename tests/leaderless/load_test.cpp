@@ -1,6 +1,6 @@
 // Owners under load: a gives one of b and c its entries at once, and the other one many together.
 // What clients ask at once is executed in portions.
-#include "tests/leaderless/owners.hpp"
+#include "tests/leaderless/cluster_fixture.hpp"
 
 #include "messages/leader_leader.capnp.h"
 

@@ -1,5 +1,5 @@
 // A request reaches two owners one after another. The second must find what the first did with it.
-#include "tests/leaderless/owners.hpp"
+#include "tests/leaderless/cluster_fixture.hpp"
 #include "tests/simulated_cluster/simulated_kv.hpp"
 
 namespace us {

@@ -1,5 +1,5 @@
 // Clients that go on at another node, and reads that ask for less.
-#include "tests/leaderless/owners.hpp"
+#include "tests/leaderless/cluster_fixture.hpp"
 
 namespace us {
 namespace {

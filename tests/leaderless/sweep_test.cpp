@@ -1,6 +1,6 @@
 // Many seeds and all kinds of faults. After every event owners that have applied the same entries
 // are compared (cluster_checks).
-#include "tests/leaderless/owners.hpp"
+#include "tests/leaderless/cluster_fixture.hpp"
 #include "tests/simulated_cluster/simulated_kv.hpp"
 
 namespace us {

@@ -1,6 +1,6 @@
 // What an owner takes back when it returns: entries that it had written and nobody else has.
 #include "runtime/simulation/ports/sim_disk.hpp"
-#include "tests/leaderless/owners.hpp"
+#include "tests/leaderless/cluster_fixture.hpp"
 
 namespace us {
 namespace {

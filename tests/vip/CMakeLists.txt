@@ -1,6 +1,6 @@
 understudy_test(vip_packets_test LABEL unit SOURCES neighbour_packets_test.cpp ip_prefix_test.cpp LINK understudy::live)
 understudy_test(vip_owner_test LABEL net
-                SOURCES address_owner_test.cpp ../support/network_namespaces.cpp
+                SOURCES vip_manager_test.cpp ../support/network_namespaces.cpp
                 LINK understudy::live)
 understudy_test(vip_rules_test LABEL unit
                 SOURCES rules_test.cpp promise_file_test.cpp ../disk/disk_worlds.cpp

@@ -26,7 +26,7 @@ node_program program_of(const std::shared_ptr<const sim_group_options>& how, add
                                if (const auto at = how->priorities.find(node->name);
                                    at != how->priorities.end())
                                  made.priority = at->second;
-                               if (!made.witness) made.owner = board.make_owner(node);
+                               if (!made.witness) made.vip = board.make_manager(node);
                                return active_passive::spawn_role_supervisor(with, node, std::move(made));
                              }});
     return spawn_supervisor(system, node, std::move(spec)).root;

@@ -4,7 +4,7 @@
 #include "actors/active_passive/role_supervisor.hpp"
 #include "actors/client/service_client.hpp"
 #include "runtime/simulation/gtest.hpp"
-#include "runtime/simulation/ports/sim_address_owner.hpp"
+#include "runtime/simulation/ports/sim_vip_manager.hpp"
 #include "runtime/simulation/simulation.hpp"
 
 #include <map>

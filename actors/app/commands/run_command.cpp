@@ -1,4 +1,4 @@
-#include "actors/app/address_owners.hpp"
+#include "actors/app/vip_setup.hpp"
 #include "actors/app/admin/admin_actor.hpp"
 #include "actors/app/admin/admin_api.hpp"
 #include "actors/app/commands/commands.hpp"
@@ -20,7 +20,7 @@ namespace {
 
 struct running_node {
   std::unique_ptr<http_server> admin;
-  std::map<std::string, std::shared_ptr<address_owner>> owners;  ///< by service
+  std::map<std::string, std::shared_ptr<vip_manager>> vip_managers;  ///< by service
   std::unique_ptr<live_node> live;
   bool up = false;
 
@@ -74,22 +74,22 @@ status node_host::prepare(const node_config& node) {
   if (auto fits = check_data(config_, *n.live->node()->ports.disk); !fits) return fits.error();
   for (const auto& service : config_.services) {
     if (!service.addresses) continue;
-    auto owner = open_address_owner(*n.live->node(), {node.interface, service.addresses->addresses,
+    auto vip = open_vip_manager(*n.live->node(), {node.interface, service.addresses->addresses,
                                                       service.addresses->kernel_lifetime_s});
-    if (!owner) return owner.error();
-    n.owners[service.name] = *owner;
+    if (!vip) return vip.error();
+    n.vip_managers[service.name] = *vip;
   }
   nodes_.push_back(std::move(n));
   return done{};
 }
 
 void node_host::start(running_node& n) {
-  const auto owners = [all = n.owners](const node_ptr&, const std::string& service) {
+  const auto make_vip_manager = [all = n.vip_managers](const node_ptr&, const std::string& service) {
     return all.at(service);
   };
   const auto application = make_();
   ends_.add(n.live->node(),
-            make_program(application, config_, owners)(system_.actors(), n.live->node()));
+            make_program(application, config_, make_vip_manager)(system_.actors(), n.live->node()));
   if (!n.admin) return;
   auto api = std::make_shared<admin_api>(n.live->node(), shown(application, config_),
                                          config_.services, application.add_status);
@@ -103,7 +103,7 @@ int node_host::run() {
   const auto code = ends_.wait([this] { return !all_up(); });
   for (auto& n : nodes_) {
     n.admin.reset();
-    n.owners.clear();
+    n.vip_managers.clear();
     n.live->stop();
   }
   return code;

@@ -1,6 +1,6 @@
 #include "actors/app/launcher/launcher.hpp"
 
-#include "actors/app/address_owners.hpp"
+#include "actors/app/vip_setup.hpp"
 
 #include <fmt/format.h>
 

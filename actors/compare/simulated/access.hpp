@@ -10,7 +10,7 @@
 #include "actors/compare/clients/access.hpp"
 #include "actors/compare/combinations.hpp"
 #include "actors/simulation/simulated_cluster.hpp"
-#include "runtime/simulation/ports/sim_address_owner.hpp"
+#include "runtime/simulation/ports/sim_vip_manager.hpp"
 
 #include <map>
 #include <memory>

@@ -31,12 +31,12 @@ node_program program_of(const std::function<us::service()>& make, const combinat
     service.addresses =
         address_config{default_group(nodes, {}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
   config.services.push_back(std::move(service));
-  const address_owners owners = [&addresses](const node_ptr& node, const std::string&) {
-    return addresses.make_owner(node);
+  const vip_manager_factory managers = [&addresses](const node_ptr& node, const std::string&) {
+    return addresses.make_manager(node);
   };
-  return [make, marks, config, owners](caf::actor_system& system, const node_ptr& node) {
+  return [make, marks, config, managers](caf::actor_system& system, const node_ptr& node) {
     const app application{.name = "compare", .services = {marks ? marked(make()) : make()}};
-    return make_program(application, config, owners)(system, node);
+    return make_program(application, config, managers)(system, node);
   };
 }
 

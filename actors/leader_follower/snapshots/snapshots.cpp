@@ -110,7 +110,7 @@ void snapshots::attach(caf::actor owner, replica_store& store, const group_limit
 /// Entries become too old also where nothing happens. A quiet group's roles have no other timer.
 void snapshots::watch_ages() {
   const auto wait = std::clamp<duration>(limits_.retain.age / 8, ages_min, ages_max);
-  ports_.clock->after(wait, owner_, for_owner([](snapshots& self) {
+  ports_.clock->after(wait, owner_, owner_task([](snapshots& self) {
                         self.forget_old();
                         self.watch_ages();
                       }));
@@ -233,7 +233,7 @@ void snapshots::await_written() {
   if (!written) return give_up(written.error());
   if (*written < now_.id.index)
     return ports_.clock->after(look_again_after, owner_,
-                               for_owner([](snapshots& self) { self.await_written(); }));
+                               owner_task([](snapshots& self) { self.await_written(); }));
   phase_ = phase::walking;
   write();
 }
@@ -262,7 +262,7 @@ void snapshots::write() {
   piece_begun_ = ports_.clock->now();
   ports_.executor->run(
       lane::bulk, [job = piece_] { job->run(); }, owner_,
-      for_owner([](snapshots& self) { self.written(); }));
+      owner_task([](snapshots& self) { self.written(); }));
 }
 
 void snapshots::written() {
@@ -278,7 +278,7 @@ void snapshots::written() {
                      static_cast<double>(std::max<std::uint64_t>(limits_.snapshot_rate, 1));
   const auto pause = std::chrono::duration_cast<duration>(std::chrono::duration<double>{share}) -
                      (ports_.clock->now() - piece_begun_);
-  ports_.clock->after(pause, owner_, for_owner([](snapshots& self) {
+  ports_.clock->after(pause, owner_, owner_task([](snapshots& self) {
                         if (!self.piece_->from) self.fill();
                         self.write();
                       }));
@@ -296,7 +296,7 @@ void snapshots::name_it() {
     });
   };
   ports_.executor->run(lane::bulk, std::move(job), owner_,
-                       for_owner([](snapshots& self) { self.named(); }));
+                       owner_task([](snapshots& self) { self.named(); }));
 }
 
 void snapshots::named() {

@@ -66,7 +66,7 @@ class snapshots {
   };
 
   template <class F>
-  task for_owner(F f) const {
+  task owner_task(F f) const {
     return task{[mine = ownership_, f = std::move(f)] {
       if (mine->self != nullptr) f(*mine->self);
     }};

@@ -25,7 +25,7 @@ constexpr std::size_t told_max = 64;
 
 }  // namespace
 
-result<std::unique_ptr<address_worker>> address_worker::open(address_owner_setup setup,
+result<std::unique_ptr<address_worker>> address_worker::open(vip_options setup,
                                                              std::vector<ip_prefix>& left) {
   std::unique_ptr<address_worker> made{new address_worker{std::move(setup)}};
   if (auto prepared = made->prepare(left); !prepared) return prepared.error();

@@ -24,7 +24,7 @@
 
 namespace us {
 
-struct address_owner_setup {
+struct vip_options {
   std::string interface;
   std::vector<ip_prefix> addresses;
   /// The kernel removes the addresses by itself when this process does not renew them for so long,
@@ -39,12 +39,12 @@ class address_worker {
   using probe_function = std::function<void(std::vector<hardware_address>)>;
 
   /// Removes what a former process left, then starts the thread. `left` gets what that was.
-  static result<std::unique_ptr<address_worker>> open(address_owner_setup setup,
+  static result<std::unique_ptr<address_worker>> open(vip_options setup,
                                                       std::vector<ip_prefix>& left);
   /// Releases and ends the thread.
   ~address_worker();
 
-  const address_owner_setup& setup() const { return setup_; }
+  const vip_options& setup() const { return setup_; }
   interface_state interface() const;
 
   // Thread-safe. Functions given are called on the worker's thread.
@@ -62,7 +62,7 @@ class address_worker {
     probe_function then;
   };
 
-  explicit address_worker(address_owner_setup setup) : setup_(std::move(setup)) {}
+  explicit address_worker(vip_options setup) : setup_(std::move(setup)) {}
   status prepare(std::vector<ip_prefix>& left);
   status open_packets(int interface);
   void post(std::function<void()> command);
@@ -84,7 +84,7 @@ class address_worker {
   /// The one of ours that has the same address, whatever the length; null: none.
   const ip_prefix* own(const ip_prefix& address) const;
 
-  address_owner_setup setup_;
+  vip_options setup_;
   std::unique_ptr<netlink> netlink_;
   std::unique_ptr<netlink_monitor> monitor_;
   std::vector<packet_socket> packets_;

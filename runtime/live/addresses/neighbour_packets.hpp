@@ -5,7 +5,7 @@
 /// Source: RFC 826, RFC 5227 (probe, announcement), RFC 4861 7.2.6 (unsolicited advertisement),
 /// RFC 4862 5.4 (duplicate address detection).
 
-#include "runtime/ports/address_owner.hpp"
+#include "runtime/ports/vip_manager.hpp"
 
 #include <optional>
 #include <span>

@@ -13,7 +13,7 @@
 
 #include "runtime/config/ip_prefix.hpp"
 #include "runtime/error.hpp"
-#include "runtime/ports/address_owner.hpp"
+#include "runtime/ports/vip_manager.hpp"
 
 #include <functional>
 #include <memory>

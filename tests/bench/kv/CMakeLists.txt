@@ -11,8 +11,8 @@ understudy_benchmark(kv_steady_bench
 understudy_benchmark(kv_failover_bench
   SOURCES failover_bench.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
   LINK ${HIREDIS_LIBRARY} Threads::Threads)
-understudy_benchmark(kv_owners_bench
-  SOURCES owners_bench.cpp copies_load.cpp etcd_members.cpp load_series.cpp closed_loop.cpp
+understudy_benchmark(kv_leaderless_bench
+  SOURCES leaderless_bench.cpp copies_load.cpp etcd_members.cpp load_series.cpp closed_loop.cpp
           ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp ${PROJECT_SOURCE_DIR}/tests/kv/redis_process.cpp
   LINK ${HIREDIS_LIBRARY} Threads::Threads)
 understudy_benchmark(kv_stall_bench

@@ -1,4 +1,4 @@
-#include "runtime/live/addresses/live_address_owner.hpp"
+#include "runtime/live/addresses/live_vip_manager.hpp"
 
 #include "runtime/caf/post.hpp"
 #include "runtime/caf/task.hpp"
@@ -19,47 +19,47 @@ auto answer_to(caf::actor receiver, Function then) {
 
 }  // namespace
 
-result<std::shared_ptr<live_address_owner>> live_address_owner::open(address_owner_setup setup,
+result<std::shared_ptr<live_vip_manager>> live_vip_manager::open(vip_options setup,
                                                                      std::vector<ip_prefix>& left) {
   auto worker = address_worker::open(std::move(setup), left);
   if (!worker) return worker.error();
-  return std::shared_ptr<live_address_owner>{new live_address_owner{std::move(*worker)}};
+  return std::shared_ptr<live_vip_manager>{new live_vip_manager{std::move(*worker)}};
 }
 
-void live_address_owner::watch(caf::actor watcher, watch_function f) {
+void live_vip_manager::watch(caf::actor watcher, watch_function f) {
   if (!watcher) return worker_->watch({});
   worker_->watch(answer_to(std::move(watcher), std::move(f)));
 }
 
-void live_address_owner::assume(time_point until, caf::actor receiver, answer then) {
+void live_vip_manager::assume(time_point until, caf::actor receiver, answer then) {
   worker_->assume(until, answer_to(std::move(receiver), std::move(then)));
 }
 
-void live_address_owner::hold_until(time_point until) {
+void live_vip_manager::hold_until(time_point until) {
   worker_->hold_until(until);
 }
 
-void live_address_owner::release(caf::actor receiver, answer then) {
+void live_vip_manager::release(caf::actor receiver, answer then) {
   worker_->release(answer_to(std::move(receiver), std::move(then)));
 }
 
-void live_address_owner::announce() {
+void live_vip_manager::announce() {
   worker_->announce();
 }
 
-void live_address_owner::probe(duration wait, caf::actor receiver, probe_answer then) {
+void live_vip_manager::probe(duration wait, caf::actor receiver, probe_answer then) {
   worker_->probe(wait, answer_to(std::move(receiver), std::move(then)));
 }
 
-const std::vector<ip_prefix>& live_address_owner::addresses() const {
+const std::vector<ip_prefix>& live_vip_manager::addresses() const {
   return worker_->setup().addresses;
 }
 
-hardware_address live_address_owner::hardware() const {
+hardware_address live_vip_manager::hardware() const {
   return worker_->interface().hardware;
 }
 
-bool live_address_owner::link_up() const {
+bool live_vip_manager::link_up() const {
   return worker_->interface().up;
 }
 

@@ -1,4 +1,4 @@
-#include "actors/leaderless/owner_states.hpp"
+#include "actors/leaderless/replica_tracker.hpp"
 
 #include "runtime/mutants.hpp"
 
@@ -14,45 +14,45 @@ constexpr duration seek_again_after = std::chrono::milliseconds{100};
 
 }  // namespace
 
-owner_states::owner_states(node_actor& self, const std::vector<node_id>& owners,
+replica_tracker::replica_tracker(node_actor& self, const std::vector<node_id>& replicas,
                            std::uint64_t table, std::function<void()> changed)
     : self_(self), table_(table), changed_(std::move(changed)) {
-  for (const auto each : owners) owners_.push_back({each});
+  for (const auto each : replicas) replicas_.push_back({each});
 }
 
-owner* owner_states::find(node_id node) {
-  const auto at = std::ranges::find(owners_, node, &owner::node);
-  return at == owners_.end() ? nullptr : &*at;
+replica_status* replica_tracker::find(node_id node) {
+  const auto at = std::ranges::find(replicas_, node, &replica_status::node);
+  return at == replicas_.end() ? nullptr : &*at;
 }
 
-bool owner_states::complete() const {
-  return std::ranges::none_of(owners_, [](const owner& each) { return each.lives && each.asked; });
+bool replica_tracker::complete() const {
+  return std::ranges::none_of(replicas_, [](const replica_status& each) { return each.lives && each.asked; });
 }
 
 /// Owners need not be counted where they are a majority: they hear each other only if they agree.
-bool owner_states::table_agreed() const {
+bool replica_tracker::table_agreed() const {
   const auto others = std::ranges::count_if(agrees_, [](const auto& each) { return each.second; });
   const auto nodes = std::ssize(self_.node().members);
-  return 2 * std::max(others + 1, std::ssize(owners_)) > nodes;
+  return 2 * std::max(others + 1, std::ssize(replicas_)) > nodes;
 }
 
-node_id owner_states::of_another_table() const {
+node_id replica_tracker::of_another_table() const {
   const auto at = std::ranges::find_if(agrees_, [](const auto& each) { return !each.second; });
   return at == agrees_.end() ? node_id{} : at->first;
 }
 
-void owner_states::seek_agreement() {
+void replica_tracker::seek_agreement() {
   if (table_agreed() || self_.now() - sought_ < seek_again_after) return;
   sought_ = self_.now();
   for (const auto& each : self_.node().members) {
     const auto said = agrees_.find(each.id);
     if (each.id != self_.node().id && (said == agrees_.end() || !said->second))
-      (void)self_.send_frame<message::WatchOwner>(
+      (void)self_.send_frame<message::WatchReplica>(
           {each.id, self_.key()}, {}, [](auto) {}, 4);
   }
 }
 
-void owner_states::heard(const member_changed& change) {
+void replica_tracker::heard(const member_changed& change) {
   auto* of = find(change.node);
   if (of == nullptr) return;
   of->lives = change.state == member_state::alive;
@@ -63,7 +63,7 @@ void owner_states::heard(const member_changed& change) {
   if (!of->lives || change.ended) learn(*of, ability::NONE, change.ended);
 }
 
-void owner_states::heard(message::OwnerState::Reader state, const sender& from) {
+void replica_tracker::heard(message::ReplicaAvailability::Reader state, const sender& from) {
   if (from.node != self_.node().id && self_.node().is_member(from.node))
     agrees_[from.node] = state.getTable() == table_;
   auto* of = find(from.node);
@@ -79,22 +79,22 @@ void owner_states::heard(message::OwnerState::Reader state, const sender& from) 
                            ": their configuration files name other nodes, replicas or partitions");
 }
 
-void owner_states::tick() {
+void replica_tracker::tick() {
   if (self_.now() - asked_ < ask_again_after) return;
   asked_ = self_.now();
   const bool all = std::exchange(used_, false);
-  for (auto& each : owners_)
+  for (auto& each : replicas_)
     if (each.lives && (all || each.asked))
       ask(each);
     else if (!each.lives && each.node != self_.node().id)
       learn(each, ability::NONE);  // no heartbeat has followed what it said
 }
 
-void owner_states::ask(owner& of, bool leaves) {
+void replica_tracker::ask(replica_status& of, bool leaves) {
   of.asked = true;
-  (void)self_.send_frame<message::WatchOwner>(
+  (void)self_.send_frame<message::WatchReplica>(
       {of.node, self_.key()}, {},
-      [&](message::WatchOwner::Builder watch) {
+      [&](message::WatchReplica::Builder watch) {
         watch.setLeaves(leaves);
         watch.setAnew(of.anew);
         watch.setExecutes(own_ != ability::NONE);
@@ -102,26 +102,26 @@ void owner_states::ask(owner& of, bool leaves) {
       4);
 }
 
-void owner_states::become(ability now) {
+void replica_tracker::become(ability now) {
   if (std::exchange(own_, now) == now) return;
   say_to_all(false);
   learn(*find(self_.node().id), now);
 }
 
-void owner_states::leave() {
+void replica_tracker::leave() {
   own_ = ability::NONE;
   say_to_all(true);
 }
 
-void owner_states::say_to_all(bool ended) const {
+void replica_tracker::say_to_all(bool ended) const {
   for (const auto& each : self_.node().members)
     if (each.id != self_.node().id) say({each.id, self_.key()}, ended);
 }
 
-void owner_states::say(const us::address& to, bool ended, bool answers) const {
-  (void)self_.send_frame<message::OwnerState>(
+void replica_tracker::say(const us::address& to, bool ended, bool answers) const {
+  (void)self_.send_frame<message::ReplicaAvailability>(
       to, {},
-      [this, ended, answers](message::OwnerState::Builder state) {
+      [this, ended, answers](message::ReplicaAvailability::Builder state) {
         state.setAbility(own_);
         state.setTable(table_);
         state.setEnded(ended);
@@ -130,7 +130,7 @@ void owner_states::say(const us::address& to, bool ended, bool answers) const {
       8);
 }
 
-void owner_states::learn(owner& of, ability now, bool died) {
+void replica_tracker::learn(replica_status& of, ability now, bool died) {
   const bool answered = std::exchange(of.able, now) != ability::NONE;
   const auto next = choose();
   const bool same = next == executor_;
@@ -141,25 +141,25 @@ void owner_states::learn(owner& of, ability now, bool died) {
   if (!same || answered != (now != ability::NONE)) changed_();
 }
 
-node_id owner_states::choose() {
-  const auto first = leaderless::executor(owners_);
-  const auto missed = [this](const owner& each) {
+node_id replica_tracker::choose() {
+  const auto first = leaderless::executor(replicas_);
+  const auto missed = [this](const replica_status& each) {
     return !each.met && !each.gone && each.node != self_.node().id &&
-           !mutant(bug::starting_owner_passed_over);
+           !mutant(bug::starting_replica_skipped);
   };
-  if (first.none() || std::none_of(owners_.data(), find(first), missed)) return first;
+  if (first.none() || std::none_of(replicas_.data(), find(first), missed)) return first;
   if (!std::exchange(waits_, true)) {
     self_.after(startup_timeout, [this] {
-      for (auto& each : owners_) each.met = true;
-      learn(owners_.front(), owners_.front().able);
+      for (auto& each : replicas_) each.met = true;
+      learn(replicas_.front(), replicas_.front().able);
     });
   }
   return {};
 }
 
-std::vector<node_id> owner_states::answering() const {
+std::vector<node_id> replica_tracker::answering() const {
   std::vector<node_id> found;
-  for (const auto& each : owners_)
+  for (const auto& each : replicas_)
     if (each.able != ability::NONE) found.push_back(each.node);
   return found;
 }

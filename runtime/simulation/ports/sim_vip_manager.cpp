@@ -1,4 +1,4 @@
-#include "runtime/simulation/ports/sim_address_owner.hpp"
+#include "runtime/simulation/ports/sim_vip_manager.hpp"
 
 #include "runtime/caf/post.hpp"
 #include "runtime/caf/task.hpp"
@@ -20,9 +20,9 @@ const std::vector<ip_prefix>& simulated_addresses() {
 }  // namespace
 
 /// Of one incarnation of one node.
-class sim_address_owner final : public address_owner {
+class sim_vip_manager final : public vip_manager {
  public:
-  sim_address_owner(address_board& board, const node_ptr& node)
+  sim_vip_manager(address_board& board, const node_ptr& node)
       : board_(board), node_(node->name), incarnation_(node->incarnation), ports_(node->ports) {}
 
   void watch(caf::actor watcher, watch_function f) override {
@@ -112,18 +112,18 @@ class sim_address_owner final : public address_owner {
   watch_function watching_;
 };
 
-std::shared_ptr<address_owner> address_board::make_owner(const node_ptr& node) {
+std::shared_ptr<vip_manager> address_board::make_manager(const node_ptr& node) {
   if (const auto at = newest_.find(node->name); at != newest_.end()) {
     auto& hold = holds_[at->second];
     hold.to = std::min(hold.to, now());
   }
-  auto made = std::make_shared<sim_address_owner>(*this, node);
-  owners_[node->name] = made;
+  auto made = std::make_shared<sim_vip_manager>(*this, node);
+  managers_[node->name] = made;
   return made;
 }
 
 void address_board::happens(const std::string& node, const address_event& event) {
-  if (const auto owner = owners_[node].lock()) owner->happens(event);
+  if (const auto manager = managers_[node].lock()) manager->happens(event);
 }
 
 std::vector<std::string> address_board::holders() const {

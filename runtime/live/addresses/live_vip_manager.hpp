@@ -3,15 +3,15 @@
 /// (see address_worker). Thread-safe.
 
 #include "runtime/live/addresses/address_worker.hpp"
-#include "runtime/ports/address_owner.hpp"
+#include "runtime/ports/vip_manager.hpp"
 
 namespace us {
 
-class live_address_owner final : public address_owner {
+class live_vip_manager final : public vip_manager {
  public:
   /// `left`: what a former process had left on the interface, removed now. Errors are one line for
   /// a person: missing capabilities, no such interface.
-  static result<std::shared_ptr<live_address_owner>> open(address_owner_setup setup,
+  static result<std::shared_ptr<live_vip_manager>> open(vip_options setup,
                                                           std::vector<ip_prefix>& left);
 
   void watch(caf::actor watcher, watch_function f) override;
@@ -25,7 +25,7 @@ class live_address_owner final : public address_owner {
   bool link_up() const override;
 
  private:
-  explicit live_address_owner(std::unique_ptr<address_worker> worker)
+  explicit live_vip_manager(std::unique_ptr<address_worker> worker)
       : worker_(std::move(worker)) {}
   std::unique_ptr<address_worker> worker_;
 };

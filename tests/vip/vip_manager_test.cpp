@@ -1,5 +1,5 @@
 // The address owner on real interfaces: hosts a, b and c on one switch.
-#include "runtime/live/addresses/live_address_owner.hpp"
+#include "runtime/live/addresses/live_vip_manager.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "tests/support/network_namespaces.hpp"
 

@@ -17,16 +17,16 @@
 
 namespace us {
 
-class owner_disks {
+class write_quorum {
  public:
-  struct owner {
+  struct replica {
     node_id node;
     time_point since;  ///< it takes requests
   };
 
   /// Those that take requests now.
   void become(const std::vector<node_id>& nodes, time_point now);
-  const std::vector<owner>& owners() const { return owners_; }
+  const std::vector<replica>& replicas() const { return replicas_; }
   /// Whether that one was among them before something was sent to all.
   bool had(node_id node, time_point sent) const;
 
@@ -50,7 +50,7 @@ class owner_disks {
     std::size_t same(std::uint64_t entry) const;
   };
 
-  std::vector<owner> owners_;
+  std::vector<replica> replicas_;
   std::unordered_map<request_sequence, counted> told_;
 };
 

@@ -1,5 +1,5 @@
-#include "actors/leaderless/owner_table.hpp"
-#include "actors/leaderless/owners.hpp"
+#include "actors/leaderless/placement.hpp"
+#include "actors/leaderless/preference_list.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 
 #include <gtest/gtest.h>
@@ -16,7 +16,7 @@ TEST(Owners, AreSpreadEvenly) {
   std::map<node_id, int> owned;
   std::map<node_id, int> first;
   for (std::uint32_t i = 0; i < 10; ++i) {
-    const auto owners = owners_of({i, 10}, five, 3);
+    const auto owners = replicas_of({i, 10}, five, 3);
     ASSERT_EQ(owners.size(), 3u);
     EXPECT_EQ(std::set<node_id>(owners.begin(), owners.end()).size(), 3u);
     for (const auto each : owners) ++owned[each];
@@ -29,12 +29,12 @@ TEST(Owners, AreSpreadEvenly) {
 }
 
 TEST(Owners, AreAllNodesWhenNothingIsSaid) {
-  EXPECT_EQ(owners_of({0, 1}, five, 0), five);
-  EXPECT_EQ(owners_of({0, 1}, five, 9), five);
+  EXPECT_EQ(replicas_of({0, 1}, five, 0), five);
+  EXPECT_EQ(replicas_of({0, 1}, five, 9), five);
 }
 
 TEST(Owners, TheFirstThatCanExecutes) {
-  using able = message::OwnerState::Ability;
+  using able = message::ReplicaAvailability::Ability;
   EXPECT_EQ(executor({{{1}, able::EXECUTES}, {{2}, able::EXECUTES}}), node_id{1});
   EXPECT_EQ(executor({{{1}, able::NONE}, {{2}, able::EXECUTES}}), node_id{2});
   EXPECT_EQ(executor({{{1}, able::REFUSES}, {{2}, able::EXECUTES}}), node_id{2});
@@ -44,7 +44,7 @@ TEST(Owners, TheFirstThatCanExecutes) {
 
 class OwnerTable : public testing::Test {
  protected:
-  std::string refused(const owner_table& configured) {
+  std::string refused(const placement& configured) {
     const auto claimed = claim_table(*disk_, "kv/owners", configured);
     return claimed ? "" : claimed.error().text;
   }

@@ -7,7 +7,7 @@
 /// off or dead: as a kernel with a lifetime does. So the board counts a dead node as a holder until
 /// then. Releases and answers take some virtual time.
 
-#include "runtime/ports/address_owner.hpp"
+#include "runtime/ports/vip_manager.hpp"
 #include "runtime/simulation/simulation.hpp"
 
 #include <map>
@@ -18,7 +18,7 @@
 
 namespace us {
 
-class sim_address_owner;
+class sim_vip_manager;
 
 class address_board {
  public:
@@ -39,7 +39,7 @@ class address_board {
   void attach(simulation& sim) { sim_ = &sim; }
 
   /// The owner for a node's incarnation; what a former one held is released by that.
-  std::shared_ptr<address_owner> make_owner(const node_ptr& node);
+  std::shared_ptr<vip_manager> make_manager(const node_ptr& node);
   /// Something happens at a node's interface: its watcher is told.
   void happens(const std::string& node, const address_event& event);
 
@@ -55,13 +55,13 @@ class address_board {
   std::optional<hardware_address> conflicting_host;
 
  private:
-  friend class sim_address_owner;
+  friend class sim_vip_manager;
   duration now() const { return sim_->now(); }
 
   simulation* sim_ = nullptr;
   std::vector<hold> holds_;
   std::map<std::string, std::size_t> newest_;  ///< by node, in holds_
-  std::map<std::string, std::weak_ptr<sim_address_owner>> owners_;
+  std::map<std::string, std::weak_ptr<sim_vip_manager>> managers_;
 };
 
 }  // namespace us

@@ -1,6 +1,6 @@
 // Entries and questions go at once to as many owners as make a majority, and to the others a few
 // milliseconds later. So one of the first that is slow, or away, costs little, and only once.
-#include "tests/leaderless/owners.hpp"
+#include "tests/leaderless/cluster_fixture.hpp"
 #include "tests/simulated_cluster/simulated_kv.hpp"
 
 namespace us {

@@ -1,4 +1,4 @@
-#include "actors/client/owner_disks.hpp"
+#include "actors/client/write_quorum.hpp"
 
 #include "actors/replica/answers.hpp"
 #include "runtime/mutants.hpp"
@@ -8,28 +8,28 @@
 
 namespace us {
 
-void owner_disks::become(const std::vector<node_id>& nodes, time_point now) {
-  std::vector<owner> next;
+void write_quorum::become(const std::vector<node_id>& nodes, time_point now) {
+  std::vector<replica> next;
   for (const auto node : nodes) {
-    const auto before = std::ranges::find(owners_, node, &owner::node);
-    next.push_back(before == owners_.end() ? owner{node, now} : *before);
+    const auto before = std::ranges::find(replicas_, node, &replica::node);
+    next.push_back(before == replicas_.end() ? replica{node, now} : *before);
   }
-  owners_ = std::move(next);
+  replicas_ = std::move(next);
   for (auto& [request, of] : told_)
     std::erase_if(of.answers, [&](const answer& each) {
       return std::ranges::find(nodes, each.by) == nodes.end();
     });
 }
 
-bool owner_disks::had(node_id node, time_point sent) const {
-  const auto at = std::ranges::find(owners_, node, &owner::node);
-  return at != owners_.end() && at->since < sent;
+bool write_quorum::had(node_id node, time_point sent) const {
+  const auto at = std::ranges::find(replicas_, node, &replica::node);
+  return at != replicas_.end() && at->since < sent;
 }
 
-bool owner_disks::enough(request_sequence request, std::uint64_t entry, node_id by,
+bool write_quorum::enough(request_sequence request, std::uint64_t entry, node_id by,
                          std::size_t needed) {
   if (mutant(bug::first_disk_is_enough)) return true;
-  if (std::ranges::find(owners_, by, &owner::node) == owners_.end()) return false;
+  if (std::ranges::find(replicas_, by, &replica::node) == replicas_.end()) return false;
   auto& of = told_[request];
   of.needed = needed;
   const answer now{entry, by};
@@ -37,18 +37,18 @@ bool owner_disks::enough(request_sequence request, std::uint64_t entry, node_id 
   return of.same(entry) >= needed;
 }
 
-std::size_t owner_disks::counted::same(std::uint64_t entry) const {
+std::size_t write_quorum::counted::same(std::uint64_t entry) const {
   if (mutant(bug::disks_of_two_entries_added)) return answers.size();
   return static_cast<std::size_t>(std::ranges::count(answers, entry, &answer::entry));
 }
 
-std::string owner_disks::told_of(request_sequence request) const {
+std::string write_quorum::told_of(request_sequence request) const {
   const auto at = told_.find(request);
   std::size_t most = 0;
   if (at != told_.end())
     for (const auto& each : at->second.answers) most = std::max(most, at->second.same(each.entry));
   if (most == 0) return {};
-  return owners_have_text(most, at->second.needed);
+  return replica_acks_text(most, at->second.needed);
 }
 
 }  // namespace us

@@ -1,4 +1,4 @@
-#include "actors/leaderless/owner_table.hpp"
+#include "actors/leaderless/placement.hpp"
 
 #include "runtime/log/segment_files.hpp"
 #include "runtime/ports/whole_file.hpp"
@@ -18,7 +18,7 @@ constexpr std::string_view format_word = "understudy owners, format ";
 constexpr unsigned format_version = 1;
 constexpr std::size_t bytes_max = 1u << 20;
 
-std::string encode(const owner_table& what) {
+std::string encode(const placement& what) {
   std::ostringstream text;
   text << format_word << format_version << "\nversion " << what.version << "\npartitions "
        << what.partitions << "\nreplicas " << what.replicas << "\nnodes";
@@ -27,14 +27,14 @@ std::string encode(const owner_table& what) {
   return text.str();
 }
 
-result<owner_table> decode(const std::string& text, const std::string& path) {
+result<placement> decode(const std::string& text, const std::string& path) {
   if (!text.starts_with(format_word)) return failure{errc::corrupted, path + ": is damaged"};
   std::istringstream in{text.substr(format_word.size())};
   unsigned format = 0;
   in >> format;
   if (in && format > format_version)
     return newer_format(path, "written in format", format, format_version);
-  owner_table read;
+  placement read;
   std::string names[4];
   in >> names[0] >> read.version >> names[1] >> read.partitions >> names[2] >> read.replicas >>
       names[3];
@@ -47,9 +47,9 @@ result<owner_table> decode(const std::string& text, const std::string& path) {
 }
 
 /// nullopt: there is none.
-result<std::optional<owner_table>> load(disk& where, const std::string& path) {
+result<std::optional<placement>> load(disk& where, const std::string& path) {
   const auto text = read_whole(where, path, bytes_max);
-  if (!text && text.error().code == errc::not_found) return std::optional<owner_table>{};
+  if (!text && text.error().code == errc::not_found) return std::optional<placement>{};
   if (!text) return text.error();
   auto read = decode(*text, path);
   if (!read) return read.error();
@@ -57,12 +57,12 @@ result<std::optional<owner_table>> load(disk& where, const std::string& path) {
 }
 
 status store(disk& where, const std::string& directory, const std::string& path,
-             const owner_table& what) {
+             const placement& what) {
   if (auto made = make_log_directory(where, directory); !made) return made;
   return replace_file(where, path, encode(what));
 }
 
-std::string shown(const owner_table& what) {
+std::string shown(const placement& what) {
   std::string text = std::to_string(what.replicas) + " of the nodes ";
   for (std::size_t i = 0; i < what.nodes.size(); ++i) text += (i > 0 ? ", " : "") + what.nodes[i];
   return text;
@@ -70,19 +70,19 @@ std::string shown(const owner_table& what) {
 
 }  // namespace
 
-owner_table make_table(std::vector<std::string> nodes, std::size_t replicas,
+placement make_table(std::vector<std::string> nodes, std::size_t replicas,
                        std::uint32_t partitions) {
   std::ranges::sort(nodes);
   const auto count = replicas == 0 ? nodes.size() : std::min(replicas, nodes.size());
   return {1, partitions, count, std::move(nodes)};
 }
 
-std::uint64_t digest(const owner_table& of) {
+std::uint64_t digest(const placement& of) {
   const auto text = encode(of);
   return XXH3_64bits(text.data(), text.size());
 }
 
-status claim_table(disk& where, const std::string& directory, const owner_table& configured) {
+status claim_table(disk& where, const std::string& directory, const placement& configured) {
   const auto path = directory + "/table";
   const auto stored = load(where, path);
   if (!stored) return stored.error();

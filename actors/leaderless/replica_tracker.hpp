@@ -9,7 +9,7 @@
 /// over none that it has not heard yet, for start_patience: two owners would get its first
 /// requests.
 
-#include "actors/leaderless/owners.hpp"
+#include "actors/leaderless/preference_list.hpp"
 #include "runtime/health/member.hpp"
 #include "runtime/node/node_actor.hpp"
 
@@ -19,15 +19,15 @@
 
 namespace us::leaderless {
 
-class owner_states {
+class replica_tracker {
  public:
-  using ability = message::OwnerState::Ability;
+  using ability = message::ReplicaAvailability::Ability;
 
   static constexpr duration startup_timeout = std::chrono::milliseconds{300};
 
   /// `table`: stands for the table of owners that this node goes by. `changed`: executor() or
   /// answering() is another one.
-  owner_states(node_actor& self, const std::vector<node_id>& owners, std::uint64_t table,
+  replica_tracker(node_actor& self, const std::vector<node_id>& replicas, std::uint64_t table,
                std::function<void()> changed);
 
   node_id executor() const { return executor_; }
@@ -48,7 +48,7 @@ class owner_states {
 
   // -- what the seat hears
   void heard(const member_changed& change);
-  void heard(message::OwnerState::Reader state, const sender& from);
+  void heard(message::ReplicaAvailability::Reader state, const sender& from);
   /// A request came.
   void used() { used_ = true; }
   /// Asks those that have not answered for a second; all, if a request came meanwhile.
@@ -65,14 +65,14 @@ class owner_states {
  private:
   void say(const us::address& to, bool ended, bool answers = false) const;
   void say_to_all(bool ended) const;
-  owner* find(node_id node);
+  replica_status* find(node_id node);
 
-  void learn(owner& of, ability now, bool died = false);
+  void learn(replica_status& of, ability now, bool died = false);
   node_id choose();
-  void ask(owner& of, bool leaves = false);
+  void ask(replica_status& of, bool leaves = false);
 
   node_actor& self_;
-  std::vector<owner> owners_;
+  std::vector<replica_status> replicas_;
   std::uint64_t table_;
   std::function<void()> changed_;
 

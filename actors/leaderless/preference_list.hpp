@@ -18,13 +18,13 @@ namespace us::leaderless {
 /// `replicas` of the nodes, the first choice first. Each node owns as many partitions as another,
 /// and is the first choice for as many, give or take one. `nodes`: in the same order on every node;
 /// `replicas`: 0 or more than there are nodes: all of them.
-std::vector<node_id> owners_of(const partition_id& partition, const std::vector<node_id>& nodes,
+std::vector<node_id> replicas_of(const partition_id& partition, const std::vector<node_id>& nodes,
                                std::size_t replicas);
 
-struct owner {
+struct replica_status {
   node_id node;
   /// As it has said; NONE: it is not heard.
-  message::OwnerState::Ability able = message::OwnerState::Ability::NONE;
+  message::ReplicaAvailability::Ability able = message::ReplicaAvailability::Ability::NONE;
   bool lives = false;  ///< as an owner on another node
   bool gone = false;   ///< it is suspected: what comes of it now is late
   bool asked = false;  ///< and it has not answered since
@@ -34,6 +34,6 @@ struct owner {
 
 /// The first that executes requests, else the first that can say why it does not; none: nobody
 /// answers.
-node_id executor(const std::vector<owner>& owners);
+node_id executor(const std::vector<replica_status>& replicas);
 
 }  // namespace us::leaderless

@@ -1,15 +1,15 @@
-#include "actors/app/address_owners.hpp"
+#include "actors/app/vip_setup.hpp"
 
 #include <utility>
 #include <vector>
 
 namespace us {
 
-result<std::shared_ptr<live_address_owner>> open_address_owner(const node_context& node,
-                                                               address_owner_setup setup) {
+result<std::shared_ptr<live_vip_manager>> open_vip_manager(const node_context& node,
+                                                               vip_options setup) {
   const auto interface = setup.interface;
   std::vector<ip_prefix> left;
-  auto opened = live_address_owner::open(std::move(setup), left);
+  auto opened = live_vip_manager::open(std::move(setup), left);
   if (!opened) return opened.error();
   for (const auto& address : left)
     node.ports.log->write(severity::event, "removed " + to_string(address) + " from " + interface +

@@ -38,13 +38,13 @@ struct address_event {
   hardware_address who{};
 };
 
-class address_owner {
+class vip_manager {
  public:
   using answer = std::function<void(const status&)>;
   using watch_function = std::function<void(const address_event&)>;
   using probe_answer = std::function<void(const std::vector<hardware_address>&)>;
 
-  virtual ~address_owner() = default;
+  virtual ~vip_manager() = default;
 
   /// Tells one watcher what happens unasked; replaces the former one.
   virtual void watch(caf::actor watcher, watch_function f) = 0;

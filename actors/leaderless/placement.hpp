@@ -17,24 +17,24 @@
 
 namespace us::leaderless {
 
-struct owner_table {
+struct placement {
   std::uint64_t version = 1;  ///< grows with every change
   std::uint32_t partitions = 1;
   std::size_t replicas = 0;  ///< of each
   std::vector<std::string> nodes;
 
-  friend bool operator==(const owner_table&, const owner_table&) = default;
+  friend bool operator==(const placement&, const placement&) = default;
 };
 
 /// `replicas`: 0 or more than there are nodes: all of them. `nodes`: in any order.
-owner_table make_table(std::vector<std::string> nodes, std::size_t replicas,
+placement make_table(std::vector<std::string> nodes, std::size_t replicas,
                        std::uint32_t partitions);
 
 /// Stands for it where nodes compare theirs.
-std::uint64_t digest(const owner_table& of);
+std::uint64_t digest(const placement& of);
 
 /// Stores it in a directory that has none, and compares it with the one that is there. Blocks: a
 /// job for the executor, or before anything runs.
-status claim_table(disk& where, const std::string& directory, const owner_table& configured);
+status claim_table(disk& where, const std::string& directory, const placement& configured);
 
 }  // namespace us::leaderless

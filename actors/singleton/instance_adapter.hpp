@@ -6,13 +6,13 @@
 
 #include "actors/active_passive/group.hpp"
 #include "actors/singleton/host.hpp"
-#include "runtime/ports/address_owner.hpp"
+#include "runtime/ports/vip_manager.hpp"
 
 namespace us::singletons {
 
-class instance_owner final : public address_owner {
+class instance_adapter final : public vip_manager {
  public:
-  explicit instance_owner(host* of);
+  explicit instance_adapter(host* of);
 
   /// Before assume(): what the next instance is told.
   void begin_term(const active_passive::term_start& term);

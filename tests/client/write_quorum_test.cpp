@@ -1,4 +1,4 @@
-#include "actors/client/owner_disks.hpp"
+#include "actors/client/write_quorum.hpp"
 
 #include <gtest/gtest.h>
 
@@ -11,7 +11,7 @@ constexpr request_sequence request{7};
 class OwnerDisks : public testing::Test {
  protected:
   OwnerDisks() { disks_.become({a, b, c}, {}); }
-  owner_disks disks_;
+  write_quorum disks_;
 };
 
 TEST_F(OwnerDisks, AreCountedOnceEach) {

@@ -31,7 +31,7 @@ std::optional<time_point> gone_at(group_view& view) {
 }
 
 /// While one that comes before this node is about to take over, until it is given up or silent.
-time_point others_turn_until(passive_actor* self) {
+time_point defer_to_candidates_until(passive_actor* self) {
   const rules::contender own{self->group().priority, self->node().id};
   time_point until{};
   for (const auto& [node, peer] : self->view().peers)
@@ -53,7 +53,7 @@ time_point takeover_at(passive_actor* self) {
     known.active_gone = view.let_go;  // only this node may stand: there is nobody to leave time to
   }
   return std::max({rules::takeover_at(known, self->takeover_timing(), self->own_rank()), view.claims_from,
-                   others_turn_until(self)});
+                   defer_to_candidates_until(self)});
 }
 
 void look(passive_actor* self);

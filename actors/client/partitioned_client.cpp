@@ -141,10 +141,10 @@ request_sequence partitioned_client::submit(std::size_t count, const fill_functi
     ++open_;
     const bool all = where.everywhere != nullptr;
     if (all) {
-      auto& gathered = gathering_[number(i)];
-      gathered.merge = std::move(where.everywhere);
-      gathered.replies.resize(partitions_);
-      gathered.waiting = partitions_;
+      auto& entry = scatters_[number(i)];
+      entry.merge = std::move(where.everywhere);
+      entry.replies.resize(partitions_);
+      entry.waiting = partitions_;
     }
     const auto begin = all ? 0 : where.partition;
     const auto end = all ? partitions_ : where.partition + 1;
@@ -197,15 +197,15 @@ void partitioned_client::ended(std::uint32_t partition, request_sequence its, co
   const auto which = at->second;
   from.asked.erase(at);
   from.seen = std::max(from.seen, what.index);
-  const auto gathered = gathering_.find(which);
-  if (gathered == gathering_.end()) {
+  const auto entry = scatters_.find(which);
+  if (entry == scatters_.end()) {
     --open_;
     return tell(which, what, partition);
   }
-  gather(gathered->second, partition, what);
-  if (gathered->second.waiting > 0) return;
-  auto all = std::move(gathered->second);
-  gathering_.erase(gathered);
+  collect_reply(entry->second, partition, what);
+  if (entry->second.waiting > 0) return;
+  auto all = std::move(entry->second);
+  scatters_.erase(entry);
   --open_;
   finish(which, std::move(all));
 }
@@ -222,7 +222,7 @@ void partitioned_client::tell(request_sequence which, const outcome& what,
   on_outcome_(which, marked);
 }
 
-void partitioned_client::gather(gathering& all, std::uint32_t partition, const outcome& what) {
+void partitioned_client::collect_reply(scatter_request& all, std::uint32_t partition, const outcome& what) {
   --all.waiting;
   if (what.kind == outcome_kind::done) {
     ++all.done;
@@ -236,7 +236,7 @@ void partitioned_client::gather(gathering& all, std::uint32_t partition, const o
   all.text = group_name(options_.service, {partition, partitions_}) + ": " + what.text;
 }
 
-void partitioned_client::finish(request_sequence which, gathering all) {
+void partitioned_client::finish(request_sequence which, scatter_request all) {
   std::string merged;
   if (!all.worst) try {
       merged = all.merge({all.replies.begin(), all.replies.end()});

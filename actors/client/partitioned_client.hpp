@@ -56,7 +56,7 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
     log_index seen;  ///< the newest that an answer has seen or done
   };
   /// Of a request that all partitions execute.
-  struct gathering {
+  struct scatter_request {
     request_place::merge_function merge;
     std::vector<std::string> replies;  ///< by partition
     std::size_t waiting = 0;
@@ -77,8 +77,8 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
                  submit_options what);
   void ended(std::uint32_t partition, request_sequence its, const outcome& what);
   void tell(request_sequence which, const outcome& what, std::uint32_t partition);
-  void gather(gathering& all, std::uint32_t partition, const outcome& what);
-  void finish(request_sequence which, gathering all);
+  void collect_reply(scatter_request& all, std::uint32_t partition, const outcome& what);
+  void finish(request_sequence which, scatter_request all);
   void pass(const frame& f, const sender& from);
 
   node_ptr node_;
@@ -89,7 +89,7 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   outcome_callback on_outcome_;
   std::unordered_map<std::uint32_t, part> parts_;
   std::unordered_map<actor_key, std::uint32_t> partition_by_replica_;
-  std::unordered_map<request_sequence, gathering> gathering_;
+  std::unordered_map<request_sequence, scatter_request> scatters_;
   request_sequence next_{1};
   std::size_t open_ = 0;
 };

@@ -40,7 +40,7 @@ void handle_reads(leader_actor* self, message::SubmitBatch::Reader batch, const 
         self, {{}, 0, from.where(), reading::answer(self, batch, from, age, self->group_ms())});
   }
   const auto last = self->log().last_index();
-  const auto index = s.turn->empty() ? last : last.next();
+  const auto index = s.batch->empty() ? last : last.next();
   committing::gate(self,
                    {index, 0, from.where(), reading::answer(self, *s.ahead, batch, from, index),
                     acknowledgement::quorum});
@@ -66,11 +66,11 @@ void lead_requests(leader_actor* self, message::SubmitBatch::Reader batch, const
   if (batch.getReads() != message::Reads::LEADER) return handle_reads(self, batch, from);
   const auto end_entry = [self] {
     probe(rare::batch_in_entries);
-    committing::append(self, self->state.turn->take());
+    committing::append(self, self->state.batch->take());
     return self->log().last_index().next();
   };
   committing::gate(
-      self, self->state.turn->execute(batch, from, self->epoch(), self->log().last_index().next(),
+      self, self->state.batch->execute(batch, from, self->epoch(), self->log().last_index().next(),
                                       committing::limits_now(self), end_entry));
 }
 
@@ -78,7 +78,7 @@ void handle_open_session(leader_actor* self, message::OpenSession::Reader reques
                          const sender& from) {
   const auto limits = committing::limits_now(self);
   if (limits.stopping || limits.overloaded()) return;  // its client asks again
-  committing::gate(self, self->state.turn->open_session(request, from, self->epoch(),
+  committing::gate(self, self->state.batch->open_session(request, from, self->epoch(),
                                                         self->log().last_index().next()));
 }
 
@@ -92,8 +92,8 @@ void change_members(leader_actor* self, asked_change asked) {
   }
   const auto answer = members::reply(self, asked, judged);
   if (judged.verdict == change_verdict::proposes) {
-    auto& turn = *self->state.turn;
-    if (!turn.empty()) committing::propose(self, turn.take());  // it counts on the next index
+    auto& batch = *self->state.batch;
+    if (!batch.empty()) committing::propose(self, batch.take());  // it counts on the next index
     entry_content content;
     content.made_ms = self->group_ms();
     content.leader = self->node().id;
@@ -178,11 +178,11 @@ std::optional<periodic_task_result> run_periodic_task(leader_actor* self, const 
   const auto limits = committing::limits_now(self);
   if (limits.overloaded() || limits.disk_full || limits.stopping)
     return periodic_task_result{};  // no time for it
-  auto& turn = *self->state.turn;
-  auto ended = turn.run_periodic_task(work, self->log().last_index().next(), limits);
-  if (!turn.empty()) {
+  auto& batch = *self->state.batch;
+  auto ended = batch.run_periodic_task(work, self->log().last_index().next(), limits);
+  if (!batch.empty()) {
     quieting::wake(self);
-    committing::schedule_end_of_turn(self);
+    committing::schedule_flush(self);
   }
   return ended;
 }
@@ -238,7 +238,7 @@ void begin(leader_actor* self) {
   members::reconfigure(self);
   begin_time(self);
   s.ahead.emplace(self->store());
-  s.turn.emplace(self->node(), self->group(), *s.ahead);
+  s.batch.emplace(self->node(), self->group(), *s.ahead);
   s.first_own = self->log().last_index().next();
 }
 
@@ -263,7 +263,7 @@ void leader_state::check_invariants(const replica_store& store) const {
   const auto last = store.log->last_index();
   for (const auto& f : followers) ensure(f.match <= last, f.match.value, last.value);
   ensure(rounds.confirmed <= rounds.newest, rounds.confirmed, rounds.newest);
-  ensure(gathered.released <= last, gathered.released.value, last.value);
+  ensure(linger.released <= last, linger.released.value, last.value);
   ensure(first_own <= last.next(), first_own.value, last.value);
   // Of those that this leader has proposed after its first entry.
   const auto changes = store.members.after(std::max(store.commit, first_own));
@@ -274,7 +274,7 @@ void leader_state::check_invariants(const replica_store& store) const {
 caf::behavior leader(leader_actor* self) {
   begin(self);
   self->attach_log([self] {
-    committing::end_turn(self);
+    committing::flush_batch(self);
     // Who never leads is told only now.
     if (!self->ending()) replication::pump(self);
   });

@@ -48,9 +48,9 @@ struct leader_state {
   leader_rounds rounds;
 
   std::optional<speculation> ahead;
-  std::optional<us::turn> turn;
-  us::turn_end turn_end;
-  gathered_entries gathered;
+  std::optional<us::request_batch> batch;
+  us::flush_state flush;
+  linger_state linger;
   uncommitted_entries uncommitted;
   answer_queue gated;
 

@@ -32,15 +32,15 @@ void asking::take(const frame& request, const sender& from) {
   bytes_ += request.size();
   next_.push_back({request, from, self_.now()});
   if (std::exchange(collects_, true)) return;
-  if (wrote_) return poll_on(self_.now() + gathered_far);
-  self_.at_end_of_turn([this] { collected(); });
+  if (wrote_) return poll_on(self_.now() + linger_remote);
+  self_.defer([this] { collected(); });
 }
 
 /// The loop reads only some of its sockets at a time. A part of what waits there would cost each
 /// owner a frame and a sync of its own, and the rest would wait for these.
 void asking::poll_on(time_point until) {
   self_.after_poll([this, until, before = next_.size()] {
-    const bool more = next_.size() > before && bytes_ < gathered_bytes && self_.now() < until;
+    const bool more = next_.size() > before && bytes_ < linger_bytes && self_.now() < until;
     more ? poll_on(until) : collected();
   });
 }
@@ -83,16 +83,16 @@ bool asking::leased() const {
 }
 
 bool asking::gathers() {
-  if (collects_ && bytes_ < gathered_bytes) return true;
+  if (collects_ && bytes_ < linger_bytes) return true;
   const auto waited = self_.now() - asked_at_;
   if (asked_.empty() && !others_.writing()) {
-    if (waited < gathered_far) gathered_at_most_ = gathered_near;
+    if (waited < linger_remote) linger_max_ = linger_local;
     return false;
   }
-  if (asked_.empty() && bytes_ >= gathered_bytes) return false;
-  const auto left = gathered_at_most_ - waited;
+  if (asked_.empty() && bytes_ >= linger_bytes) return false;
+  const auto left = linger_max_ - waited;
   if (left <= duration{0}) {
-    gathered_at_most_ = gathered_far;
+    linger_max_ = linger_remote;
     return false;
   }
   if (!std::exchange(timer_, true))

@@ -40,12 +40,12 @@ class asking {
   /// How long requests gather at most. The other owners count as near once they have answered
   /// within gathered_far. When they are late then, processors are busy, and more frames would add
   /// to that.
-  static constexpr duration gathered_far = std::chrono::milliseconds{2};
-  static constexpr duration gathered_near = std::chrono::milliseconds{8};
+  static constexpr duration linger_remote = std::chrono::milliseconds{2};
+  static constexpr duration linger_local = std::chrono::milliseconds{8};
   /// Of requests that are executed together.
   static constexpr std::size_t portion_bytes = 40u << 10;
   /// So much is worth a frame and a sync. With more, all clients would wait for the same sync.
-  static constexpr std::size_t gathered_bytes = portion_bytes / 2;
+  static constexpr std::size_t linger_bytes = portion_bytes / 2;
 
   /// Executes the request, or refuses it for the given reason.
   using run = std::function<void(const frame&, const sender&, const std::optional<refusal>&)>;
@@ -103,7 +103,7 @@ class asking {
   time_point asked_at_{};         ///< the newest
   std::uint64_t all_answer_ = 0;  ///< this one, before anything is executed; 0: none
   std::size_t bytes_ = 0;         ///< of all that wait
-  duration gathered_at_most_ = gathered_far;
+  duration linger_max_ = linger_remote;
   bool collects_ = false;  ///< more requests may be in the mailbox, or in the sockets
   bool wrote_ = false;     ///< the last ones did; reads cost no sync, and gain nothing by waiting
   bool timer_ = false;

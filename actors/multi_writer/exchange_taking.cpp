@@ -22,7 +22,7 @@ void exchange::take(const frame& f, const sender& from) {
   auto* peer = find(from.node);
   if (peer == nullptr || !has_room_for(entries)) return;
   if (entries.getRun() != 0 && entries.getRun() != peer->run) return;
-  (void)store_.end_turn();  // what is appended from here on has come from the peer
+  (void)store_.flush_batch();  // what is appended from here on has come from the peer
   auto newest = store_.log().last_index();
   // A small part of a frame is copied: it would keep more memory than the log counts.
   for (auto bundle : entries.getBundles())

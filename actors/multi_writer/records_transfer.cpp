@@ -31,7 +31,7 @@ void records_transfer::fill(message::RecordsPlace::Builder to, const place& from
 
 void records_transfer::give(message::RecordsWanted::Reader wanted, const sender& to) {
   if (!store_.begun()) return;
-  (void)store_.end_turn();
+  (void)store_.flush_batch();
   auto at = read(wanted.getPlace());
   const bool goes_on = at.run == run_ && at.taken == store_.records_taken() &&
                        at.next >= store_.log().first_index() && at.slot < state::slots &&

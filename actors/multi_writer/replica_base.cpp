@@ -41,7 +41,7 @@ caf::behavior replica_base::make_behavior() {
        on_frame<message::EntryBundles>([this](const frame& entries, const us::sender& from) {
          if (!exchange_) return;
          exchange_->take(entries, from);
-         end_turn_soon();
+         schedule_flush();
          heard();
          begin_if_possible();
          wake();
@@ -53,7 +53,7 @@ caf::behavior replica_base::make_behavior() {
        on<message::RecordsWanted>([this](auto wanted, const us::sender& from) {
          if (!transfer_ || !node().is_member(from.node)) return;
          transfer_->give(wanted, from);
-         end_turn_soon();
+         schedule_flush();
        }),
        on<message::RecordsPart>([this](auto part, const us::sender& from) {
          if (transfer_) take_records(part, from);
@@ -230,7 +230,7 @@ void replica_base::begin() {
               if (phase_ == phase::ending) return std::nullopt;
               // Every replica would do the same work on the same records.
               const bool more = takes_requests() && keeps_up() && requests_->run_periodic_task(work);
-              end_turn_soon();
+              schedule_flush();
               return periodic_task_result{more};
             });
   changed();
@@ -265,7 +265,7 @@ void replica_base::copy_records() {
   copying_ = store_->copying() || store_->copy_due();
   if (!copying_) return;
   if (store_->log().full()) return after(std::chrono::seconds{1}, [this] { copy_records(); });
-  requests_->end_turn();
+  requests_->flush_batch();
   const auto bytes = store_->copy_some();
   copying_ = store_->copying();
   if (!copying_) return;
@@ -276,7 +276,7 @@ void replica_base::copy_records() {
 
 void replica_base::take_records(message::RecordsPart::Reader part, const us::sender& from) {
   if (!transfer_->take(part, from)) return;
-  requests_->end_turn();
+  requests_->flush_batch();
   const auto bytes = transfer_->bytes();
   exchange_->forget_offers();
   // What is not written would stay in memory.
@@ -293,7 +293,7 @@ void replica_base::take_records(message::RecordsPart::Reader part, const us::sen
   if (taken) losing_->took_records();
   for (const auto& key : store_->take_contested()) losing_->met(key);
   if (taken) took_records();
-  end_turn_soon();
+  schedule_flush();
   begin_if_possible();
 }
 
@@ -310,14 +310,14 @@ void replica_base::execute(const frame& f, const us::sender& from, const request
   if (f.head().type == capnp::typeId<message::OpenSession>())
     return requests_->open_session(opened.body<message::OpenSession>(), from);
   requests_->execute(opened.body<message::SubmitBatch>(), f.size(), from, how);
-  end_turn_soon();
+  schedule_flush();
 }
 
-void replica_base::end_turn_soon() {
-  if (std::exchange(turn_ends_, true)) return;
-  at_end_of_turn([this] {
-    turn_ends_ = false;
-    requests_->end_turn();
+void replica_base::schedule_flush() {
+  if (std::exchange(flush_scheduled_, true)) return;
+  defer([this] {
+    flush_scheduled_ = false;
+    requests_->flush_batch();
     requests_->answer();
     wake();
   });
@@ -326,7 +326,7 @@ void replica_base::end_turn_soon() {
 /// An open turn answers at its end, after its entries have left. So the disks work while the
 /// answers are written to the clients' sockets. A seat that ends may not see the end of its turn.
 void replica_base::answer() {
-  if (!turn_ends_ || phase_ == phase::ending) requests_->answer();
+  if (!flush_scheduled_ || phase_ == phase::ending) requests_->answer();
 }
 
 void replica_base::disks_have_more() {
@@ -348,7 +348,7 @@ void replica_base::stop() {
   if (before == phase::damaged) return quit();
   if (before == phase::opening) return;
   since_ = now();
-  requests_->end_turn();
+  requests_->flush_batch();
   exchange_->serve(false);
   changed();
   wake();

@@ -126,7 +126,7 @@ class replica_base : public node_actor, private inspected {
   void count_as_new(const std::string& why);
   void copy_records();
   void take_records(message::RecordsPart::Reader part, const us::sender& from);
-  void end_turn_soon();
+  void schedule_flush();
   void answer();
   void disks_have_more();
   void conflict(const versions::conflict& met);
@@ -157,7 +157,7 @@ class replica_base : public node_actor, private inspected {
   std::uint64_t tick_count_ = 0;
   bool rests_ = false;  ///< its beats come late
   std::string waits_;   ///< why_waiting(), as people were told
-  bool turn_ends_ = false;
+  bool flush_scheduled_ = false;
   bool keeps_up_ = false;  ///< upkeep has begun
   bool bootstrapping_ = false;  ///< its directory is being told that it has begun
   bool copying_ = false;   ///< all records into the log

@@ -200,7 +200,7 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
   answer.frames =
       encode_answers({self_.node().id, self_.key()}, from, {}, {session, {}, age, told, disks},
                      replies, group_.limits.frame_bytes / 4);
-  if (counts && !how.entries_only) turn_wants_ = std::max(turn_wants_, answer.when);
+  if (counts && !how.entries_only) batch_ack_level_ = std::max(batch_ack_level_, answer.when);
   answer.counted = all_logged;
   if (all_logged)
     answer.when = acknowledgement::async;  // the others tell of their disks themselves

@@ -44,7 +44,7 @@ class requests {
   /// Runs one of the service's upkeeps; true: it has more to do now.
   bool run_periodic_task(const service::periodic_task& work);
   /// Ends the turn: what it changed is written and sent.
-  void end_turn();
+  void flush_batch();
   /// Sends the answers whose time has come: more is on the disks, here or elsewhere.
   void answer();
 
@@ -96,7 +96,7 @@ class requests {
   std::deque<held> held_for_others_;
   log_index on_majority_;
   std::size_t held_bytes_ = 0;
-  acknowledgement turn_wants_ = acknowledgement::async;  ///< most that a client of it waits for
+  acknowledgement batch_ack_level_ = acknowledgement::async;  ///< most that a client of it waits for
   log_index ended_;                                      ///< the log's end at the last turn's
 };
 

@@ -16,9 +16,9 @@ time_point requests::gives_up_at(message::SubmitBatch::Reader batch, std::size_t
   return self_.now() + (timeout.count() > 0 ? timeout : usual) * 9 / 10 + time_to_carry(bytes);
 }
 
-void requests::end_turn() {
-  (void)store_.end_turn();
-  const auto wanted = std::exchange(turn_wants_, acknowledgement::async);
+void requests::flush_batch() {
+  (void)store_.flush_batch();
+  const auto wanted = std::exchange(batch_ack_level_, acknowledgement::async);
   if (std::exchange(ended_, store_.log().last_index()) != store_.log().last_index())
     others_.send_new(wanted);
   if (wanted != acknowledgement::async && group_.strict) others_.pass_on_now();
@@ -30,7 +30,7 @@ void requests::hold(held answer) {
   const bool of_others = !answer.wrote.none() && answer.when != acknowledgement::async;
   if (!of_others && !answer.of_majority)
     return held_here_[answer.needs].push_back(std::move(answer));
-  turn_wants_ = std::max({turn_wants_, answer.when, acknowledgement::quorum});
+  batch_ack_level_ = std::max({batch_ack_level_, answer.when, acknowledgement::quorum});
   held_for_others_.push_back(std::move(answer));
 }
 

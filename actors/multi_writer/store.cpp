@@ -126,7 +126,7 @@ versions::dot store::write(const versions::request_view& what, const request_not
   if (notes) encode(*notes, entry_.changes, entry_.notes);
   write_entry(notes);
   const auto id = entry_.id;
-  if (turn_->size() >= limits_.bundle_bytes) (void)end_turn();
+  if (batch_->size() >= limits_.bundle_bytes) (void)flush_batch();
   return id;
 }
 
@@ -144,23 +144,23 @@ void store::begin_entry(std::int64_t now_ms) {
 void store::write_entry(const request_notes* notes) {
   const auto applied = records_.apply_own(entry_);
   ensure(applied && *applied == versions::verdict::applied, entry_.id.number);
-  if (!turn_) {
-    turn_ = std::make_shared<std::string>();
-    turn_->reserve(turn_bytes_);
-    writer_.emplace(*turn_);
-    turn_range_ = {origin_, entry_.id.number, 0};
+  if (!batch_) {
+    batch_ = std::make_shared<std::string>();
+    batch_->reserve(batch_reserve_bytes_);
+    writer_.emplace(*batch_);
+    batch_range_ = {origin_, entry_.id.number, 0};
   }
   writer_->add(entry_);
-  turn_range_.last = entry_.id.number;
+  batch_range_.last = entry_.id.number;
   note(entry_, notes, next_index());
 }
 
-bool store::end_turn() {
-  if (!turn_) return false;
+bool store::flush_batch() {
+  if (!batch_) return false;
   writer_.reset();
   // The next one has about as much: its string need not grow, and copy itself, again and again.
-  turn_bytes_ = std::min(turn_->size() + turn_->size() / 8, limits_.bundle_bytes);
-  append(std::exchange(turn_, nullptr), turn_range_);
+  batch_reserve_bytes_ = std::min(batch_->size() + batch_->size() / 8, limits_.bundle_bytes);
+  append(std::exchange(batch_, nullptr), batch_range_);
   return true;
 }
 
@@ -199,7 +199,7 @@ void store::note(const versions::entry& applied, const request_notes* of, log_in
 }
 
 void store::doubt_origin() {
-  (void)end_turn();
+  (void)flush_batch();
   origin_ = {};
 }
 
@@ -233,7 +233,7 @@ status store::each_entry(std::string_view bundle, const entry_function& f) {
 }
 
 store::taken store::take(entry_bytes bundle, std::vector<versions::conflict>& conflicts) {
-  (void)end_turn();
+  (void)flush_batch();
   bundle_range range;  // of what was new
   taken ended;
   const auto place = next_index();

@@ -95,7 +95,7 @@ class store {
   /// Where in the log the present turn's entries will be.
   log_index next_index() const { return log_->last_index().next(); }
   /// Where the newest change is, or will be.
-  log_index latest() const { return turn_ ? next_index() : log_->last_index(); }
+  log_index latest() const { return batch_ ? next_index() : log_->last_index(); }
   /// As change_log::read(). Entries that are damaged on the disk end the store: opened anew, it is
   /// found out how much is.
   void read(log_index first, std::size_t bytes_max,
@@ -107,7 +107,7 @@ class store {
 
   /// As change_log::has_room(), beside the present turn.
   bool has_room(std::size_t bytes) const {
-    return log_->has_room(bytes + (turn_ ? turn_->size() : 0));
+    return log_->has_room(bytes + (batch_ ? batch_->size() : 0));
   }
 
   // -- own entries
@@ -115,7 +115,7 @@ class store {
   /// `notes`: of the request; null: it is no client's.
   versions::dot write(const versions::request_view& what, const request_notes* notes);
   /// Appends the turn's bundle to the log; true: there was one.
-  bool end_turn();
+  bool flush_batch();
   /// The next entry is stamped later than that.
   void heard(versions::stamp of) { clock_.heard(of); }
   versions::stamp latest_stamp() const { return clock_.last(); }
@@ -233,10 +233,10 @@ class store {
   versions::entry entry_;              ///< that is being made
   std::vector<versions::entry> read_;  ///< of a bundle
   std::vector<std::uint64_t> hashes_;  ///< of the keys that these change
-  std::shared_ptr<std::string> turn_;
-  std::size_t turn_bytes_ = 0;  ///< of the next one, as it seems
+  std::shared_ptr<std::string> batch_;
+  std::size_t batch_reserve_bytes_ = 0;  ///< of the next one, as it seems
   std::optional<versions::bundle_writer> writer_;
-  bundle_range turn_range_;
+  bundle_range batch_range_;
   /// By a part of the keys each: where the newest change of any of them lies in the log.
   std::array<log_index, cells> changed_at_{};
   log_index whole_until_;  ///< what came by then came as a whole: read from the log, or taken

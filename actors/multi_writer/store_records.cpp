@@ -150,7 +150,7 @@ bool store::copy_due() const {
 }
 
 std::size_t store::copy_some() {
-  (void)end_turn();
+  (void)flush_batch();
   if (copy_.first.none()) copy_ = {0, next_index(), {}, 0};
   if (copy_.slot == 0) bytes_since_copy_ = 0;
   auto piece = std::make_shared<std::string>(1, static_cast<char>(log_part::copied));
@@ -164,7 +164,7 @@ std::size_t store::copy_some() {
 }
 
 void store::copy_if_small() {
-  (void)end_turn();
+  (void)flush_batch();
   if (!copy_.last.none() || tried_at_ == log_->last_index()) return;
   tried_at_ = log_->last_index();
   std::vector<entry_bytes> pieces;
@@ -202,7 +202,7 @@ void store::forget_copied() {
 // -- given and taken
 
 std::uint32_t store::copy_for_other(std::uint32_t slot, std::string& to) {
-  (void)end_turn();
+  (void)flush_batch();
   to.push_back(static_cast<char>(log_part::received));
   walk_budget budget;
   return records_.copy(slot, limits_.piece_bytes, budget, to);
@@ -214,7 +214,7 @@ void store::keep(log_index from) {
 }
 
 status store::take_records(const std::vector<entry_bytes>& parts) {
-  (void)end_turn();
+  (void)flush_batch();
   const auto before = records_.applied();
   if (auto merged = merge_parts(parts); !merged) {
     if (!records_.settled() || records_.applied() != before) calls_.failed(merged.error());

@@ -21,7 +21,7 @@ std::string to_string(balancing strategy) {
   return "unknown";
 }
 
-std::size_t choose_in_turn(std::span<const target_load> among, std::vector<double>& credit) {
+std::size_t choose_round_robin(std::span<const target_load> among, std::vector<double>& credit) {
   double total = 0;
   std::size_t best = 0;
   for (std::size_t i = 0; i < among.size(); ++i) {

@@ -70,7 +70,7 @@ std::optional<std::size_t> target_table::choose(std::uint64_t affinity, time_poi
 std::size_t target_table::pick(std::uint64_t affinity, random_source& random) {
   if (candidates_.size() == 1) return 0;
   switch (how_.strategy) {
-    case balancing::round_robin: return choose_in_turn(candidates_, credit_);
+    case balancing::round_robin: return choose_round_robin(candidates_, credit_);
     case balancing::least_in_flight: return choose_least_in_flight(candidates_, ++rotation_);
     case balancing::two_choices: return choose_of_two(candidates_, random.next());
     case balancing::consistent_hash: return ring_.choose(candidates_, affinity, how_.load_factor);

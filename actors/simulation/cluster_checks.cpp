@@ -11,7 +11,7 @@ namespace {
 constexpr std::uint64_t entries_looked_at = 200;
 
 /// A running node is checked more often than this. A longer pause means that it was not scheduled.
-constexpr duration turn_max = std::chrono::milliseconds{50};
+constexpr duration check_interval_max = std::chrono::milliseconds{50};
 
 }  // namespace
 
@@ -67,9 +67,9 @@ std::optional<std::string> cluster_checks::check_overstay(const group_facts& gro
                                                           last_seen& before,
                                                           const replica_view& now,
                                                           duration at) const {
-  const auto turn = std::min(at - std::exchange(before.seen, at), turn_max);
+  const auto elapsed = std::min(at - std::exchange(before.seen, at), check_interval_max);
   const bool over = now.role == "leader" && now.epoch < group.leaders.rbegin()->first;
-  before.overstayed = over ? before.overstayed + turn : duration{0};
+  before.overstayed = over ? before.overstayed + elapsed : duration{0};
   if (before.overstayed <= overstay_max_) return std::nullopt;
   return "it leads epoch " + std::to_string(now.epoch.value) + " still, while " +
          group.leaders.rbegin()->second + " leads epoch " +

@@ -200,7 +200,7 @@ class proxy final : public node_actor {
       finish(sequence, ended_as(sent ? Outcome::UNKNOWN : Outcome::REJECTED, Reason::STOPPING,
                                 "this node stops"));
     // What is in the mailbox now is answered, even if only with a refusal.
-    at_end_of_turn([this] { quit(); });
+    defer([this] { quit(); });
   }
 
   singleton_config how_;

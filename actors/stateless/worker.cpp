@@ -158,7 +158,7 @@ void stateless_worker::drain() {
 /// What is in the mailbox now is answered, even if only with a refusal; then it ends.
 void stateless_worker::drained() {
   if (std::exchange(stopped_, true)) return;
-  at_end_of_turn([this] { quit(); });
+  defer([this] { quit(); });
 }
 
 }  // namespace us

@@ -14,15 +14,15 @@ class counted_broker : public caf::io::broker {
   using broker::broker;
 
   resume_result resume(caf::execution_unit* unit, std::size_t messages_max) final {
-    ++turns_;
+    ++iterations_;
     return broker::resume(unit, messages_max);
   }
 
  protected:
-  std::uint64_t turns() const { return turns_; }
+  std::uint64_t iterations() const { return iterations_; }
 
  private:
-  std::uint64_t turns_ = 0;
+  std::uint64_t iterations_ = 0;
 };
 
 }  // namespace us

@@ -140,7 +140,7 @@ struct said {
   bool authoritative;
 };
 
-said look_up(const answer_table* table, const query& q, std::uint32_t& turn) {
+said look_up(const answer_table* table, const query& q, std::uint32_t& rotation) {
   if (q.edns && q.edns_version != 0) return {rcode::bad_version, nullptr, false};
   if (q.klass != class_in || is_meta(q.type)) return {rcode::refused, nullptr, false};
   if (table == nullptr) return {rcode::server_failure, nullptr, false};
@@ -152,17 +152,17 @@ said look_up(const answer_table* table, const query& q, std::uint32_t& turn) {
   if (found == nullptr) return {rcode::no_error, &table->negative(), true};
   if (found->failing) return {rcode::server_failure, nullptr, false};
   const auto& orders = found->orders;
-  return {rcode::no_error, &orders[orders.size() == 1 ? 0 : turn++ % orders.size()], true};
+  return {rcode::no_error, &orders[orders.size() == 1 ? 0 : rotation++ % orders.size()], true};
 }
 
 }  // namespace
 
-response respond(const answer_table* table, packet_bytes packet, transport via, std::uint32_t& turn,
+response respond(const answer_table* table, packet_bytes packet, transport via, std::uint32_t& rotation,
                  std::span<std::uint8_t> into) {
   query q;
   if (auto read = read_query(packet, q); read != verdict::good)
     return header_alone(read, packet, into);
-  const auto what = look_up(table, q, turn);
+  const auto what = look_up(table, q, rotation);
   writer answer{packet, into};
   answer.question(q);
   return answer.end(q, what.code, what.records, limit_of(q, via, into.size()), what.authoritative);

@@ -54,10 +54,10 @@ std::vector<std::vector<std::size_t>> rotations(const std::vector<std::uint16_t>
   if (weights.empty() || answers_max == 0) return {};
   const auto answers = std::min(weights.size(), answers_max);
   std::vector<std::vector<std::size_t>> orders(orders_of(weights, answers));
-  claims turn{weights};
+  claims balancer{weights};
   for (auto& order : orders) {
-    order.push_back(turn.next());
-    auto rest = turn;
+    order.push_back(balancer.next());
+    auto rest = balancer;
     rest.take(order.front());
     while (order.size() < answers) {
       order.push_back(rest.next());

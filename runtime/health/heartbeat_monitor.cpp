@@ -134,7 +134,7 @@ caf::behavior heartbeat_monitor::make_behavior() {
 
 void heartbeat_monitor::tick() {
   const auto at = now();
-  node().ports.busy_heartbeat->loop_turns();
+  node().ports.busy_heartbeat->on_loop_iteration();
   const auto late = at - tick_due_;
   if (late > node().timing.heartbeat_silence_max / 4) doubt(at);
   if (late > node().timing.heartbeat / 2) punctual_since_ = at;

@@ -117,9 +117,9 @@ void live_busy_heartbeat::run() {
 }
 
 void live_busy_heartbeat::receive() {
-  constexpr int turn_max = 64;
+  constexpr int datagrams_per_poll_max = 64;
   alignas(8) std::array<std::byte, datagram_max> buffer;
-  for (int i = 0; i < turn_max; ++i) {
+  for (int i = 0; i < datagrams_per_poll_max; ++i) {
     sockaddr_storage by{};
     socklen_t size = sizeof by;
     const auto got = ::recvfrom(socket_.get(), buffer.data(), buffer.size(), MSG_DONTWAIT,

@@ -40,7 +40,7 @@ class live_busy_heartbeat final : public busy_heartbeat {
   /// A link to `node` stands that this node has made, on that socket.
   void linked(node_id node, int descriptor);
 
-  void loop_turns() override { loop_.turns(machine_time()); }
+  void on_loop_iteration() override { loop_.on_loop_iteration(machine_time()); }
   void runs(const char* what) override { loop_.runs(what); }
   void believe(node_id node, std::uint64_t incarnation) override;
   time_point at_work(node_id node) const override;

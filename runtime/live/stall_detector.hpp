@@ -18,7 +18,7 @@ namespace us {
 class stall_detector {
  public:
   // -- from the loop
-  void turns(time_point now) {
+  void on_loop_iteration(time_point now) {
     turned_.store(now.time_since_epoch().count(), std::memory_order_relaxed);
   }
   void runs(const char* what) {

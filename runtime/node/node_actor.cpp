@@ -26,7 +26,7 @@ caf::error node_actor::ended_by(const std::exception_ptr& thrown) {
 
 void node_actor::after_poll(std::function<void()> f) {
   if (node_->loop == nullptr) return after(duration{1}, std::move(f));  // no sockets: simulation
-  post_after_poll(*node_->loop, handle(), task{[this, f = std::move(f)] { at_end_of_turn(f); }});
+  post_after_poll(*node_->loop, handle(), task{[this, f = std::move(f)] { defer(f); }});
 }
 
 void node_actor::fail(std::string why) {

@@ -42,7 +42,7 @@ class node_actor : public loop_actor {
   }
   /// Runs `f` in this actor once what is in its mailbox now has been handled: the end of a batch.
   template <class F>
-  void at_end_of_turn(F f) {
+  void defer(F f) {
     post(handle(), task{std::move(f)});
   }
 

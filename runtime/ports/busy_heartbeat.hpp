@@ -19,7 +19,7 @@ class busy_heartbeat {
   virtual ~busy_heartbeat() = default;
 
   /// This node's loop has its turns. To be called from it every timing.heartbeat.
-  virtual void loop_turns() {}
+  virtual void on_loop_iteration() {}
   /// The loop now runs something of this name; null: it has ended. The name is shown to people if
   /// it takes long. It must never be freed.
   virtual void runs(const char* what) { (void)what; }

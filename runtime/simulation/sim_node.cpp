@@ -97,7 +97,7 @@ void node::start() {
   incarnation_ = make_incarnation();
   world_.note("start " + name_);
   auto who = incarnation_;
-  turn([&] {
+  run_iteration([&] {
     try {
       who->root = program_(world_.system(), who->context);
       if (!who->root) who->reason = "the program gave no root";
@@ -189,7 +189,7 @@ void node::ask_to_stop() {
   stopping_ = true;
   resume();
   auto root = incarnation_->root;
-  turn([&] { caf::anon_send_exit(root, caf::exit_reason::user_shutdown); });
+  run_iteration([&] { caf::anon_send_exit(root, caf::exit_reason::user_shutdown); });
 }
 
 bool node::stop(duration limit) {
@@ -201,7 +201,7 @@ caf::actor node::host(const std::function<caf::actor(caf::actor_system&, const n
   if (!incarnation_) world_.fail("node " + name_ + " is down and can host no actor");
   auto who = incarnation_;
   caf::actor guest;
-  turn([&] {
+  run_iteration([&] {
     guest = make(world_.system(), who->context);
     who->guests.push_back(guest);
   });
@@ -210,12 +210,12 @@ caf::actor node::host(const std::function<caf::actor(caf::actor_system&, const n
 
 void node::call(const std::function<void()>& f) {
   if (!incarnation_) world_.fail("node " + name_ + " is down and cannot be called");
-  turn(f);
+  run_iteration(f);
 }
 
-void node::turn(const std::function<void()>& f) {
+void node::run_iteration(const std::function<void()>& f) {
   auto who = incarnation_;
-  world_.turn(*who, f);
+  world_.run_iteration(*who, f);
   if (!who->alive) return;
   if (who->root_ended) return notice_exit();
   if (who->context->inspection->take_reached()) world_.inspect(*this);
@@ -227,7 +227,7 @@ void node::notice_exit() {
   exit_text_ = "ended: " + who->reason;
   world_.note(name_ + " " + exit_text_, in_order ? severity::info : severity::warning);
   for (const auto& guest : std::exchange(who->guests, {}))
-    world_.turn(*who, [&] { caf::anon_send_exit(guest, caf::exit_reason::kill); });
+    world_.run_iteration(*who, [&] { caf::anon_send_exit(guest, caf::exit_reason::kill); });
   if (who->actors != 0)
     world_.fail(std::to_string(who->actors) + " actors of " + name_ + " outlive its root");
   end(in_order ? death::in_order : death::process);
@@ -251,7 +251,7 @@ void node::end(death how) {
   paused_ = false;
   powerless_ = how == death::power_loss;
   world_.release(std::exchange(held_, {}));
-  world_.turn(*who, [&] {
+  world_.run_iteration(*who, [&] {
     if (who->root) caf::anon_send_exit(who->root, caf::exit_reason::kill);
     for (const auto& guest : who->guests) caf::anon_send_exit(guest, caf::exit_reason::kill);
   });

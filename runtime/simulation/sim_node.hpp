@@ -104,7 +104,7 @@ class node {
   std::size_t index() const { return index_; }
   incarnation* current() const { return incarnation_.get(); }
   /// Runs `f` and the coordinator, and counts this node's actors.
-  void turn(const std::function<void()>& f);
+  void run_iteration(const std::function<void()>& f);
   /// Keeps an event that came while the node was paused.
   void hold(event e);
 

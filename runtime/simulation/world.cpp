@@ -17,7 +17,7 @@ namespace us::sim {
 namespace {
 
 /// A turn of more jobs than this is a loop of actors that never waits.
-constexpr std::size_t turn_jobs_max = 1'000'000;
+constexpr std::size_t iteration_jobs_max = 1'000'000;
 
 }  // namespace
 
@@ -122,7 +122,7 @@ void world::release(std::vector<event> held) {
 bool world::step(duration limit) {
   if (queue_.empty() || queue_.next_time() > limit) return false;
   events_now_ = queue_.next_time() == now_ ? events_now_ + 1 : 0;
-  if (events_now_ > turn_jobs_max) fail("timers without delay keep time from going on");
+  if (events_now_ > iteration_jobs_max) fail("timers without delay keep time from going on");
   now_ = queue_.next_time();
   perform(queue_.pop());
   return true;
@@ -147,7 +147,7 @@ void world::perform_for_node(node& where, event& e) {
     case event_kind::frame: return fabric_.arrive(e.from, e.to, std::move(e.content), false);
     case event_kind::damaged_frame: return fabric_.arrive(e.from, e.to, std::move(e.content), true);
     case event_kind::timer: return fire(where, e);
-    case event_kind::disk_job: return where.turn([&] { who->jobs->finish(e.from); });
+    case event_kind::disk_job: return where.run_iteration([&] { who->jobs->finish(e.from); });
     case event_kind::call: return;
   }
 }
@@ -159,7 +159,7 @@ void world::fire(node& where, event& e) {
     queue_.push(now_ + std::max(clock.virtual_delay(left), duration{1}), std::move(e));
     return;
   }
-  where.turn([&] { hand(*where.current(), e.receiver, std::move(e.work)); });
+  where.run_iteration([&] { hand(*where.current(), e.receiver, std::move(e.work)); });
 }
 
 void world::record(const event& e) {
@@ -206,26 +206,26 @@ bool world::run_until(const std::function<bool()>& done, duration limit) {
   return true;
 }
 
-void world::turn(incarnation& who, const std::function<void()>& f) {
-  if (in_turn_) {
+void world::run_iteration(incarnation& who, const std::function<void()>& f) {
+  if (in_iteration_) {
     // CAF takes what an actor throws: the run must end all the same.
     violated("the simulation was called from within an actor of " + who.name);
     fail(*violation_);
   }
-  in_turn_ = true;
+  in_iteration_ = true;
   const probe_scope probing{probes_};
   const auto before = static_cast<std::int64_t>(system().registry().running());
   caf::logger::set_current_actor_system(nullptr);  // else each message asks its logger for more
   f();
   const auto jobs = run_actors(who);
   who.actors += static_cast<std::int64_t>(system().registry().running()) - before;
-  in_turn_ = false;
-  if (jobs >= turn_jobs_max) fail("the actors of " + who.name + " never come to rest");
+  in_iteration_ = false;
+  if (jobs >= iteration_jobs_max) fail("the actors of " + who.name + " never come to rest");
 }
 
 std::size_t world::run_actors(const incarnation& who) {
   std::size_t jobs = 0;
-  while (jobs < turn_jobs_max && system_.step()) {
+  while (jobs < iteration_jobs_max && system_.step()) {
     ++jobs;
     if (between_steps_) between_steps_(who.name);
   }

@@ -66,7 +66,7 @@ class world {
   void run_to(duration end);
   bool run_until(const std::function<bool()>& done, duration limit);
   /// Runs `f` and all that the actors make of it; counts what `who` gained or lost in actors.
-  void turn(incarnation& who, const std::function<void()>& f);
+  void run_iteration(incarnation& who, const std::function<void()>& f);
   /// Has an actor of `who` handle a frame or a task, as the first thing in its turn.
   template <class What>
   void hand(const incarnation& who, const caf::actor& to, What what) {
@@ -121,7 +121,7 @@ class world {
   std::vector<simulation::replica_check> replica_checks_;
   std::function<void(const std::string&)> between_steps_;
   std::optional<std::string> violation_;
-  bool in_turn_ = false;
+  bool in_iteration_ = false;
   bool failed_ = false;
 };
 

@@ -15,9 +15,9 @@ namespace us {
 
 class walk_budget {
  public:
-  static constexpr std::size_t one_turn = 4096;  ///< what others may have to wait for
+  static constexpr std::size_t default_steps = 4096;  ///< what others may have to wait for
 
-  explicit walk_budget(std::size_t steps = one_turn) : left_(steps) {}
+  explicit walk_budget(std::size_t steps = default_steps) : left_(steps) {}
 
   void spend(std::size_t steps) { left_ -= std::min(left_, steps); }
   /// The walk ends after its present slot. The function that is shown the records may call this.

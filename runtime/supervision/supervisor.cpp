@@ -44,7 +44,7 @@ caf::behavior supervisor::make_behavior() {
   set_down_handler([this](const caf::down_msg& down) { on_down(down); });
   set_exit_handler([this](const caf::exit_msg& exit) { on_exit(exit); });
   // In a turn of its own: a first start that fails may already end this actor.
-  at_end_of_turn([this] { start_waiting(0); });
+  defer([this] { start_waiting(0); });
   return serve({});
 }
 

@@ -13,7 +13,7 @@
 namespace kv::test {
 namespace {
 
-constexpr std::uint64_t shown_max = us::walk_budget::one_turn + 1000;  // and the rest of a slot
+constexpr std::uint64_t shown_max = us::walk_budget::default_steps + 1000;  // and the rest of a slot
 
 class KeyWalk : public testing::TestWithParam<std::uint32_t> {
  protected:

@@ -1,7 +1,7 @@
 #pragma once
 /// A leader's turn and what it executes ahead, without actors.
 
-#include "actors/leader_follower/requests/turn.hpp"
+#include "actors/leader_follower/requests/request_batch.hpp"
 #include "runtime/state/memory_state.hpp"
 #include "tests/leader_follower/fake_log.hpp"
 
@@ -84,7 +84,7 @@ class Execution : public ::testing::Test {
 
   template <class Body, class Fill>
   gated_reply submit(session_id session, std::uint64_t sequence, std::uint64_t first_open,
-                     Fill fill, turn_limits limits = {}) {
+                     Fill fill, batch_limits limits = {}) {
     auto f = make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder b) {
       b.setSession(session.value);
       b.setFirstOpen(first_open);
@@ -101,7 +101,7 @@ class Execution : public ::testing::Test {
                         end_entry());
   }
   gated_reply write(session_id session, std::uint64_t sequence, std::uint64_t value,
-                    std::uint64_t first_open = 1, turn_limits limits = {}) {
+                    std::uint64_t first_open = 1, batch_limits limits = {}) {
     return submit<test::Write>(
         session, sequence, first_open,
         [&](test::Write::Builder w) {
@@ -111,7 +111,7 @@ class Execution : public ::testing::Test {
         limits);
   }
   gated_reply write_if_absent(session_id session, std::uint64_t sequence, std::uint64_t value,
-                              turn_limits limits = {}) {
+                              batch_limits limits = {}) {
     return submit<test::AppendOnce>(
         session, sequence, 1,
         [&](test::AppendOnce::Builder w) {
@@ -166,7 +166,7 @@ class Execution : public ::testing::Test {
            .limits = {}};
   sender from{node_id_of("a"), {5}, {1}};
   std::optional<speculation> ahead;
-  std::optional<turn> now;
+  std::optional<request_batch> now;
 };
 
 }  // namespace us

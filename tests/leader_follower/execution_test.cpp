@@ -69,7 +69,7 @@ TEST_F(Execution, ARetryIsKnownToTheNextLeaderBeforeItIsCommitted) {
   write(session, 1, 5);
   end_turn(false);
   speculation next_leader{store};
-  turn next_turn{node, of, next_leader};
+  request_batch next_turn{node, of, next_leader};
   EXPECT_NE(next_leader.find(session, {1}), nullptr);
   EXPECT_TRUE(next_leader.knows(session));
 }
@@ -148,7 +148,7 @@ TEST_F(Execution, AFullDiskTakesWritesWithoutEffectWhileThereIsMuchReserve) {
   auto session = open();
   write(session, 1, 5);
   end_turn(true);
-  turn_limits full{.disk_full = true, .reserve_bytes = 64u << 10, .much_reserve = true};
+  batch_limits full{.disk_full = true, .reserve_bytes = 64u << 10, .much_reserve = true};
   EXPECT_EQ(text(write_if_absent(session, 2, 6, full)), "done 5");
   full.much_reserve = false;
   EXPECT_EQ(text(write_if_absent(session, 3, 6, full)),

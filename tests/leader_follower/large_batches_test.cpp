@@ -11,7 +11,7 @@ namespace {
 class LargeBatches : public Execution {
  protected:
   /// One batch of writes to x, of requests 1 to `count`.
-  gated_reply writes(session_id session, unsigned count, const turn_limits& limits) {
+  gated_reply writes(session_id session, unsigned count, const batch_limits& limits) {
     const auto f = make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder b) {
       b.setSession(session.value);
       b.setFirstOpen(1);

@@ -191,7 +191,7 @@ TEST_F(Lease, ALeaderWhoseDiskIsStuckHandsOverWhatIsOpenToo) {
     (void)append(leads);
     cluster->sim().run_for(20ms);
   }
-  ASSERT_GT(reached(rare::turn_kept_open), 0u);
+  ASSERT_GT(reached(rare::batch_kept_open), 0u);
   cluster->sim().run_for(3s);
   EXPECT_GT(reached(rare::disk_stuck), 0u);
   EXPECT_EQ(reached(rare::handed_over), 1u);

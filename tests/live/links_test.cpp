@@ -91,7 +91,7 @@ TEST_F(Links, StandWhileThePeerIsAtLongWork) {
   auto listener = test::spawn_listener(other, b.node(), "listener", heard);
   ASSERT_TRUE(a.log->wait_for("link_up peer=b"));
   post(listener, task{[busy_heartbeat = b.node()->ports.busy_heartbeat] {
-         busy_heartbeat->loop_turns();
+         busy_heartbeat->on_loop_iteration();
          std::promise<void>{}.get_future().wait_for(std::chrono::milliseconds{2500});
        }});
   for (std::uint64_t i = 1; i <= 3; ++i) {

@@ -92,7 +92,7 @@ TEST_F(Loop, RunsOtherActorsBeforeWhatWaitsForAPoll) {
   std::string seen;  // touched on the loop only
   caf::anon_send(one, task{[&] {
                    self->after_poll([&] { order.set_value(seen + "polled"); });
-                   self->at_end_of_turn([&] { seen += "turn, "; });
+                   self->defer([&] { seen += "turn, "; });
                    post(two, task{[&] { post(one, task{[&] { seen += "passed on, "; }}); }});
                  }});
   EXPECT_EQ(order.get_future().get(), "turn, passed on, polled");

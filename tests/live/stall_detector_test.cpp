@@ -30,7 +30,7 @@ struct LoopWatch : testing::Test {
     context->ports.log = log;
     context->metrics = std::make_shared<us::metrics>();
     node = context;
-    watch.turns(time->now());
+    watch.on_loop_iteration(time->now());
     look();
   }
   void look(duration after = 50ms) {
@@ -53,7 +53,7 @@ TEST_F(LoopWatch, NamesTheHandlerThatTakesLong) {
   watch.runs(nullptr);
   watch.runs("Get of kv");
   watch.runs(nullptr);
-  watch.turns(time->now());
+  watch.on_loop_iteration(time->now());
   look_for(200ms);
   ASSERT_EQ(log->lines.size(), 2u);
   EXPECT_THAT(log->lines[0], HasSubstr("a has been at Add of kv for 1"));
@@ -66,10 +66,10 @@ TEST_F(LoopWatch, BlamesNobodyForItsOwnDelay) {
   look();
   watch.runs(nullptr);
   watch.runs("Add of kv");
-  watch.turns(time->now());
+  watch.on_loop_iteration(time->now());
   look(300ms);
   watch.runs(nullptr);
-  watch.turns(time->now());
+  watch.on_loop_iteration(time->now());
   look(300ms);
   EXPECT_THAT(log->lines, IsEmpty());
 }
@@ -79,7 +79,7 @@ TEST_F(LoopWatch, TellsAStoppedProcessFromWork) {
   look(20s);
   look();
   EXPECT_THAT(log->lines, ElementsAre(HasSubstr("a did not run for 20000 ms")));
-  watch.turns(time->now());
+  watch.on_loop_iteration(time->now());
   watch.runs("Add of kv");
   look();
   look(700ms);

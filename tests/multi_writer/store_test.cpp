@@ -53,7 +53,7 @@ class node {
     versions::request_view view{own->records(), clock->wall_ms()};
     view.put(key, std::string(200, '.'));
     (void)own->write(view, {});
-    (void)own->end_turn();
+    (void)own->flush_batch();
     jobs->run_all();
   }
   void put_many(int count) {

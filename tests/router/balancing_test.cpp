@@ -19,7 +19,7 @@ std::vector<target_load> loads(std::vector<std::size_t> in_flight) {
 std::vector<std::size_t> turns(const std::vector<target_load>& among, int count) {
   std::vector<double> credit;
   std::vector<std::size_t> chosen;
-  for (int i = 0; i < count; ++i) chosen.push_back(choose_in_turn(among, credit));
+  for (int i = 0; i < count; ++i) chosen.push_back(choose_round_robin(among, credit));
   return chosen;
 }
 
@@ -35,12 +35,12 @@ TEST(RoundRobin, GivesEachItsWeightAndSpreadsIt) {
 TEST(RoundRobin, KeepsCreditByTargetWhenOthersLeave) {
   std::vector<double> credit;
   const std::vector<target_load> all = loads({0, 0, 0});
-  EXPECT_EQ(choose_in_turn(all, credit), 0u);
+  EXPECT_EQ(choose_round_robin(all, credit), 0u);
   const std::vector<target_load> left{{0, 0, 1}, {2, 0, 1}};
   // Target 0 has had its turn already: target 2 is served twice before it.
-  EXPECT_EQ(choose_in_turn(left, credit), 1u);
-  EXPECT_EQ(choose_in_turn(left, credit), 1u);
-  EXPECT_EQ(choose_in_turn(left, credit), 0u);
+  EXPECT_EQ(choose_round_robin(left, credit), 1u);
+  EXPECT_EQ(choose_round_robin(left, credit), 1u);
+  EXPECT_EQ(choose_round_robin(left, credit), 0u);
 }
 
 TEST(LeastInFlight, ChoosesTheLeastLoaded) {

@@ -29,7 +29,7 @@ class listener final : public node_actor {
     return serve(dispatch_table{{
         on<message::Hello>([this](message::Hello::Reader hello, const us::sender&) {
           story_ += std::string{hello.getCluster().cStr()} + hello.getNode().cStr();
-          at_end_of_turn([this] { story_ += "."; });
+          defer([this] { story_ += "."; });
         }),
         on<message::Heartbeat>([this](auto, const us::sender& from) {
           after(std::chrono::milliseconds{10}, [this, to = from.where()] {

@@ -127,7 +127,7 @@ TEST(Simulation, FailsWhenActorsNeverComeToRest) {
                    self.after(10ms, [&self] {
                      auto again = std::make_shared<std::function<void()>>();
                      *again = [&self, weak = std::weak_ptr{again}] {
-                       if (auto f = weak.lock()) self.at_end_of_turn([f] { (*f)(); });
+                       if (auto f = weak.lock()) self.defer([f] { (*f)(); });
                      };
                      (*again)();
                    });

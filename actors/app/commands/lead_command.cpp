@@ -76,7 +76,7 @@ int change_leader(const cluster_config& config, lead_choice choice) {
     return usage_error(choice.service + " has the partitions 0 to " + std::to_string(count - 1));
   capnp::MallocMessageBuilder memory;
   auto cluster = memory.initRoot<message::ClusterStatus>();
-  gather_status(config, cluster);
+  collect_cluster_status(config, cluster);
   if (const auto why = why_unknown(config, cluster.asReader(), choice.service, choice.node);
       !why.empty())
     return usage_error(why);

@@ -173,7 +173,7 @@ int list_members(const cluster_config& config, const std::string& service,
                  std::optional<std::uint32_t> partition, std::uint32_t partitions) {
   capnp::MallocMessageBuilder memory;
   auto cluster = memory.initRoot<message::ClusterStatus>();
-  gather_status(config, cluster);
+  collect_cluster_status(config, cluster);
   const bool one = partition || partitions == 1;
   const bool led =
       one ? list_group(config, cluster.asReader(), service, {partition.value_or(0), partitions})
@@ -215,7 +215,7 @@ int run_members_command(const cluster_config& config, const members_choice& choi
   if (nodes.empty()) return usage_error(config.file + ": no node has an admin address");
   capnp::MallocMessageBuilder memory;
   auto cluster = memory.initRoot<message::ClusterStatus>();
-  gather_status(config, cluster);
+  collect_cluster_status(config, cluster);
   // Removing a node that nobody knows would go well, as every change that is asked for again does.
   if (choice.action == "remove")
     if (const auto why = why_unknown(config, cluster.asReader(), service, choice.node);

@@ -224,7 +224,7 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster, b
 int show_status(const cluster_config& config, const status_choice& choice) {
   capnp::MallocMessageBuilder memory;
   auto cluster = memory.initRoot<cluster_status>();
-  gather_status(config, cluster);
+  collect_cluster_status(config, cluster);
   if (choice.json)
     fmt::print("{}\n", to_json(cluster.asReader()));
   else

@@ -48,7 +48,7 @@ bool was_asked(cluster_status::Reader cluster, capnp::Text::Reader name) {
   return false;
 }
 
-void gather_status(const cluster_config& config, cluster_status::Builder into) {
+void collect_cluster_status(const cluster_config& config, cluster_status::Builder into) {
   into.setCluster(config.name);
   auto nodes = into.initNodes(static_cast<unsigned>(config.nodes.size()));
   for (unsigned i = 0; i < nodes.size(); ++i) {

@@ -16,7 +16,7 @@
 namespace us {
 
 /// Asks every node, one after another; one that does not answer is listed with the reason.
-void gather_status(const cluster_config& config, message::ClusterStatus::Builder into);
+void collect_cluster_status(const cluster_config& config, message::ClusterStatus::Builder into);
 
 /// Part of it: marks nodes of another cluster of the same name, at whose address the configuration
 /// file has one of this, and forgets what they said. Which cluster is meant most of the nodes

@@ -42,15 +42,15 @@ http_response summed_up(const std::string& service, const std::vector<partition_
 
 /// What the groups have said. Everyone who may still add something holds it: when the last lets go,
 /// the answer is given.
-struct gathered {
-  gathered(std::string of, std::vector<partition_id> which, http_reply to)
+struct outcome_collector {
+  outcome_collector(std::string of, std::vector<partition_id> which, http_reply to)
       : service(std::move(of)),
         groups(std::move(which)),
         all(groups.size(), silent()),
         reply(std::move(to)) {}
-  gathered(const gathered&) = delete;
-  gathered& operator=(const gathered&) = delete;
-  ~gathered() { reply.give(summed_up(service, groups, all)); }
+  outcome_collector(const outcome_collector&) = delete;
+  outcome_collector& operator=(const outcome_collector&) = delete;
+  ~outcome_collector() { reply.give(summed_up(service, groups, all)); }
 
   std::string service;
   std::vector<partition_id> groups;
@@ -63,7 +63,7 @@ template <class Ask>
 void ask_all(const node_context& node, const std::string& service,
              const std::vector<partition_id>& groups, const http_reply& reply, Ask ask) {
   reply.otherwise(node.timing.request_timeout + event_loop_grace, unknown_response(silent().text));
-  const auto outcomes = std::make_shared<gathered>(service, groups, reply);
+  const auto outcomes = std::make_shared<outcome_collector>(service, groups, reply);
   for (std::size_t i = 0; i < groups.size(); ++i)
     ask(groups[i], [outcomes, i](const change_outcome& outcome) { outcomes->all[i] = outcome; });
 }

@@ -104,8 +104,8 @@ std::vector<disk_had> known_to_leader(const leader_actor& self) {
 void look_after(leader_actor* self) {
   if (self->state.handing_over || self->log().full() || self->state.followers.empty()) return;
   if (new_marks(*self).empty()) return;
-  auto& turn = *self->state.turn;
-  if (!turn.empty()) committing::propose(self, turn.take());  // a mark names the next index
+  auto& batch = *self->state.batch;
+  if (!batch.empty()) committing::propose(self, batch.take());  // a mark names the next index
   entry_content content;
   content.made_ms = self->group_ms();
   content.leader = self->node().id;

@@ -12,12 +12,12 @@ namespace us::rules {
 namespace {
 
 /// Appends the order among equals.
-void add_in_turn(std::uint32_t partition, std::vector<node_id> equals, std::vector<node_id>& to) {
+void append_rotated(std::uint32_t partition, std::vector<node_id> equals, std::vector<node_id>& to) {
   std::ranges::sort(equals);
-  std::size_t turn = partition;
+  std::size_t rotation = partition;
   while (!equals.empty()) {
-    const auto next = equals.begin() + static_cast<std::ptrdiff_t>(turn % equals.size());
-    turn /= equals.size();
+    const auto next = equals.begin() + static_cast<std::ptrdiff_t>(rotation % equals.size());
+    rotation /= equals.size();
     to.push_back(*next);
     equals.erase(next);
   }
@@ -37,7 +37,7 @@ std::vector<node_id> leader_order(std::uint32_t partition, const std::vector<nod
   for (const auto node : voters) ranks[priority_of(node, given)].push_back(node);
   ranks.erase(0);
   std::vector<node_id> order;
-  for (auto& [priority, equals] : ranks) add_in_turn(partition, std::move(equals), order);
+  for (auto& [priority, equals] : ranks) append_rotated(partition, std::move(equals), order);
   return order;
 }
 

@@ -34,7 +34,7 @@ void tell(leader_actor* self, const hand_over& h) {
 /// would take each other's votes.
 void ask_one(leader_actor* self) {
   auto& h = *self->state.handing_over;
-  if (!self->state.turn->empty() || !h.successor.none()) return;
+  if (!self->state.batch->empty() || !h.successor.none()) return;
   const auto next = rules::preferred_leader(
       self->group().partition.index, self->configuration().voting(),
       [&](node_id node) {
@@ -61,8 +61,8 @@ void ask_again(leader_actor* self) {
 
 void begin(leader_actor* self, node_id wanted, duration timeout, bool chosen = false) {
   self->state.handing_over = hand_over{wanted, self->now() + timeout, {}, chosen};
-  gathering::send_all(self);
-  committing::schedule_end_of_turn(self);  // what a busy disk keeps open must be in the log
+  append_linger::send_all(self);
+  committing::schedule_flush(self);  // what a busy disk keeps open must be in the log
   ask_one(self);
 }
 

@@ -21,7 +21,7 @@ using namespace std::chrono_literals;
 void leave_when_told(leader_actor* self) {
   if (std::exchange(self->state.members.leaves, true)) return;
   replication::broadcast_heartbeat(self);
-  self->at_end_of_turn([self] {
+  self->defer([self] {
     if (!self->ending()) self->retire(role::follower, "this node was removed from the group");
   });
 }
@@ -31,43 +31,43 @@ void leave_when_told(leader_actor* self) {
 bool disk_is_busy(leader_actor* self) {
   constexpr std::size_t small = 16u << 10;
   const bool synced = self->group().limits.log.sync_interval == duration{0};
-  const bool one_is_enough = !synced && self->state.turn->bytes() < small;
+  const bool one_is_enough = !synced && self->state.batch->bytes() < small;
   const auto waiting = self->log().last_index().value - self->log().durable_index().value;
   return waiting > (one_is_enough ? 0 : 1);
 }
 
 /// On links that are slower than this nothing waits for longer.
-constexpr duration gathered_at_most = 2ms;
+constexpr duration group_commit_delay_max = 2ms;
 
 /// Entries are on their way to the followers, and clients wait for them. Never for async requests,
 /// nor while some entries are still unsent.
 bool gathers(leader_actor* self) {
   auto& s = self->state;
   if (s.uncommitted.entries.empty() || !s.gated.waits_for_others()) return false;
-  if (s.gated.waits_for_own_disk() || s.gathered.released < self->log().last_index()) return false;
-  const auto left = gathered_at_most - (self->now() - s.turn_end.appended_at);
+  if (s.gated.waits_for_own_disk() || s.linger.released < self->log().last_index()) return false;
+  const auto left = group_commit_delay_max - (self->now() - s.flush.appended_at);
   if (left <= duration{0}) return false;
-  if (!std::exchange(s.turn_end.timer, true))
+  if (!std::exchange(s.flush.timer, true))
     self->after(left, [self] {
-      self->state.turn_end.timer = false;
-      if (!self->ending()) end_turn(self);
+      self->state.flush.timer = false;
+      if (!self->ending()) flush_batch(self);
     });
   return true;
 }
 
 bool may_end(leader_actor* self) {
   const auto& s = self->state;
-  const bool large = s.turn->bytes() >= self->group().limits.request_bytes / 4;
+  const bool large = s.batch->bytes() >= self->group().limits.request_bytes / 4;
   if (large || s.handing_over) return true;
   if (!disk_is_busy(self) && !gathers(self)) return true;
-  probe(rare::turn_kept_open);
+  probe(rare::batch_kept_open);
   return false;
 }
 
 /// Bytes that may be executed yet before more is committed.
 std::size_t room(leader_actor* self) {
   const auto& s = self->state;
-  const auto waits = s.uncommitted.bytes + s.turn->bytes();
+  const auto waits = s.uncommitted.bytes + s.batch->bytes();
   const auto most = self->group().limits.uncommitted_bytes;
   return most > waits ? most - waits : 0;
 }
@@ -89,16 +89,16 @@ void append(leader_actor* self, const entry_content& content) {
   auto& s = self->state;
   const auto entry = encode_entry(self->log().last_index().next(), self->epoch(), content);
   self->store().append(entry);
-  s.turn_end.appended_at = self->now();
+  s.flush.appended_at = self->now();
   s.uncommitted.entries.emplace_back(entry.index, entry.bytes->size());
   s.uncommitted.bytes += entry.bytes->size();
-  s.gathered.bytes += entry.bytes->size();
+  s.linger.bytes += entry.bytes->size();
 }
 
 void propose(leader_actor* self, const entry_content& content) {
   append(self, content);
   if (!content.members.empty()) members::reconfigure(self);
-  gathering::send_all(self);
+  append_linger::send_all(self);
 }
 
 void release_answers(leader_actor* self) {
@@ -124,7 +124,7 @@ void advance(leader_actor* self) {
       s.uncommitted.bytes -= s.uncommitted.entries.front().second;
       s.uncommitted.entries.pop_front();
     }
-    if (s.uncommitted.entries.empty() && !s.turn->empty()) schedule_end_of_turn(self);
+    if (s.uncommitted.entries.empty() && !s.batch->empty()) schedule_flush(self);
   }
   if (members::settle(self)) leave_when_told(self);
   self->look_after_state();
@@ -132,22 +132,22 @@ void advance(leader_actor* self) {
   release_answers(self);
 }
 
-void schedule_end_of_turn(leader_actor* self) {
-  if (std::exchange(self->state.turn_end.scheduled, true)) return;
-  self->at_end_of_turn([self] {
-    self->state.turn_end.scheduled = false;
-    if (!self->ending()) end_turn(self);
+void schedule_flush(leader_actor* self) {
+  if (std::exchange(self->state.flush.scheduled, true)) return;
+  self->defer([self] {
+    self->state.flush.scheduled = false;
+    if (!self->ending()) flush_batch(self);
   });
 }
 
-void end_turn(leader_actor* self) {
+void flush_batch(leader_actor* self) {
   auto& s = self->state;
   if (s.rounds.wanted) {
     s.rounds.wanted = false;
     replication::broadcast_heartbeat(self);
   }
-  if (!s.turn->empty() && may_end(self)) append(self, s.turn->take());
-  gathering::send_or_gather(self);
+  if (!s.batch->empty() && may_end(self)) append(self, s.batch->take());
+  append_linger::flush_if_due(self);
   advance(self);
 }
 
@@ -176,14 +176,14 @@ void gate(leader_actor* self, gated_reply reply) {
     probe(rare::read_waited);
   }
   s.gated.push(std::move(reply), self->store().commit);
-  schedule_end_of_turn(self);
+  schedule_flush(self);
 }
 
-turn_limits limits_now(leader_actor* self) {
+batch_limits limits_now(leader_actor* self) {
   constexpr std::size_t reserve = 64u << 10;
   const auto& limits = self->group().limits;
   const auto has_room = [self](std::uint64_t bytes) {
-    return self->log().has_room(self->state.turn->bytes() + bytes);
+    return self->log().has_room(self->state.batch->bytes() + bytes);
   };
   return {
       .room = room(self),
@@ -198,7 +198,7 @@ turn_limits limits_now(leader_actor* self) {
 
 }  // namespace us::committing
 
-namespace us::gathering {
+namespace us::append_linger {
 
 namespace {
 
@@ -214,33 +214,33 @@ constexpr std::size_t bytes_max = 64u << 10;
 
 bool due(leader_actor* self) {
   const auto& s = self->state;
-  return s.gated.waits_for_others() || s.handing_over || s.gathered.bytes > bytes_max ||
-         self->now() - s.gathered.sent_at >= apart;
+  return s.gated.waits_for_others() || s.handing_over || s.linger.bytes > bytes_max ||
+         self->now() - s.linger.sent_at >= apart;
 }
 
 void send_later(leader_actor* self) {
-  if (std::exchange(self->state.gathered.timer, true)) return;
+  if (std::exchange(self->state.linger.timer, true)) return;
   self->after(at_most, [self] {
     if (self->ending()) return;
-    self->state.gathered.timer = false;
-    send_or_gather(self);
+    self->state.linger.timer = false;
+    flush_if_due(self);
   });
 }
 
 }  // namespace
 
 void send_all(leader_actor* self) {
-  auto& g = self->state.gathered;
+  auto& g = self->state.linger;
   g.released = self->log().last_index();
   g.bytes = 0;
   g.sent_at = self->now();
   replication::pump(self);
 }
 
-void send_or_gather(leader_actor* self) {
-  if (self->state.gathered.released == self->log().last_index()) return;
+void flush_if_due(leader_actor* self) {
+  if (self->state.linger.released == self->log().last_index()) return;
   if (due(self)) return send_all(self);
-  probe(rare::entries_gathered);
+  probe(rare::entries_lingered);
   send_later(self);
 }
 

@@ -13,7 +13,7 @@
 /// made writes faster" in docs/internals/measurements.md has it.
 
 #include "actors/leader_follower/replication/commit_and_answer_rules.hpp"
-#include "actors/leader_follower/requests/turn.hpp"
+#include "actors/leader_follower/requests/request_batch.hpp"
 #include "actors/leader_follower/roles.hpp"
 
 namespace us {
@@ -29,18 +29,18 @@ void propose(leader_actor* self, const entry_content& content);
 void advance(leader_actor* self);
 void release_answers(leader_actor* self);
 
-void end_turn(leader_actor* self);
-void schedule_end_of_turn(leader_actor* self);
+void flush_batch(leader_actor* self);
+void schedule_flush(leader_actor* self);
 
 /// Answers once it may; see commit_and_answer_rules.hpp.
 void gate(leader_actor* self, gated_reply reply);
 
-turn_limits limits_now(leader_actor* self);
+batch_limits limits_now(leader_actor* self);
 
 }  // namespace committing
 
 /// When the present turn ends.
-struct turn_end {
+struct flush_state {
   bool scheduled = false;  ///< with what the actor has to handle now
   bool timer = false;      ///< one that ends it runs
   time_point appended_at;  ///< when the last turn's entry was
@@ -52,7 +52,7 @@ struct uncommitted_entries {
 };
 
 /// Which entries the followers are not sent yet.
-struct gathered_entries {
+struct linger_state {
   log_index released;     ///< they are sent what there is up to here
   std::size_t bytes = 0;  ///< after it
   time_point sent_at;     ///< when everything was sent the last time
@@ -61,12 +61,12 @@ struct gathered_entries {
 
 /// When followers are sent new entries: at once where a client waits until they have them, else
 /// several together.
-namespace gathering {
+namespace append_linger {
 
 /// Sends everything that there is.
 void send_all(leader_actor* self);
 /// To be called at the end of a turn.
-void send_or_gather(leader_actor* self);
+void flush_if_due(leader_actor* self);
 
 }  // namespace gathering
 }  // namespace us

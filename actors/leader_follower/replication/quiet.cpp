@@ -31,7 +31,7 @@ bool has_everything(leader_actor* self, const progress& f) {
 bool idle(leader_actor* self) {
   const auto& s = self->state;
   const auto& store = self->store();
-  const bool still = s.turn->empty() && s.gated.empty() && s.transfers.empty() && !s.handing_over &&
+  const bool still = s.batch->empty() && s.gated.empty() && s.transfers.empty() && !s.handing_over &&
                      !s.members.asked && !s.members.leaves && !s.rounds.wanted;
   const auto& wanted = s.balance.wanted;
   const bool moves = !wanted.none() && wanted != self->node().id && store.chosen != self->epoch();

@@ -157,7 +157,7 @@ void send_up_to(leader_actor* self, progress& follower, log_index last, encoded&
 }  // namespace
 
 void pump(leader_actor* self) {
-  const auto released = self->state.gathered.released;
+  const auto released = self->state.linger.released;
   const auto known = std::min(released, known_to_who_never_leads(self));
   encoded for_leaders_to_be;
   encoded for_others;

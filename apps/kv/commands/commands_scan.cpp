@@ -41,7 +41,7 @@ bool live(const call& c, Value::Reader value) {
 
 /// Of KEYS and RANDOMKEY in one request, which clients of the Redis protocol never see: their edge
 /// makes many SCANs of them.
-constexpr std::size_t whole_walk_steps = 4 * us::walk_budget::one_turn;
+constexpr std::size_t whole_walk_steps = 4 * us::walk_budget::default_steps;
 constexpr char too_many_keys[] = "ERR too many keys to look at in one request: use SCAN";
 
 struct scan_options {

@@ -35,11 +35,11 @@ void all_ok(const replies& each, Answer::Builder into) {
 }
 
 void one_of(const replies& each, Answer::Builder into) {
-  static std::atomic<std::size_t> turns{0};
+  static std::atomic<std::size_t> calls{0};
   if (take_error(each, into)) return;
-  const auto turn = turns.fetch_add(1, std::memory_order_relaxed);
+  const auto rotation = calls.fetch_add(1, std::memory_order_relaxed);
   for (std::size_t i = 0; i < each.size(); ++i)
-    if (const auto reply = each[(turn + i) % each.size()]; reply.isBulk())
+    if (const auto reply = each[(rotation + i) % each.size()]; reply.isBulk())
       return into.setBulk(reply.getBulk());
   into.setNil();
 }

@@ -19,11 +19,11 @@ class broker_context : public us::counted_broker {
   const us::node_ptr& local_node() const { return node_; }
 
   /// Returns the number of times that the event loop has resumed this actor.
-  std::uint64_t resume_count() const { return turns(); }
+  std::uint64_t resume_count() const { return iterations(); }
 
   /// Returns true if CAF has started to poll a socket that was added or triggered at resume count
   /// `requested_at`. In CAF 0.17, halting or closing the socket earlier leaks the socket.
-  bool polling_started(std::uint64_t requested_at) const { return turns() >= requested_at + 2; }
+  bool polling_started(std::uint64_t requested_at) const { return iterations() >= requested_at + 2; }
 
   /// Returns CAF's object for a connection, or null if the connection is closed.
   caf::io::scribe* find_scribe(caf::io::connection_handle handle) {

@@ -25,7 +25,7 @@ namespace us {
 namespace {
 
 /// One turn takes at most so many datagrams of a path, so that others have theirs.
-constexpr int turn_max = 64;
+constexpr int datagrams_per_poll_max = 64;
 constexpr std::chrono::seconds greet_every{1};
 
 struct resolved {
@@ -173,7 +173,7 @@ void datagram_network::run() {
 
 void datagram_network::receive(path& from) {
   alignas(8) std::array<std::byte, datagram_max> buffer;
-  for (int i = 0; i < turn_max; ++i) {
+  for (int i = 0; i < datagrams_per_poll_max; ++i) {
     sockaddr_storage by{};
     socklen_t size = sizeof by;
     const auto got = ::recvfrom(from.socket.get(), buffer.data(), buffer.size(), MSG_DONTWAIT,
@@ -244,7 +244,7 @@ node_id datagram_network::sender_of(const path& from, const sockaddr_storage& by
 }
 
 void datagram_network::read_errors(const path& from) {
-  for (int i = 0; i < turn_max; ++i) {
+  for (int i = 0; i < datagrams_per_poll_max; ++i) {
     sockaddr_storage to{};
     std::array<char, 512> control;
     msghdr message{};

@@ -107,7 +107,7 @@ class tcp_responder {
   void answer(connection& c, dns::packet_bytes query) {
     counters_.query();
     const auto table = answers_->get();
-    const auto done = dns::respond(table.get(), query, dns::transport::tcp, turn_, response_);
+    const auto done = dns::respond(table.get(), query, dns::transport::tcp, rotation_, response_);
     if (done.size == 0) {
       c.over = true;
       return;
@@ -132,7 +132,7 @@ class tcp_responder {
   std::shared_ptr<const dns::current_answers> answers_;
   dns_counters counters_;
   std::vector<std::uint8_t> response_;
-  std::uint32_t turn_ = 0;
+  std::uint32_t rotation_ = 0;
   time_of now_{};
   std::list<connection> connections_;
   std::vector<pollfd> watched_;

@@ -113,14 +113,14 @@ struct responder {
         answers(std::move(from)),
         counters(count_into, "udp"),
         limiter(how.responses_per_second, how.seed),
-        turn(static_cast<std::uint32_t>(how.seed)) {}
+        rotation(static_cast<std::uint32_t>(how.seed)) {}
 
   int socket;
   dns_udp_options how;
   std::shared_ptr<const dns::current_answers> answers;
   dns_counters counters;
   dns::rate_limiter limiter;
-  std::uint32_t turn;
+  std::uint32_t rotation;
   batch work;
 
   dns::ruling judge(unsigned i, std::chrono::steady_clock::time_point now) {
@@ -135,7 +135,7 @@ struct responder {
     const auto done =
         ruled == dns::ruling::truncate
             ? dns::respond_truncated(work.query(i), work.room(i))
-            : dns::respond(table, work.query(i), dns::transport::udp, turn, work.room(i));
+            : dns::respond(table, work.query(i), dns::transport::udp, rotation, work.room(i));
     if (done.size == 0) return;
     counters.answered(done);
     work.respond(i, done.size);

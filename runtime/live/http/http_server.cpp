@@ -35,10 +35,10 @@ class http_loop {
 
   /// Until `ending`, and then until what was being answered is.
   void run(const std::atomic<bool>& ending) {
-    while (!ending) turn(true);
+    while (!ending) poll_once(true);
     const auto last = steady_clock::now() + shutdown_timeout;
     std::erase_if(connections_, [](const auto& each) { return each.second.now == phase::reading; });
-    while (!idle() && steady_clock::now() < last) turn(false);
+    while (!idle() && steady_clock::now() < last) poll_once(false);
   }
 
  private:
@@ -48,11 +48,11 @@ class http_loop {
   static constexpr std::size_t waiting_max = 512;
   static constexpr milliseconds header_timeout{10'000};
   static constexpr milliseconds accept_pause{100};
-  static constexpr milliseconds turn_max{1000};
+  static constexpr milliseconds poll_timeout{1000};
   static constexpr milliseconds shutdown_timeout{1000};
   static constexpr std::size_t piece_size = 64u << 10;
 
-  void turn(bool accepting) {
+  void poll_once(bool accepting) {
     wait(accepting);
     now_ = steady_clock::now();
     for (auto& [id, change] : mailbox_.take())
@@ -67,7 +67,7 @@ class http_loop {
   }
 
   void wait(bool accepting) {
-    auto until = steady_clock::now() + turn_max;
+    auto until = steady_clock::now() + poll_timeout;
     const bool paused = steady_clock::now() < accept_again_;
     watched_ = {{mailbox_.bell(), POLLIN, 0}, {accepting && !paused ? listener_ : -1, POLLIN, 0}};
     if (paused) until = accept_again_;

@@ -380,7 +380,7 @@ void fabric::hand_over(link& l, node& receiver, frame f) {
     ++l.counts.no_receiver;
     report_dropped(*who.context, f, "no_receiver");
   };
-  receiver.turn(std::cref(deliver));  // a copy would take memory for each frame
+  receiver.run_iteration(std::cref(deliver));  // a copy would take memory for each frame
 }
 
 std::shared_ptr<us::network> make_network_port(std::shared_ptr<incarnation> who) {

@@ -21,7 +21,7 @@
 
 namespace us {
 
-struct turn_limits {
+struct batch_limits {
   /// Bytes that may be executed before more is committed. Without any left all that is new is
   /// refused.
   std::size_t room = 64u << 20;
@@ -37,21 +37,21 @@ struct turn_limits {
   bool overloaded() const { return room == 0; }
 };
 
-class turn {
+class request_batch {
  public:
-  turn(const node_context& node, const us::group& group, speculation& ahead)
+  request_batch(const node_context& node, const us::group& group, speculation& ahead)
       : node_(node), group_(group), ahead_(ahead) {}
 
   /// Executes a batch. `next`: the index that this turn's entry will get. `end_entry` appends what
   /// take() gives, because it is enough, and returns the next index. The answer's gate is filled
   /// but for its round.
   gated_reply execute(message::SubmitBatch::Reader batch, const sender& from, us::epoch epoch,
-                      log_index next, turn_limits limits,
+                      log_index next, batch_limits limits,
                       const std::function<log_index()>& end_entry);
   gated_reply open_session(message::OpenSession::Reader request, const sender& from,
                            us::epoch epoch, log_index next);
   /// Nothing is kept of one that was refused: it threw, or changed too much.
-  periodic_task_result run_periodic_task(const service::periodic_task& work, log_index next, const turn_limits& limits);
+  periodic_task_result run_periodic_task(const service::periodic_task& work, log_index next, const batch_limits& limits);
 
   bool empty() const { return ahead_.being_made() == nullptr; }
   std::size_t bytes() const { return bytes_; }
@@ -65,13 +65,13 @@ class turn {
   /// elsewhere, which may be long when the disk is full.
   log_index gate_of(const std::vector<answer>& answers, log_index next) const;
   answer execute_one(session_id session, message::Request::Reader request, log_index next,
-                     const turn_limits& limits, acknowledgement when);
+                     const batch_limits& limits, acknowledgement when);
   /// The answer to a named request that was executed in whatever session; nullopt: it was not.
   std::optional<answer> executed_before(session_id session, message::Request::Reader request);
   void remember(message::Request::Reader request, const std::string& reply, log_index next);
   answer refuse(session_id session, request_sequence sequence, refusal why);
   answer run(session_id session, message::Request::Reader request, log_index next,
-             const turn_limits& limits, acknowledgement when);
+             const batch_limits& limits, acknowledgement when);
   /// Which of the entry's changes they are: [first, second).
   std::pair<std::size_t, std::size_t> keep(std::vector<change> changes, log_index next);
   std::size_t outcomes() const;

@@ -1,4 +1,4 @@
-#include "actors/leader_follower/requests/turn.hpp"
+#include "actors/leader_follower/requests/request_batch.hpp"
 
 #include "actors/replica/client_messages.hpp"
 #include "runtime/mutants.hpp"
@@ -13,7 +13,7 @@ namespace us {
 
 namespace {
 
-constexpr std::uint64_t sessions_a_turn_max = 0xffff;
+constexpr std::uint64_t sessions_per_batch_max = 0xffff;
 constexpr request_sequence reply_of_name{1};
 
 /// Where in its name's session stands what was asked, so that another request under the same name
@@ -28,8 +28,8 @@ request_sequence place_of_content(message::Request::Reader request) try {
 
 }  // namespace
 
-gated_reply turn::execute(message::SubmitBatch::Reader batch, const sender& from, us::epoch epoch,
-                          log_index next, turn_limits limits,
+gated_reply request_batch::execute(message::SubmitBatch::Reader batch, const sender& from, us::epoch epoch,
+                          log_index next, batch_limits limits,
                           const std::function<log_index()>& end_entry) {
   const session_id session{batch.getSession()};
   const request_sequence first_open{batch.getFirstOpen()};
@@ -75,7 +75,7 @@ gated_reply turn::execute(message::SubmitBatch::Reader batch, const sender& from
           gated};
 }
 
-log_index turn::gate_of(const std::vector<answer>& answers, log_index next) const {
+log_index request_batch::gate_of(const std::vector<answer>& answers, log_index next) const {
   auto seen = std::max(ahead_.commit(), log_index{1});  // never nothing: leaders have a first entry
   for (const auto& a : answers) {
     const bool executed =
@@ -86,8 +86,8 @@ log_index turn::gate_of(const std::vector<answer>& answers, log_index next) cons
   return seen;
 }
 
-turn::answer turn::execute_one(session_id session, message::Request::Reader request, log_index next,
-                               const turn_limits& limits, acknowledgement when) {
+request_batch::answer request_batch::execute_one(session_id session, message::Request::Reader request, log_index next,
+                               const batch_limits& limits, acknowledgement when) {
   const request_sequence sequence{request.getSequence()};
   const auto* reply = mutant(bug::retry_executed) ? nullptr : ahead_.find(session, sequence);
   if (reply != nullptr)
@@ -112,7 +112,7 @@ turn::answer turn::execute_one(session_id session, message::Request::Reader requ
   return run(session, request, next, limits, when);
 }
 
-std::optional<turn::answer> turn::executed_before(session_id session,
+std::optional<request_batch::answer> request_batch::executed_before(session_id session,
                                                   message::Request::Reader request) {
   const auto name = session_of_name(request.getOnce());
   const auto* reply = ahead_.find(name, reply_of_name);
@@ -124,7 +124,7 @@ std::optional<turn::answer> turn::executed_before(session_id session,
 }
 
 /// As the only outcome of its name's session, which begins with it.
-void turn::remember(message::Request::Reader request, const std::string& reply, log_index next) {
+void request_batch::remember(message::Request::Reader request, const std::string& reply, log_index next) {
   const auto name = session_of_name(request.getOnce());
   ahead_.add(session_mark{name, reply_of_name}, next);
   ahead_.add(request_outcome{name, reply_of_name, reply}, next);
@@ -132,13 +132,13 @@ void turn::remember(message::Request::Reader request, const std::string& reply, 
   bytes_ += reply.size();
 }
 
-turn::answer turn::refuse(session_id session, request_sequence sequence, refusal why) {
+request_batch::answer request_batch::refuse(session_id session, request_sequence sequence, refusal why) {
   ahead_.refused().add(session, sequence, why);
   return {sequence, message::Outcome::REJECTED, why.reason, std::move(why.text), {}};
 }
 
-turn::answer turn::run(session_id session, message::Request::Reader request, log_index next,
-                       const turn_limits& limits, acknowledgement when) {
+request_batch::answer request_batch::run(session_id session, message::Request::Reader request, log_index next,
+                       const batch_limits& limits, acknowledgement when) {
   const request_sequence sequence{request.getSequence()};
   transaction view{ahead_, now_ms(), group_.partition};
   auto ended = us::execute(group_.service, request, view, *node_.ports.busy_heartbeat, limits.request_bytes);
@@ -193,11 +193,11 @@ turn::answer turn::run(session_id session, message::Request::Reader request, log
   return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, held, {}, records.after};
 }
 
-std::size_t turn::outcomes() const {
+std::size_t request_batch::outcomes() const {
   return empty() ? 0 : ahead_.being_made()->outcomes.size();
 }
 
-std::pair<std::size_t, std::size_t> turn::keep(std::vector<change> changes, log_index next) {
+std::pair<std::size_t, std::size_t> request_batch::keep(std::vector<change> changes, log_index next) {
   const auto before = empty() ? 0 : ahead_.being_made()->changes.size();
   for (auto& c : changes) {
     bytes_ += c.key.size() + c.value.size() + 32;
@@ -206,11 +206,11 @@ std::pair<std::size_t, std::size_t> turn::keep(std::vector<change> changes, log_
   return {before, before + changes.size()};
 }
 
-gated_reply turn::open_session(message::OpenSession::Reader request, const sender& from,
+gated_reply request_batch::open_session(message::OpenSession::Reader request, const sender& from,
                                us::epoch epoch, log_index next) {
   // Unique among committed sessions: no two committed entries share an index. A turn that opens
   // more than fit below the index has their clients ask again.
-  if (sessions_opened_ == sessions_a_turn_max) return {};
+  if (sessions_opened_ == sessions_per_batch_max) return {};
   const session_id session{(next.value << 16) | ++sessions_opened_};
   ahead_.add(session_mark{session, {1}}, next);
   auto answer = opened_session({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
@@ -218,8 +218,8 @@ gated_reply turn::open_session(message::OpenSession::Reader request, const sende
   return {next, 0, from.where(), {std::move(answer)}, acknowledgement::quorum};
 }
 
-periodic_task_result turn::run_periodic_task(const service::periodic_task& work, log_index next,
-                             const turn_limits& limits) {
+periodic_task_result request_batch::run_periodic_task(const service::periodic_task& work, log_index next,
+                             const batch_limits& limits) {
   transaction view{ahead_, now_ms(), group_.partition};
   auto ended = us::execute(work, view, *node_.ports.busy_heartbeat);
   if (ended.refused) return ended;
@@ -230,7 +230,7 @@ periodic_task_result turn::run_periodic_task(const service::periodic_task& work,
   return ended;
 }
 
-const entry_content& turn::take() {
+const entry_content& request_batch::take() {
   bytes_ = 0;
   sessions_opened_ = 0;
   return ahead_.close(now_ms(), node_.id);

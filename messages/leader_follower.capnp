@@ -45,7 +45,7 @@ struct AppendRequest {
 struct AppendReply {
   match @0 :UInt64;          # durable here and equal to the leader's log up to this index
   round @1 :UInt64;
-  refused @2 :Bool;          # the previous entry was not there
+  rejected @2 :Bool;          # the previous entry was not there
   hint @3 :UInt64;           # refused: try from here
   full @4 :Bool;             # no space on this disk
   disk @5 :UInt64;           # number of this replica's data directory

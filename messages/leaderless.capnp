@@ -19,7 +19,7 @@ struct ReplicaAvailability {
 
   enum Ability {
     none @0;                 # it takes no requests: it starts, catches up or stops
-    refuses @1;              # it lives, and can only say why it executes nothing
+    rejecting @1;              # it lives, and can only say why it executes nothing
     executes @2;
   }
 }

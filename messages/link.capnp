@@ -14,7 +14,7 @@ struct Hello {               # the first frame on a connection, both ways
   address @6 :Text;          # the sender's address in the sender's configuration file; required
 }
 
-struct Refused {             # the last frame before the other side closes
+struct HelloRejected {             # the last frame before the other side closes
   reason @0 :Text;
   foreignCluster @1 :Bool;         # the two nodes seem to belong to different clusters of the same name
 }

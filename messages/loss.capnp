@@ -38,7 +38,7 @@ enum LossState {
   uncertain @3;                # it may have been executed again: a snapshot came in between
   replaying @4;                # submitted again; no outcome is known yet
   replayed @5;
-  refused @6;                  # submitted again and rejected: it may be submitted once more
+  replayRejected @6;                  # submitted again and rejected: it may be submitted once more
   withoutEffect @7;            # its client's retry was executed and changed nothing this time
 }
 

@@ -25,7 +25,7 @@ struct MembersReply {
 
   enum Outcome {
     done @0;                 # and committed
-    refused @1;              # certainly not done
+    rejected @1;              # certainly not done
     later @2;                # not done by this request; ask again
   }
 }

@@ -51,8 +51,8 @@ enum class bug : unsigned char {
   retry_of_uncommitted_executed,
   late_request_executed,
   replies_forgotten_early,
-  refusal_not_remembered,
-  refused_copy_executed,
+  no_op_outcome_not_logged,
+  rejected_duplicate_executed,
   sessions_not_restored,
   uncommitted_forgotten_by_leader,
   restored_past_commit,
@@ -109,7 +109,7 @@ enum class bug : unsigned char {
   snapshots_shared_by_partitions,
   rests_uncommitted,
   resting_grants_pre_vote,
-  resting_refuses_former_leader,
+  quiescent_rejects_former_leader,
   // who belongs to the cluster
   foreign_nodes_linked,
   // the change log

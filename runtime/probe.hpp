@@ -23,9 +23,9 @@ enum class rare : unsigned char {
   woke_late,            ///< the election timer fired late: the node itself was not scheduled
   leader_at_work,       ///< it could not speak for long, and lives
   // votes
-  vote_refused_used,    ///< the vote of this epoch is given
-  vote_refused_behind,  ///< the candidate lacks entries
-  pre_vote_refused,     ///< a leader is heard
+  vote_rejected_already_cast,    ///< the vote of this epoch is given
+  vote_rejected_log_behind,  ///< the candidate lacks entries
+  pre_vote_rejected_leader_alive,     ///< a leader is heard
   pre_vote_behind,      ///< the one that asks lacks entries
   // leader
   old_epoch_committed,  ///< entries of former epochs, through one of the own
@@ -46,7 +46,7 @@ enum class rare : unsigned char {
   stale_read_expired,  ///< refused, as it is not known in time
   // lease
   read_by_lease,
-  vote_refused_promised,
+  vote_rejected_by_lease,
   // disks
   disk_stuck,         ///< the leader's has not answered for long: it hands over
   witness_misplaced,  ///< a witness's directory where a replica is wanted
@@ -63,7 +63,7 @@ enum class rare : unsigned char {
   retry_answered,       ///< from the session table
   retry_before_commit,  ///< from what is executed and not committed
   came_late,            ///< a request whose client has its answer
-  refusal_kept,         ///< an outcome kept though nothing changed
+  no_op_outcome_logged,         ///< an outcome kept though nothing changed
   client_retried,
   client_gave_up,       ///< outcome unknown
   client_found_nobody,  ///< rejected: certainly not executed
@@ -77,7 +77,7 @@ enum class rare : unsigned char {
   chunk_out_of_order,
   snapshot_installed,
   snapshot_came_late,  ///< it is whole, and meanwhile the log got there
-  snapshot_refused,    ///< it did not verify where it was sent
+  snapshot_rejected,    ///< it did not verify where it was sent
   transfer_begun,
   transfer_resumed,   ///< from what a crash or another leader left
   transfer_waited,    ///< others are sent to
@@ -85,7 +85,7 @@ enum class rare : unsigned char {
   // lost disks
   disk_lost,
   data_damaged,
-  vote_refused_recovering,
+  vote_rejected_recovering,
   reply_of_lost_disk,
   admitted,
   // members
@@ -93,7 +93,7 @@ enum class rare : unsigned char {
   member_promoted,
   member_removed,
   member_change_waited,  ///< for an entry of the own epoch, or the change before it
-  member_change_refused,
+  conf_change_rejected,
   member_change_undone,  ///< cut from the log
   members_by_snapshot,   ///< learnt from a leader's snapshot
   stood_while_removed,   ///< its removal is not known to be committed

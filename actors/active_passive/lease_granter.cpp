@@ -27,7 +27,7 @@ void lease_granter::request(message::LeaseRequest::Reader request, const us::sen
 void lease_granter::judge(const question& q) {
   switch (book_.judge(q.asked, host_.now())) {
     case rules::answer::granted: return reply(q, true);
-    case rules::answer::refused: return reply(q, false);
+    case rules::answer::rejected: return reply(q, false);
     case rules::answer::promise_first:
       wanted_ = q.asked;
       waiting_ = q;

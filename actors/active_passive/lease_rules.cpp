@@ -5,10 +5,10 @@
 namespace us::active_passive::rules {
 
 answer lease_book::judge(const promise& asked, time_point now) {
-  if (asked.epoch < promise_.epoch) return answer::refused;
-  if (asked.epoch == promise_.epoch && asked.holder != promise_.holder) return answer::refused;
+  if (asked.epoch < promise_.epoch) return answer::rejected;
+  if (asked.epoch == promise_.epoch && asked.holder != promise_.holder) return answer::rejected;
   // Another may rely on this node's grant; so may, after a start, the one it promised to last.
-  if (now < ends_ && asked.holder != granted_.holder) return answer::refused;
+  if (now < ends_ && asked.holder != granted_.holder) return answer::rejected;
   if (asked != promise_) return answer::promise_first;
   granted_ = asked;
   ends_ = now + lease_;

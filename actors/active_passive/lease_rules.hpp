@@ -35,7 +35,7 @@ struct promise {
 
 enum class answer : unsigned char {
   granted,
-  refused,
+  rejected,
   promise_first,  ///< make the promise durable, call promised(), then judge again
 };
 

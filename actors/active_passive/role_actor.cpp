@@ -113,7 +113,7 @@ void role_base::hear(message::FailoverHeartbeat::Reader heartbeat, const us::sen
   if (functions_.on_heartbeat) functions_.on_heartbeat(from.node, heard);
 }
 
-void role_base::refused(node_id node) {
+void role_base::on_connection_refused(node_id node) {
   const auto at = view().peers.find(node);
   if (at == view().peers.end() || at->second.gone) return;
   // One that came up again is heard before long, and that takes this back.
@@ -193,7 +193,7 @@ caf::behavior role_base::serve_role(role_functions functions, dispatch_table mor
                 [this](const address_told& told) {
                   if (functions_.on_address) functions_.on_address(told.event);
                 },
-                [this](const peer_refused& told) { refused(told.node); }},
+                [this](const peer_connection_refused& told) { on_connection_refused(told.node); }},
                [](const frame&) {});  // for a role that has ended, or is yet to come
 }
 

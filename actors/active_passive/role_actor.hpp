@@ -102,7 +102,7 @@ class role_base : public node_actor {
  private:
   void hear(message::FailoverHeartbeat::Reader heartbeat, const us::sender& from);
   void tick();
-  void refused(node_id node);
+  void on_connection_refused(node_id node);
   void fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bool leaving);
   us::epoch heartbeat_epoch() const;
 

@@ -71,7 +71,7 @@ caf::behavior role_supervisor::make_behavior() {
                 [this](const choice_changed& to) {
                   if (to.now != own_.choice) change([&](conditions& c) { c.choice = to.now; });
                 },
-                [this](const peer_refused& told) { tell_role(local_message{told}); },
+                [this](const peer_connection_refused& told) { tell_role(local_message{told}); },
                 [this](hand_over_now now) { tell_role(local_message{now}); }},
                [this](const frame& f) { pass(f); });
 }

@@ -106,7 +106,7 @@ struct address_told {
 
 // To the seat, from parts of the same process.
 /// From the network: the machine of `node` says that no process listens there.
-struct peer_refused {
+struct peer_connection_refused {
   node_id node;
 };
 struct health_changed {

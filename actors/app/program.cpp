@@ -179,10 +179,10 @@ child_spec router_child(const node_ptr& node, const service& of) {
 }
 
 child_spec gateway_child(const node_ptr& node, const std::string& name, actor_key target,
-                         bool final_refusals, const partitioning& how) {
+                         bool final_rejections, const partitioning& how) {
   return {.name = "gateway " + name,
-          .start = [node, name, target, final_refusals, how](caf::actor_system& system) {
-            return spawn_gateway(system, node, name, target, final_refusals, how);
+          .start = [node, name, target, final_rejections, how](caf::actor_system& system) {
+            return spawn_gateway(system, node, name, target, final_rejections, how);
           }};
 }
 

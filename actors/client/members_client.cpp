@@ -37,7 +37,7 @@ void members_client::send(std::uint64_t number) {
   if (node_->ports.clock->now() >= call.until) {
     const auto why = call.last.empty() ? std::string{"nobody has answered"} : call.last;
     if (call.unanswered.empty())
-      return end(number, {change_outcome::kind::refused, "not done in time: " + why});
+      return end(number, {change_outcome::kind::rejected, "not done in time: " + why});
     return end(number, {change_outcome::kind::unknown,
                         "it may or may not have been done, or be done later (" + why +
                             "): list the members, or ask for the same again"});
@@ -68,8 +68,8 @@ void members_client::take(message::MembersReply::Reader reply, const sender&) {
     if (outcome == message::MembersReply::Outcome::DONE)
       return end(number, {change_outcome::kind::done, call.last});
     // A copy that was taken is in force by now, or another leader's: this answer is about neither.
-    if (outcome == message::MembersReply::Outcome::REFUSED && call.unanswered.empty())
-      return end(number, {change_outcome::kind::refused, call.last});
+    if (outcome == message::MembersReply::Outcome::REJECTED && call.unanswered.empty())
+      return end(number, {change_outcome::kind::rejected, call.last});
     return;
   }
 }

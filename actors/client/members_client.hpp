@@ -28,7 +28,7 @@ namespace us {
 
 /// What became of something that an operator asked for.
 struct change_outcome {
-  enum class kind { done, refused, unknown } what = kind::unknown;
+  enum class kind { done, rejected, unknown } what = kind::unknown;
   std::string text;  ///< for people
 };
 

@@ -132,8 +132,8 @@ request_sequence partitioned_client::submit(std::size_t count, const fill_functi
   std::size_t copies = 0;
   for (std::size_t i = 0; i < count; ++i) {
     auto where = place(i);
-    if (!where.refused.empty()) {
-      reject(number(i), message::Reason::MALFORMED, std::move(where.refused));
+    if (!where.error.empty()) {
+      reject(number(i), message::Reason::MALFORMED, std::move(where.error));
       continue;
     }
     if (mutant(bug::batch_to_one_partition) && !batches.empty())

@@ -228,7 +228,7 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
       case message::Outcome::REJECTED:
         if (reply.getReason() == message::Reason::SESSION_EXPIRED && batch->needs_session)
           expired = batch;
-        else if (options_.final_refusals || rejection_is_conclusive(*batch))
+        else if (options_.final_rejections || rejection_is_conclusive(*batch))
           complete(*batch, request, reply_outcome(outcome_kind::rejected, replies, reply));
         break;
       case message::Outcome::UNKNOWN:

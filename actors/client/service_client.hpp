@@ -83,7 +83,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
     std::chrono::milliseconds timeout{0};
     /// Set this if the receiver rejects every attempt of a request once it has rejected one attempt
     /// (except for an expired session). The client then trusts a rejection even after a retry.
-    bool final_refusals = false;
+    bool final_rejections = false;
     /// The acknowledgement level (leader-follower only). nullopt selects the service's level.
     std::optional<acknowledgement> acknowledge = {};
   };

@@ -52,9 +52,9 @@ constexpr reached one_address{"active-passive",
 /// As the configuration has it. Who asks one address reaches the owner that executes: its client
 /// library is there already.
 bool allowed(const replicated& how, const reached& way) {
-  const auto& refused = traits_of(how.replication).refuses;
+  const auto& unsupported = traits_of(how.replication).rejected_keys;
   return !(how.clients_coordinate && way.failover == failover_pattern::active_passive) &&
-         std::ranges::none_of(refused, [&](const auto& each) {
+         std::ranges::none_of(unsupported, [&](const auto& each) {
            return each.key == "failover" && each.value == way.name;
          });
 }

@@ -100,7 +100,7 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
     probe(rare::append_of_old_epoch);
     // Its round is one of that epoch: told in this one, it could confirm a round not sent yet when
     // the same node leads again.
-    return appending::refuse(self, from.node, self->log().last_index().next(), 0, false);
+    return appending::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
   }
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
   follow(self, from.node);
@@ -115,15 +115,15 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   // The snapshot that is being installed would drop new entries, which the loss journal does not
   // have.
   if (!content->entries.empty() && s.receiving && s.receiving->installing)
-    return appending::refuse(self, from.node, store.log->last_index().next(), content->round,
+    return appending::send_rejection(self, from.node, store.log->last_index().next(), content->round,
                              false);
   if (!content->entries.empty() && !store.log->has_room(appending::bytes_of(content->entries)))
-    return appending::refuse(self, from.node, store.log->last_index().next(), content->round, true);
+    return appending::send_rejection(self, from.node, store.log->last_index().next(), content->round, true);
   auto verdict =
       rules::match_previous(*store.log, content->previous, content->previous_epoch, store.commit);
   if (verdict.overrules) return losing::overruled(self, store.log->first_index());
   if (!verdict.accepted)
-    return appending::refuse(self, from.node, verdict.hint, content->round, false);
+    return appending::send_rejection(self, from.node, verdict.hint, content->round, false);
   const auto taken = appending::take(self, *content);
   if (!taken) return;
   const auto verified = *taken;
@@ -154,7 +154,7 @@ void on_durable(follower_actor* self) {
 void handle_vote(follower_actor* self, message::VoteRequest::Reader request, const sender& from) {
   const auto asked = read_ballot(request, from);
   if (self->state.overruled || !votes(self) || !marking::fits(self, request.getHad())) {
-    probe(rare::vote_refused_recovering);
+    probe(rare::vote_rejected_recovering);
     return reply_vote(self, asked, request.getPreVote(), false);
   }
   const bool promised = self->promised() && !request.getTransfer();
@@ -164,7 +164,7 @@ void handle_vote(follower_actor* self, message::VoteRequest::Reader request, con
         rules::grants_pre_vote(self->epoch(), self->log_end(),
                                listening::hears_leader(self, from.node) || promised, asked));
   listening::wake(self);
-  if (promised) probe(rare::vote_refused_promised);
+  if (promised) probe(rare::vote_rejected_by_lease);
   if (asked.epoch < self->epoch() || promised) return reply_vote(self, asked, false, false);
   const auto newer = asked.epoch > self->epoch();
   if (!rules::grants_vote(self->log().vote(), self->log_end(), asked)) {
@@ -203,7 +203,7 @@ typed_handler passes_to_leader(follower_actor* self) {
 /// One that was removed refuses also what it could pass on: it is told of no further leader.
 void handle_submit(follower_actor* self, const frame& f, const sender& from) {
   if (from.node == self->node().id && self->removed())
-    return reading::refuse(self, f, from, message::Reason::NO_LEADER, self->removed_text());
+    return reading::reject(self, f, from, message::Reason::NO_LEADER, self->removed_text());
   const bool has_records = !self->store().standing.witness;
   if (!has_records || !reading::take(self, self->state.reads, f, from))
     pass_to_leader(self, f, from);
@@ -224,7 +224,7 @@ void handle_snapshot(follower_actor* self, message::SnapshotChunk::Reader chunk,
                      const sender& from) {
   if (carries_vote_over(self)) return;
   if (from.epoch < self->epoch())  // its sender leads no more; the reply's epoch tells it
-    return appending::refuse(self, from.node, self->log().last_index().next(), 0, false);
+    return appending::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
   follow(self, from.node);
   listening::wake(self);

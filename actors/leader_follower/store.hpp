@@ -12,7 +12,7 @@
 #include "actors/leader_follower/replication/entry.hpp"
 #include "actors/leader_follower/requests/freshness.hpp"
 #include "actors/leader_follower/requests/group_time.hpp"
-#include "actors/leader_follower/requests/refusals.hpp"
+#include "actors/leader_follower/requests/rejected_requests.hpp"
 #include "actors/leader_follower/requests/session_table.hpp"
 #include "actors/leader_follower/snapshots/snapshots.hpp"
 #include "runtime/log/change_log.hpp"
@@ -34,7 +34,7 @@ struct replica_store {
   std::unique_ptr<change_log> log;
   std::unique_ptr<us::state> state;
   session_table sessions;
-  refusals refused;  ///< not replicated
+  rejected_requests rejected;  ///< not replicated
   freshness fresh;   ///< not replicated
   group_time time;   ///< counts on between what entries and leaders tell
   epoch_history history;

@@ -23,13 +23,13 @@ void holding::take(const frame& request, const sender& from) {
   const auto seen = bytes.empty() ? versions::vector{} : versions::vector::decode(bytes);
   if (!seen)
     return execute_(request, from,
-                    refusal{message::Reason::MALFORMED, "what the client has seen is malformed"});
+                    rejection{message::Reason::MALFORMED, "what the client has seen is malformed"});
   waiting next{request, from, *seen, std::nullopt, self_.now()};
   if (bounded) next.bound = std::chrono::microseconds{batch.getStaleMicros()};
   if (has_all(next) && fresh(next)) return execute_(request, from, std::nullopt);
   if (bytes_ + request.size() > group_.limits.unanswered_bytes)
     return execute_(request, from,
-                    refusal{message::Reason::OVERLOADED,
+                    rejection{message::Reason::OVERLOADED,
                             "too many requests wait for what other leaders have, try again"});
   const duration timeout = std::chrono::milliseconds{batch.getTimeoutMillis()};
   next.until += has_all(next) ? 2 * duration{self_.node().timing.leader_heartbeat} : timeout * 9 / 10;
@@ -53,7 +53,7 @@ void holding::look() {
       execute_(each.request, each.from, std::nullopt);
     else
       execute_(each.request, each.from,
-               refusal{message::Reason::UNREACHABLE,
+               rejection{message::Reason::UNREACHABLE,
                        "this node has not got what its client has seen at another one"});
   }
   waiting_.insert(waiting_.begin(), std::make_move_iterator(left.begin()),

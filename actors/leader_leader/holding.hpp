@@ -19,7 +19,7 @@ namespace us::leader_leader {
 class holding {
  public:
   /// Executes the request, or refuses it for the given reason.
-  using run = std::function<void(const frame&, const sender&, const std::optional<refusal>&)>;
+  using run = std::function<void(const frame&, const sender&, const std::optional<rejection>&)>;
 
   holding(node_actor& self, const multi_writer::group& of, const multi_writer::store& own,
           multi_writer::exchange& others, run execute)

@@ -18,7 +18,7 @@ void leader::take_request(const frame& f, const us::sender& from) {
   if (!holding_)
     holding_ = std::make_unique<holding>(
         *this, of(), own(), others(),
-        [this](const frame& request, const us::sender& who, const std::optional<refusal>& instead) {
+        [this](const frame& request, const us::sender& who, const std::optional<rejection>& instead) {
           if (takes_requests()) execute(request, who, {.instead = instead});
         });
   holding_->take(f, from);

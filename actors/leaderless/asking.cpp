@@ -26,7 +26,7 @@ asking::asking(node_actor& self, const multi_writer::group& of, bool every,
 void asking::take(const frame& request, const sender& from) {
   if (bytes_ + request.size() > group_.limits.unanswered_bytes)
     return execute_(request, from,
-                    refusal{message::Reason::OVERLOADED,
+                    rejection{message::Reason::OVERLOADED,
                             "too many requests wait for the other owners, try again"});
   if (const auto why = too_few()) return execute_(request, from, why);
   bytes_ += request.size();
@@ -177,14 +177,14 @@ std::vector<asking::waiting> asking::drop() {
 
 /// Right after a start others may live that were not heard yet, and those that are silent for a
 /// moment, or begin to take requests, are there in the next.
-std::optional<refusal> asking::too_few() const {
+std::optional<rejection> asking::too_few() const {
   const auto reached = others_.serving() + 1;
   const duration timeout = self_.node().timing.heartbeat_silence_max;
   if (reached >= needed_ || self_.now() - served_ < timeout) return std::nullopt;
-  return refusal{message::Reason::UNREACHABLE, too_few_text(needed_, group_, reached)};
+  return rejection{message::Reason::UNREACHABLE, too_few_text(needed_, group_, reached)};
 }
 
-void asking::end(const waiting& one, const std::optional<refusal>& instead) {
+void asking::end(const waiting& one, const std::optional<rejection>& instead) {
   bytes_ -= one.request.size();
   execute_(one.request, one.from, instead);
   wrote_ = others_.writing();

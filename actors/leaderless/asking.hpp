@@ -48,7 +48,7 @@ class asking {
   static constexpr std::size_t linger_bytes = portion_bytes / 2;
 
   /// Executes the request, or refuses it for the given reason.
-  using run = std::function<void(const frame&, const sender&, const std::optional<refusal>&)>;
+  using run = std::function<void(const frame&, const sender&, const std::optional<rejection>&)>;
 
   /// `every`: asks every owner, not only a majority.
   asking(node_actor& self, const multi_writer::group& of, bool every,
@@ -87,8 +87,8 @@ class asking {
   void ask_anew_after_sleep();
   bool over(const question& of);
   bool leased() const;
-  void end(const waiting& one, const std::optional<refusal>& instead);
-  std::optional<refusal> too_few() const;
+  void end(const waiting& one, const std::optional<rejection>& instead);
+  std::optional<rejection> too_few() const;
 
   node_actor& self_;
   const multi_writer::group& group_;

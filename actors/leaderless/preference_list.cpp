@@ -15,7 +15,7 @@ std::vector<node_id> replicas_of(const partition_id& partition, const std::vecto
 
 node_id executor(const std::vector<replica_status>& replicas) {
   using ability = message::ReplicaAvailability::Ability;
-  for (const auto able : {ability::EXECUTES, ability::REFUSES})
+  for (const auto able : {ability::EXECUTES, ability::REJECTING})
     if (const auto at = std::ranges::find(replicas, able, &replica_status::able); at != replicas.end())
       return at->node;
   return {};

@@ -182,7 +182,7 @@ replica::answerer replica::answers(const frame& f) const {
 std::unique_ptr<leaderless::asking> replica::make_asking(bool every) {
   return std::make_unique<leaderless::asking>(
       *this, of(), every, others(),
-      [this](const frame& f, const us::sender& from, const std::optional<refusal>& instead) {
+      [this](const frame& f, const us::sender& from, const std::optional<rejection>& instead) {
         if (takes_requests()) execute(f, from, {instead, !instead});
       });
 }
@@ -291,7 +291,7 @@ replica_tracker::ability replica::able() const {
   const bool current =
       own().records().applied().covers(others().had_apart()) && now() >= yields_until_;
   const bool can = current && others().serving() + 1 >= of().majority() && !own().log().full();
-  return can ? replica_tracker::ability::EXECUTES : replica_tracker::ability::REFUSES;
+  return can ? replica_tracker::ability::EXECUTES : replica_tracker::ability::REJECTING;
 }
 
 std::string replica::why_refusing() const {

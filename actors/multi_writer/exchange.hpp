@@ -325,7 +325,7 @@ class exchange {
   std::map<versions::origin_id, std::map<std::uint64_t, entry_bytes>> early_;
   std::size_t early_bytes_ = 0;
   std::vector<versions::conflict> conflicts_;
-  std::string refused_;  ///< why the last entries that were no good were
+  std::string rejection_reason_;  ///< why the last entries that were no good were
 };
 
 }  // namespace us::multi_writer

@@ -37,7 +37,7 @@ void exchange::take(const frame& f, const sender& from) {
   retry_early();
   for (auto& each : peers_) settle(each);
   for (const auto& each : std::exchange(conflicts_, {})) calls_.conflict(each);
-  if (const auto why = std::exchange(refused_, {}); !why.empty())
+  if (const auto why = std::exchange(rejection_reason_, {}); !why.empty())
     self_.node().ports.log->write(
         severity::error, "entries_refused",
         {{"service", group_.name()}, {"from", self_.node().name_of(from.node)}, {"why", why}});
@@ -47,7 +47,7 @@ void exchange::take(const frame& f, const sender& from) {
 
 void exchange::take(entry_bytes bundle) {
   const auto ended = store_.take(bundle, conflicts_);
-  if (!ended.wrong.empty()) refused_ = ended.wrong;
+  if (!ended.wrong.empty()) rejection_reason_ = ended.wrong;
   if (ended.early.none()) return;
   const auto size = bundle->size();
   // Some may wait for what nobody has any more. The others come again.

@@ -71,7 +71,7 @@ caf::behavior replica_base::make_behavior() {
          (void)send_frame<message::MembersReply>(
              from.where(), {}, [&](message::MembersReply::Builder answer) {
                answer.setNonce(request.getNonce());
-               answer.setOutcome(message::MembersReply::Outcome::REFUSED);
+               answer.setOutcome(message::MembersReply::Outcome::REJECTED);
                answer.setText(name_ + " " + std::string{group_.words.not_changed});
              });
        }),

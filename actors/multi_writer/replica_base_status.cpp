@@ -45,16 +45,16 @@ void replica_base::report(const us::sender& to) {
       to.where(), {},
       [this](message::ServiceStatus::Builder status) {
         fill_settings(status, node(), group_);
-        const auto refuses = phase_ == phase::leading ? why_refusing() : std::string{};
-        const auto executes = refuses.empty() ? leader() : node_id{};
+        const auto rejection_text = phase_ == phase::leading ? why_refusing() : std::string{};
+        const auto executes = rejection_text.empty() ? leader() : node_id{};
         const auto& words = group_.words;
         status.setRole(phase_ == phase::opening   ? "opening"
                        : phase_ == phase::damaged ? "damaged"
                        : phase_ != phase::leading ? "catching up"
-                       : !refuses.empty()
+                       : !rejection_text.empty()
                            ? "refusing"
                            : std::string{executes == node().id ? words.executing : words.replica});
-        const auto why = phase_ == phase::damaged ? damage_ : refuses + why_waiting();
+        const auto why = phase_ == phase::damaged ? damage_ : rejection_text + why_waiting();
         if (!why.empty()) status.setWhy(why);
         if (!executes.none()) status.setLeader(node().name_of(executes));
         if (!store_) return;

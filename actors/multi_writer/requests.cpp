@@ -21,7 +21,7 @@ namespace {
 using standing = known_requests::standing;
 
 /// Returns the entry that a refused request makes: none.
-versions::dot refuse(request_answer& reply, refusal why) {
+versions::dot reject(request_answer& reply, rejection why) {
   reply.outcome = message::Outcome::REJECTED;
   reply.reason = why.reason;
   reply.text = std::move(why.text);
@@ -115,7 +115,7 @@ struct requests::running {
   acknowledgement when;
   watched_view view;
   versions::vector saw;                 ///< whoever has this can give the same answers
-  std::optional<refusal> instead = {};  ///< see terms
+  std::optional<rejection> instead = {};  ///< see terms
   request_sequence passed = {};         ///< this one was executed: earlier ones must not write now
   log_index needs = {};                 ///< has to be on a disk before the answers are told
 };
@@ -167,7 +167,7 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
   const bool counts = batch.getExecutor() != 0;  // its client counts the disks of all owners
   bool all_logged = counts;
   if (!all.instead && !store_.records().applied().covers(all.saw))
-    all.instead = refusal{message::Reason::UNREACHABLE,
+    all.instead = rejection{message::Reason::UNREACHABLE,
                           "no node that was reached has all that this client has seen"};
   if (group_.strict && !reads) all.passed = last_executed(store_, batch);
   for (unsigned i = 0; i < asked.size(); ++i) {
@@ -215,21 +215,21 @@ versions::dot requests::execute_one(running& in, const request_reader& request, 
   auto& known = store_.requests();
   if (before == standing::known) return repeat(in, *known.find(in.session, reply.sequence), reply);
   if (before == standing::forgotten)
-    return refuse(reply, {message::Reason::SESSION_EXPIRED,
+    return reject(reply, {message::Reason::SESSION_EXPIRED,
                           "this node does not remember whether it was executed"});
   const auto name = request.getOnce();
   std::uint64_t mark = 0;
   if (name != 0) try {
       mark = mark_of(request);
     } catch (...) {
-      return refuse(reply, refusal_of_exception());
+      return reject(reply, rejection_from_exception());
     }
   if (const auto* named = name == 0 ? nullptr : known.find_named(name)) {
     if (named->mark == mark) return repeat(in, *named, reply);
-    return refuse(reply, {message::Reason::MALFORMED, other_of_that_name});
+    return reject(reply, {message::Reason::MALFORMED, other_of_that_name});
   }
   // A refusal for want of other owners is no answer for a client that has asked more than once.
-  if (in.instead) return refuse(reply, *in.instead);
+  if (in.instead) return reject(reply, *in.instead);
   const bool passed = reply.sequence < in.passed && !mutant(bug::passed_request_executed);
   const auto wrote = run(in, request, !in.batch.getOnlyReads() && !passed, mark, reply);
   // A read that was to be remembered would show what the requests after it have written.
@@ -261,16 +261,16 @@ versions::dot requests::repeat(running& in, const known_requests::outcome& befor
 
 versions::dot requests::read_one(running& in, const request_reader& request, bool up_to_date,
                                  request_answer& reply) {
-  if (in.instead) return refuse(reply, *in.instead);
+  if (in.instead) return reject(reply, *in.instead);
   if (in.batch.getAfter() != 0)
-    return refuse(reply,
+    return reject(reply,
                   {message::Reason::MALFORMED,
                    "after: this service gives no numbers; send the Understudy-Index of one of "
                    "its answers"});
   const duration bound = std::chrono::microseconds{in.batch.getStaleMicros()};
   const auto age = others_.age();
   if (in.batch.getReads() != message::Reads::LOCAL && !up_to_date && (!age || *age > bound))
-    return refuse(reply,
+    return reject(reply,
                   {message::Reason::UNREACHABLE,
                    "this node may lack what another one took since: it has not heard all of them "
                    "for longer than that"});
@@ -280,20 +280,20 @@ versions::dot requests::read_one(running& in, const request_reader& request, boo
 versions::dot requests::run(running& in, const request_reader& request, bool may_write,
                             std::uint64_t mark, request_answer& reply) {
   if (held_bytes_ > group_.limits.unanswered_bytes)
-    return refuse(reply,
+    return reject(reply,
                   {message::Reason::OVERLOADED, "too many answers wait for the disk, try again"});
   auto& view = in.view;
   view.reset();
   const auto most = group_.limits.request_bytes();
   auto ran = us::execute(group_.service, request, view, *self_.node().ports.busy_heartbeat, most);
-  if (ran.refused) {
+  if (ran.error) {
     in.needs = std::max(in.needs, view.seen());
-    return refuse(reply, *ran.refused);
+    return reject(reply, *ran.error);
   }
   if (!may_write && (view.changed() || !view.reads_only()))
-    return refuse(reply, {message::Reason::NOT_A_READ, not_a_read});
+    return reject(reply, {message::Reason::NOT_A_READ, not_a_read});
   const auto bytes = view.bytes() + ran.reply.size();
-  if (bytes > most) return refuse(reply, {message::Reason::FAILED, outcome_too_long(bytes, most)});
+  if (bytes > most) return reject(reply, {message::Reason::FAILED, outcome_too_long(bytes, most)});
   const bool full = store_.log().full() || (group_.strict && others_.too_many_full());
   constexpr std::size_t head = 4096;  // of an entry: what it notes beside keys and reply
   const bool erases = view.changed() && view.only_erases();
@@ -302,7 +302,7 @@ versions::dot requests::run(running& in, const request_reader& request, bool may
     const bool reserve = store_.has_room(4 * bytes + 2 * head) &&
                          !(group_.strict && others_.too_many_without_reserve());
     if (!erases || !reserve)
-      return refuse(reply,
+      return reject(reply,
                     {message::Reason::DISK_FULL, no_space_text(store_.log().full(), reserve)});
   }
   // Another replica may be asked for it. So it gets an entry even if it has changed nothing: a DEL
@@ -314,7 +314,7 @@ versions::dot requests::run(running& in, const request_reader& request, bool may
     try {
       if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);
     } catch (...) {  // it is malformed where its handler did not look
-      return refuse(reply, refusal_of_exception());
+      return reject(reply, rejection_from_exception());
     }
     in.needs = store_.next_index();
     const auto notes = notes_of(in, request, ran.reply, mark, full ? bytes + head : most - bytes);
@@ -357,11 +357,11 @@ bool requests::run_periodic_task(const service::periodic_task& work) {
   watched_view view{store_, now_ms_, group_};
   auto ran = us::execute(work, view, *self_.node().ports.busy_heartbeat);
   const auto most = group_.limits.request_bytes();
-  if (!ran.refused && view.bytes() > most)
-    ran.refused = refusal{message::Reason::FAILED, outcome_too_long(view.bytes(), most)};
-  if (ran.refused) {
+  if (!ran.error && view.bytes() > most)
+    ran.error = rejection{message::Reason::FAILED, outcome_too_long(view.bytes(), most)};
+  if (ran.error) {
     self_.node().ports.log->write(severity::warning, "upkeep_failed",
-                                  {{"service", group_.name()}, {"why", ran.refused->text}});
+                                  {{"service", group_.name()}, {"why", ran.error->text}});
     return false;
   }
   if (view.changed() && !store_.log().full()) (void)store_.write(view, nullptr);

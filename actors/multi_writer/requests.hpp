@@ -28,7 +28,7 @@ class requests {
  public:
   struct terms {
     /// Why none of them is executed, but for those that were before.
-    std::optional<refusal> instead = {};
+    std::optional<rejection> instead = {};
     /// Everything is here that a majority had when they came.
     bool up_to_date = false;
     /// Another owner executes them: only those are answered of which this one has the entry.

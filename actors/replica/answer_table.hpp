@@ -97,7 +97,7 @@ class answer_table {
 };
 
 /// The answer to a request that is certainly not executed.
-inline answer_table::answer refused(message::Reason reason, std::string text) {
+inline answer_table::answer rejected_reply(message::Reason reason, std::string text) {
   return {message::Outcome::REJECTED, reason, std::move(text), {}};
 }
 

@@ -18,7 +18,7 @@ void go_on(node_actor& self, const std::shared_ptr<kept_up>& what, bool more) {
   self.after(what->work.pause(more), [&self, what] {
     const auto ended = what->run(what->work);
     if (!ended) return;
-    auto why = ended->refused ? ended->refused->text : std::string{};
+    auto why = ended->error ? ended->error->text : std::string{};
     if (!why.empty() && why != what->said)
       self.node().ports.log->write(severity::error, self.node().name + ": the upkeep of " +
                                                         what->group +

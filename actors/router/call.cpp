@@ -13,12 +13,12 @@ duration resend_timeout(const attempt& a, const call_times& times) {
 }  // namespace
 
 bool call::in_doubt() const {
-  return std::any_of(attempts.begin(), attempts.end(), [](const attempt& a) { return !a.refused; });
+  return std::any_of(attempts.begin(), attempts.end(), [](const attempt& a) { return !a.rejected; });
 }
 
 bool call::waits_for(std::size_t target) const {
   return std::any_of(attempts.begin(), attempts.end(), [target](const attempt& a) {
-    return a.target == target && !a.refused && !a.late;
+    return a.target == target && !a.rejected && !a.late;
   });
 }
 
@@ -29,7 +29,7 @@ bool call::tried(std::size_t target) const {
 
 attempt* call::newest_open() {
   auto at = std::find_if(attempts.rbegin(), attempts.rend(),
-                         [](const attempt& a) { return !a.refused && !a.late; });
+                         [](const attempt& a) { return !a.rejected && !a.late; });
   return at == attempts.rend() ? nullptr : &*at;
 }
 

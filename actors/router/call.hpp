@@ -25,7 +25,7 @@ struct attempt {
   request_sequence sequence;
   time_point sent_at;
   unsigned sends = 1;
-  bool refused = false;  ///< certainly not executed
+  bool rejected = false;  ///< certainly not executed
   bool late = false;     ///< its node has taken too long or is gone; another one may be asked
 };
 

@@ -83,7 +83,7 @@ bool call_dispatcher::has_untried_target(const call& pending) {
 }
 
 void call_dispatcher::mark_rejected(attempt& rejected) {
-  rejected.refused = true;
+  rejected.rejected = true;
   targets_[rejected.target].open.erase(rejected.sequence);
 }
 

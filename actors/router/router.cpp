@@ -304,7 +304,7 @@ bool router::take_retry_token(const call& pending) {
 /// Otherwise the call's next step asks the budget again.
 void router::retry(request_sequence id, call& pending) {
   for (auto& sent : pending.attempts) {
-    if (sent.late || sent.refused) continue;
+    if (sent.late || sent.rejected) continue;
     sent.late = true;
     monitor_.record_failure(sent.target);
   }

@@ -32,11 +32,11 @@ struct simulated_client::connection {
   std::unordered_map<std::uint64_t, std::shared_ptr<detail::call_state>> open;
   bool submits = false;
   /// While they were submitted, before their sequences were known here.
-  std::vector<std::pair<request_sequence, us::outcome>> refused;
+  std::vector<std::pair<request_sequence, us::outcome>> early_rejections;
 
   void end(request_sequence sequence, const us::outcome& how) {
     if (auto call = open.extract(sequence.value)) return call.mapped()->end(how);
-    if (submits) refused.emplace_back(sequence, how);
+    if (submits) early_rejections.emplace_back(sequence, how);
   }
   void lost() {
     client.reset();
@@ -110,7 +110,7 @@ void simulated_client::connect() {
     return caf::actor_cast<caf::actor>(system.spawn<client_actor<connection>>(
         context, connection_,
         service_client::options{
-            .service = service_, .target = target_, .final_refusals = !target_.none()},
+            .service = service_, .target = target_, .final_rejections = !target_.none()},
         partitions_.count, name));
   });
 }
@@ -139,7 +139,7 @@ std::vector<std::shared_ptr<detail::call_state>> simulated_client::submit(
     connection_->submits = false;
     for (std::size_t i = 0; i < calls.size(); ++i)
       connection_->open.emplace(first.value + i, calls[i]);
-    for (const auto& [sequence, how] : std::exchange(connection_->refused, {}))
+    for (const auto& [sequence, how] : std::exchange(connection_->early_rejections, {}))
       connection_->end(sequence, how);
   });
   return calls;

@@ -58,7 +58,7 @@ class simulated_call {
   std::optional<outcome_kind> outcome() const { return state_->outcome; }
   bool done() const { return state_->outcome == outcome_kind::done; }
   /// Whether the service itself said no: its handler threw.
-  bool refused() const { return state_->reason == message::Reason::FAILED; }
+  bool handler_failed() const { return state_->reason == message::Reason::FAILED; }
   /// Why it is rejected or unknown, for people.
   const std::string& text() const { return state_->text; }
   /// Of a call that is done; see us::outcome.

@@ -50,7 +50,7 @@ void asked::take_up() const {
   if (expected == asked_phase::withdrawn) throw rejected{"the instance has ended"};
 }
 
-void asked::refuse(message::Reason reason, std::string text) const {
+void asked::reject(message::Reason reason, std::string text) const {
   settle({message::SingletonOutcome::REJECTED, reason, std::move(text), {}});
 }
 

@@ -46,7 +46,7 @@ class asked {
     settle({.reply = to_bytes(reply)});
   }
   /// Rejected: the caller may rely on its not being executed.
-  void refuse(message::Reason reason, std::string text) const;
+  void reject(message::Reason reason, std::string text) const;
 
   /// For the host, which keeps no copy.
   std::shared_ptr<std::atomic<asked_phase>> phase() const;

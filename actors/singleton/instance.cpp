@@ -52,14 +52,14 @@ void singleton_instance::take(const asked& request) {
   if (!may_act()) return;
   const auto* handler = find(request.type());
   if (handler == nullptr)
-    return request.refuse(message::Reason::UNKNOWN_TYPE,
+    return request.reject(message::Reason::UNKNOWN_TYPE,
                           "singleton " + start_.name + " has no such request");
   try {
     handler->run(request);
   } catch (const rejected& e) {
-    request.refuse(message::Reason::FAILED, e.what());
+    request.reject(message::Reason::FAILED, e.what());
   } catch (const kj::Exception& e) {
-    request.refuse(message::Reason::MALFORMED, e.getDescription().cStr());
+    request.reject(message::Reason::MALFORMED, e.getDescription().cStr());
   }
 }
 

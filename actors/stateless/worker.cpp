@@ -25,14 +25,14 @@ class no_records final : public request_records {
   using request_records::request_records;
 
   record_bytes get(std::string_view) override { return std::nullopt; }
-  void put(std::string_view, std::string) override { refuse(); }
-  void erase(std::string_view) override { refuse(); }
-  void clear() override { refuse(); }
+  void put(std::string_view, std::string) override { reject_write(); }
+  void erase(std::string_view) override { reject_write(); }
+  void clear() override { reject_write(); }
   std::uint64_t size() override { return 0; }
   std::uint32_t walk(std::uint32_t, walk_budget&, const show_record&) override { return 0; }
 
  private:
-  [[noreturn]] static void refuse() {
+  [[noreturn]] static void reject_write() {
     throw rejected{
         "this service keeps no records (replication = \"none\"): its handler must not write any"};
   }
@@ -105,7 +105,7 @@ std::optional<answer_table::answer> stateless_worker::execute_one(session_id ses
   const auto [fresh, known] = answers_.judge(session, sequence);
   if (known != nullptr) return *known;
   if (!fresh) return std::nullopt;
-  auto what = stopped_ ? refused(message::Reason::STOPPING, "this node stops") : run(request);
+  auto what = stopped_ ? rejected_reply(message::Reason::STOPPING, "this node stops") : run(request);
   // What was refused stays refused too: a copy that comes late must not be executed after all.
   const auto* type = service_.find(request.getType());
   if (type != nullptr && !type->idempotent) answers_.end(session, sequence, what);
@@ -115,7 +115,7 @@ std::optional<answer_table::answer> stateless_worker::execute_one(session_id ses
 answer_table::answer stateless_worker::run(message::Request::Reader request) {
   no_records none{node().date_ms()};
   auto ended = us::execute(service_, request, none, *node().ports.busy_heartbeat, frame_bytes_ / 8 * 5);
-  if (ended.refused) return refused(ended.refused->reason, std::move(ended.refused->text));
+  if (ended.error) return rejected_reply(ended.error->reason, std::move(ended.error->text));
   return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(ended.reply)};
 }
 

@@ -69,9 +69,9 @@ guard_node::~guard_node() {
 }
 
 caf::actor guard_node::start() {
-  network_->start(node(), [node = node()](us::node_id refused) {
+  network_->start(node(), [node = node()](us::node_id peer) {
     if (auto group_supervisor = node->directory->find(us::replica_key(group_name)))
-      us::post(group_supervisor, us::active_passive::peer_refused{refused});
+      us::post(group_supervisor, us::active_passive::peer_connection_refused{peer});
   });
   auto root = make_program(settings_, name_, {vip_, hooks_, std::make_shared<us::live_prober>()})(
       system_.actors(), node());
@@ -94,8 +94,8 @@ void guard_node::stop() {
 
 void guard_node::answer(us::http_request request, const us::http_reply& reply) const {
   if (request.method != "POST") return api_->answer(std::move(request), reply);
-  const auto refused = us::why_misdirected(*node(), request);
-  reply.give(refused ? *refused : change(request.path));
+  const auto rejection = us::why_misdirected(*node(), request);
+  reply.give(rejection ? *rejection : change(request.path));
 }
 
 us::http_response guard_node::change(const std::string& path) const {

@@ -65,7 +65,7 @@ const pattern_traits& read_pattern(const toml_reader& from) {
   for (const auto& each : all_patterns()) names.emplace_back(each.name);
   const auto chosen = from.choice_or("replication", names, "leader-follower");
   const auto& pattern = *std::ranges::find(all_patterns(), chosen, &pattern_traits::name);
-  for (const auto& each : pattern.refuses)
+  for (const auto& each : pattern.rejected_keys)
     if (from.has(each.key) && (each.value.empty() || from.text(each.key) == each.value))
       from.fail(each.key, std::string{each.why});
   return pattern;

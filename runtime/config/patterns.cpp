@@ -7,7 +7,7 @@ namespace us {
 
 namespace {
 
-using refusal = pattern_traits::refusal;
+using rejected_key = pattern_traits::rejected_key;
 
 constexpr std::string_view nothing_acknowledged =
     "there is nothing to acknowledge with replication = \"none\"; leave it out";
@@ -24,7 +24,7 @@ constexpr std::string_view replicas_need_leaderless =
 constexpr std::string_view of_coordinators =
     "only with replication = \"leaderless\" does somebody coordinate several owners; leave it out";
 
-constexpr refusal by_none[]{
+constexpr rejected_key by_none[]{
     {"replicas", "", nothing_kept},
     {"coordinator", "", of_coordinators},
     {"conflicts", "", of_several_writers},
@@ -42,7 +42,7 @@ constexpr refusal by_none[]{
     {"witnesses", "", nothing_kept},
     {"reads", "", nothing_kept}};
 
-constexpr refusal by_leader_follower[]{
+constexpr rejected_key by_leader_follower[]{
     {"replicas", "", replicas_need_leaderless},
     {"coordinator", "", of_coordinators},
     {"conflicts", "", of_several_writers},
@@ -54,7 +54,7 @@ constexpr std::string_view of_newer_elsewhere =
     "newer write that is not here yet; use \"leader-follower\" or \"leaderless\", or leave it out "
     "and read what the node that is asked has";
 
-constexpr refusal by_leader_leader[]{
+constexpr rejected_key by_leader_leader[]{
     {"replicas", "", replicas_need_leaderless},
     {"coordinator", "", of_coordinators},
     {"reads", "linearizable", of_newer_elsewhere},
@@ -66,7 +66,7 @@ constexpr refusal by_leader_leader[]{
     {"state", "rocksdb",
      "\"rocksdb\" is not available with replication = \"leader-leader\"; use \"memory\""}};
 
-constexpr refusal by_leaderless[]{
+constexpr rejected_key by_leaderless[]{
     {"in_sync_lag_ms", "", "\"all\" waits for every owner; leave it out"},
     {"clock_drift_ppm", "", of_one_leader},
     {"witnesses", "", "nobody votes with replication = \"leaderless\"; leave it out"},

@@ -27,7 +27,7 @@ struct pattern_words {
 
 struct pattern_traits {
   /// A key of [service.NAME] that the pattern refuses, whatever its value, or with one value.
-  struct refusal {
+  struct rejected_key {
     std::string_view key;
     std::string_view value;  ///< empty: any
     std::string_view why;    ///< and what to do
@@ -36,7 +36,7 @@ struct pattern_traits {
   replication_pattern pattern;
   std::string_view name;
   acknowledgement acknowledge;  ///< unless the configuration says otherwise
-  std::span<const refusal> refuses;
+  std::span<const rejected_key> rejected_keys;
   /// Behind the service's name: where a node has the service's files. No pattern takes those of
   /// another for its own. nullopt: it has none.
   std::optional<std::string_view> files;

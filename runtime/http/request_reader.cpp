@@ -58,10 +58,10 @@ bool read_query(std::string_view text, std::multimap<std::string, std::string>& 
 request_reader::state request_reader::take(std::string_view bytes) {
   begun_ = begun_ || !bytes.empty();
   bytes_ += bytes;
-  while (!refused_ && part_ != part::end && step()) {
+  while (!rejected_ && part_ != part::end && step()) {
   }
   bytes_.erase(0, std::exchange(at_, 0));
-  if (refused_) return state::refused;
+  if (rejected_) return state::rejected;
   return part_ == part::end ? state::whole : state::reading;
 }
 
@@ -69,21 +69,21 @@ bool request_reader::must_invite() {
   return std::exchange(invites_, false) && bytes_.empty() && body_size() == 0;
 }
 
-void request_reader::refuse(int status, std::string_view text) {
-  refused_ = true;
-  refusal_ = {status, "{\"error\":\"" + std::string{text} + "\"}"};
+void request_reader::reject(int status, std::string_view text) {
+  rejected_ = true;
+  rejection_ = {status, "{\"error\":\"" + std::string{text} + "\"}"};
 }
 
 // Ends with LF; CR before it is not required: people type requests (RFC 9112, 2.2).
 std::optional<std::string> request_reader::line() {
   const auto end = bytes_.find('\n', at_);
   const auto size = std::min(end, bytes_.size()) - at_;
-  if (lines_size_ + size > head_max) refuse(431, "the first line and the headers exceed 16 KiB");
+  if (lines_size_ + size > head_max) reject(431, "the first line and the headers exceed 16 KiB");
   // A TLS client waits for an answer, and sends no line.
   if (part_ == part::request_line && size > 0 && static_cast<unsigned char>(bytes_[at_]) < 0x20 &&
       bytes_[at_] != '\r')
-    refuse(400, "the first line is no request of HTTP/1.1");
-  if (refused_ || end == bytes_.npos) return std::nullopt;
+    reject(400, "the first line is no request of HTTP/1.1");
+  if (rejected_ || end == bytes_.npos) return std::nullopt;
   auto text = bytes_.substr(at_, size);
   at_ = end + 1;
   lines_size_ += size + 1;
@@ -104,13 +104,13 @@ bool request_reader::step() {
       if (text->empty())
         end_headers();
       else if (!read_header(*text, request_.headers))
-        refuse(400, "a header is malformed");
+        reject(400, "a header is malformed");
       break;
     case part::chunk_size: read_chunk_size(*text); break;
     case part::chunk_end:
       part_ = part::chunk_size;
       lines_size_ = 0;
-      if (!text->empty()) refuse(400, "a chunk is longer than it says");
+      if (!text->empty()) reject(400, "a chunk is longer than it says");
       break;
     case part::trailers:
       if (text->empty()) part_ = part::end;
@@ -126,18 +126,18 @@ void request_reader::read_request_line(std::string_view text) {
   const auto method_end = text.find(' ');
   const auto target_end = text.rfind(' ');
   if (method_end == text.npos || target_end == method_end)
-    return refuse(400, "the first line is no request of HTTP/1.1");
+    return reject(400, "the first line is no request of HTTP/1.1");
   const auto method = text.substr(0, method_end);
   const auto protocol = text.substr(target_end + 1);
   if (!protocol.starts_with("HTTP/"))
-    return refuse(400, "the first line is no request of HTTP/1.1");
-  if (!protocol.starts_with("HTTP/1.")) return refuse(505, "only HTTP/1.1 is spoken here");
+    return reject(400, "the first line is no request of HTTP/1.1");
+  if (!protocol.starts_with("HTTP/1.")) return reject(505, "only HTTP/1.1 is spoken here");
   old_ = protocol == "HTTP/1.0";
   head_only_ = method == "HEAD";
   request_.method = head_only_ ? "GET" : method;
   if (request_.method != "GET" && method != "POST") {
-    refuse(405, "only GET, HEAD and POST are answered");
-    refusal_.headers.emplace("Allow", "GET, HEAD, POST");
+    reject(405, "only GET, HEAD and POST are answered");
+    rejection_.headers.emplace("Allow", "GET, HEAD, POST");
     return;
   }
   part_ = part::headers;
@@ -158,7 +158,7 @@ void request_reader::read_target(std::string_view target) {
   auto path = url_decoded(target.substr(0, question), false);
   if (!path || !path->starts_with('/') || target.find(' ') != target.npos ||
       !read_query(target.substr(std::min(question + 1, target.size())), request_.query))
-    return refuse(400, "the URL is malformed");
+    return reject(400, "the URL is malformed");
   request_.path = std::move(*path);
 }
 
@@ -169,16 +169,16 @@ void request_reader::end_headers() {
   const auto transfer = headers.find("Transfer-Encoding");
   const auto encoding = headers.find("Content-Encoding");
   if (encoding != headers.end() && !same_word(encoding->second, "identity"))
-    return refuse(415, "compressed bodies are not taken");
+    return reject(415, "compressed bodies are not taken");
   if (transfer != headers.end()) {
-    if (length != headers.end() || old_) return refuse(400, "the body's length is ambiguous");
+    if (length != headers.end() || old_) return reject(400, "the body's length is ambiguous");
     if (!same_word(transfer->second, "chunked"))
-      return refuse(501, "of transfer encodings only chunked is known");
+      return reject(501, "of transfer encodings only chunked is known");
     part_ = part::chunk_size;
   } else if (length != headers.end()) {
     const auto size = whole_number<std::size_t>(length->second, 10);
-    if (!size) return refuse(400, "Content-Length is no number");
-    if (*size > http_body_max) return refuse(413, "bodies of more than 1 MiB are not taken");
+    if (!size) return reject(400, "Content-Length is no number");
+    if (*size > http_body_max) return reject(413, "bodies of more than 1 MiB are not taken");
     missing_ = *size;
     part_ = part::body;
   } else {
@@ -193,9 +193,9 @@ void request_reader::end_headers() {
 void request_reader::read_chunk_size(std::string_view text) {
   const auto digits = text.substr(0, text.find_first_of("; \t"));  // extensions may follow
   const auto size = whole_number<std::size_t>(digits, 16);
-  if (!size) return refuse(400, "a chunk has no length");
+  if (!size) return reject(400, "a chunk has no length");
   if (*size > http_body_max - body_size())
-    return refuse(413, "bodies of more than 1 MiB are not taken");
+    return reject(413, "bodies of more than 1 MiB are not taken");
   missing_ = *size;
   part_ = *size == 0 ? part::trailers : part::chunk;
 }

@@ -17,7 +17,7 @@ namespace us {
 
 class request_reader {
  public:
-  enum class state { reading, whole, refused };
+  enum class state { reading, whole, rejected };
 
   /// Takes the next bytes. What comes after a whole request is ignored.
   state take(std::string_view bytes);
@@ -27,7 +27,7 @@ class request_reader {
   /// Whole: it was HEAD, which `request` calls GET; the answer has no body.
   bool head_only() const { return head_only_; }
   /// Refused: why.
-  const http_response& refusal() const { return refusal_; }
+  const http_response& rejection() const { return rejection_; }
 
   /// Whether anything has come.
   bool begun() const { return begun_; }
@@ -42,7 +42,7 @@ class request_reader {
   /// False: more bytes are needed.
   bool step();
   std::optional<std::string> line();
-  void refuse(int status, std::string_view text);
+  void reject(int status, std::string_view text);
   void read_request_line(std::string_view text);
   void read_target(std::string_view target);
   void end_headers();
@@ -58,10 +58,10 @@ class request_reader {
   bool old_ = false;  ///< HTTP/1.0
   bool head_only_ = false;
   bool invites_ = false;
-  bool refused_ = false;
+  bool rejected_ = false;
   std::string url_host_;  ///< of a URL that has one
   http_request request_;
-  http_response refusal_;
+  http_response rejection_;
 };
 
 }  // namespace us

@@ -42,7 +42,7 @@ loss_mark read_mark(message::LossMark::Reader from) {
 
 loss_state after_mark(loss_state now, loss_state mark) {
   const bool found = now == loss_state::SURVIVED || now == loss_state::EXECUTED_AGAIN;
-  const bool in_vain = mark == loss_state::REPLAYING || mark == loss_state::REFUSED;
+  const bool in_vain = mark == loss_state::REPLAYING || mark == loss_state::REPLAY_REJECTED;
   return found && in_vain ? now : mark;
 }
 
@@ -58,7 +58,7 @@ std::string to_string(loss_state state) {
     case loss_state::UNCERTAIN: return "uncertain";
     case loss_state::REPLAYING: return "replay unknown";
     case loss_state::REPLAYED: return "replayed";
-    case loss_state::REFUSED: return "replay refused";
+    case loss_state::REPLAY_REJECTED: return "replay refused";
     case loss_state::WITHOUT_EFFECT: return "executed again without effect";
   }
   return "of a newer program";

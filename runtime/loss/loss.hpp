@@ -62,7 +62,7 @@ struct loss_mark {
 loss_state after_mark(loss_state now, loss_state mark);
 /// Whether it is still to be replayed.
 constexpr bool is_lost(loss_state state) {
-  return state == loss_state::LOST || state == loss_state::REFUSED;
+  return state == loss_state::LOST || state == loss_state::REPLAY_REJECTED;
 }
 
 std::string to_string(loss_kind kind);

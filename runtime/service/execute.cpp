@@ -9,7 +9,7 @@
 
 namespace us {
 
-refusal refusal_of_exception() {
+rejection rejection_from_exception() {
   try {
     throw;
   } catch (const state_failure&) {
@@ -32,16 +32,16 @@ executed execute(const service& of, message::Request::Reader request, record_vie
   if (type == nullptr)
     return {
         {},
-        refusal{message::Reason::UNKNOWN_TYPE, "service " + of.name() + " has no such request"}};
+        rejection{message::Reason::UNKNOWN_TYPE, "service " + of.name() + " has no such request"}};
   try {
     const loop_work now{loop, type->label};
     small_message_builder reply;
     type->run(records, request.getBody(), reply);
     auto bytes = to_bytes(reply);
     if (bytes.size() <= reply_max) return {std::move(bytes)};
-    return {{}, refusal{message::Reason::FAILED, outcome_too_long(bytes.size(), reply_max)}};
+    return {{}, rejection{message::Reason::FAILED, outcome_too_long(bytes.size(), reply_max)}};
   } catch (...) {
-    return {{}, refusal_of_exception()};
+    return {{}, rejection_from_exception()};
   }
 }
 
@@ -50,7 +50,7 @@ periodic_task_result execute(const service::periodic_task& work, record_view& re
     const loop_work now{loop, work.label};
     return {work.run(records)};
   } catch (...) {
-    return {false, refusal_of_exception()};
+    return {false, rejection_from_exception()};
   }
 }
 

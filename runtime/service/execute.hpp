@@ -17,14 +17,14 @@
 namespace us {
 
 /// Why a request was not executed.
-struct refusal {
+struct rejection {
   message::Reason reason = message::Reason::NONE;
   std::string text;
 };
 
 struct executed {
   std::string reply;  ///< Cap'n Proto stream message
-  std::optional<refusal> refused = {};
+  std::optional<rejection> error = {};
 };
 
 /// `reply_max`: in bytes; a request with a longer reply is refused.
@@ -33,12 +33,12 @@ executed execute(const service& of, message::Request::Reader request, record_vie
 
 struct periodic_task_result {
   bool more = false;  ///< there is more to do now
-  std::optional<refusal> refused = {};
+  std::optional<rejection> error = {};
 };
 periodic_task_result execute(const service::periodic_task& work, record_view& records, busy_heartbeat& loop);
 
 /// What the exception that is being handled means for its request. Throws state_failure on.
-refusal refusal_of_exception();
+rejection rejection_from_exception();
 
 /// Why a request is refused whose outcome would not fit into a message.
 std::string outcome_too_long(std::size_t bytes, std::size_t most);

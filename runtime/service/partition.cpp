@@ -39,7 +39,7 @@ request_place place_of_keys(std::span<const std::string_view> keys, std::uint32_
   const bool one = std::ranges::all_of(
       keys, [&](std::string_view key) { return partition_of(key, partitions) == first; });
   if (one) return {.partition = first};
-  return {.refused = "its keys are in different partitions"};
+  return {.error = "its keys are in different partitions"};
 }
 
 }  // namespace us

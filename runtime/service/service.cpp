@@ -50,8 +50,8 @@ request_place service::place(std::uint64_t type, capnp::AnyPointer::Reader reque
                              std::uint32_t partitions) const {
   const auto* known = find(type);
   if (partitions <= 1) return {};
-  if (known == nullptr) return {.refused = "service " + name_ + " has no such request"};
-  if (!known->touches) return {.refused = "it does not say which records it touches"};
+  if (known == nullptr) return {.error = "service " + name_ + " has no such request"};
+  if (!known->touches) return {.error = "it does not say which records it touches"};
   return place_of(known->touches(request), partitions, decides_);
 }
 

@@ -13,7 +13,7 @@ void touched::join(touched more) {
 request_place place_of(const touched& what, std::uint32_t partitions, key_part decides) {
   if (partitions <= 1) return {};
   if (what.whole)
-    return {.refused = "it needs all records at once, and each partition has a part of them"};
+    return {.error = "it needs all records at once, and each partition has a part of them"};
   if (what.everywhere) return {.everywhere = what.everywhere};
   // The first partition answers for those that there are not.
   if (what.partition)

@@ -115,7 +115,7 @@ TEST_F(AdminApi, ChangesMembers) {
   auto response = post("things/members", add);
   EXPECT_EQ(response.status, 200);
   EXPECT_EQ(response.body, R"({"outcome":"done","text":"d at 127.0.0.1:7104"})");
-  says->change = us::message::MembersReply::Outcome::REFUSED;
+  says->change = us::message::MembersReply::Outcome::REJECTED;
   EXPECT_EQ(post("things/members", R"({"action":"promote","node":"d"})").status, 409);
   EXPECT_EQ(post("things/members", R"({"action":"promote"})").status, 400);
   EXPECT_EQ(post("things/members", R"({"action":"add","node":"d","address":"nowhere"})").status,

@@ -16,7 +16,7 @@ struct parsed {
   capnp::MallocMessageBuilder memory;
   us::status outcome = us::done{};
 
-  explicit parsed(std::string_view text, us::unknown_members unknown = us::unknown_members::refuse)
+  explicit parsed(std::string_view text, us::unknown_members unknown = us::unknown_members::reject)
       : outcome(us::from_json(text, memory.initRoot<Everything>(), unknown)) {}
   Everything::Reader value() { return memory.getRoot<Everything>(); }
   std::string error() const { return outcome ? "accepted" : outcome.error().text; }

@@ -169,7 +169,7 @@ TEST_F(PartitionedClient, SendsEachPartitionItsRequestsAsOneBatchInOrder) {
 }
 
 TEST_F(PartitionedClient, RejectsWhatNoPartitionCanExecute) {
-  const auto first = submit({{.refused = "why"}, {.partition = 1}});
+  const auto first = submit({{.error = "why"}, {.partition = 1}});
   ASSERT_TRUE(ended_.contains(first));
   EXPECT_EQ(ended_.at(first).kind, outcome_kind::rejected);
   EXPECT_EQ(ended_.at(first).reason, message::Reason::MALFORMED);

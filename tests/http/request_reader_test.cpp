@@ -17,12 +17,12 @@ request_reader read(const std::string& text, state expected) {
     ended = slow.take({&text[i], 1});
   EXPECT_EQ(ended, expected) << text.substr(0, 200);
   EXPECT_EQ(slow.request().body, whole.request().body);
-  EXPECT_EQ(slow.refusal().status, whole.refusal().status);
+  EXPECT_EQ(slow.rejection().status, whole.rejection().status);
   return whole;
 }
 
 int refused(const std::string& text) {
-  return read(text, state::refused).refusal().status;
+  return read(text, state::rejected).rejection().status;
 }
 
 TEST(RequestReader, DecodesPathQueryAndHeaders) {
@@ -65,8 +65,8 @@ TEST(RequestReader, TakesBodiesUpToTheLimitInAnyNumberOfChunks) {
   EXPECT_EQ(reader.take(small + "0\r\n\r\n"), state::whole);
   EXPECT_EQ(reader.body_size(), http_body_max);
   request_reader beyond;
-  EXPECT_EQ(beyond.take(small + "1\r\nx\r\n"), state::refused);
-  EXPECT_EQ(beyond.refusal().status, 413);
+  EXPECT_EQ(beyond.take(small + "1\r\nx\r\n"), state::rejected);
+  EXPECT_EQ(beyond.rejection().status, 413);
 }
 
 TEST(RequestReader, RefusesAHeadOrABodyThatIsTooLarge) {
@@ -135,7 +135,7 @@ TEST(HttpMessage, NeverBecomesTwo) {
 TEST(HttpMessage, ComesBackAsItWasSent) {
   const http_request request{"POST", "/a b?/%", "{}", {{"q", "1&2 +"}}, {{"Idempotency-Key", "k"}}};
   request_reader reader;
-  ASSERT_EQ(reader.take(http_text(request, "h:1")), state::whole) << reader.refusal().body;
+  ASSERT_EQ(reader.take(http_text(request, "h:1")), state::whole) << reader.rejection().body;
   EXPECT_EQ(reader.request().path, request.path);
   EXPECT_EQ(reader.request().query, request.query);
   EXPECT_EQ(reader.request().body, request.body);

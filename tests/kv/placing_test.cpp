@@ -32,12 +32,12 @@ TEST(Placing, GoesByTheKeysOfTheCommand) {
   EXPECT_EQ(place({"MSET", "a", "1", key_like("a", true), "2"}).partition,
             us::partition_of("a", partitions));
   for (const auto* name : {"MGET", "DEL", "EXISTS", "RENAME", "COPY"}) {
-    EXPECT_NE(place({name, "a", key_like("a", false)}).refused, "") << name;
-    EXPECT_EQ(place({name, "a", key_like("a", true)}).refused, "") << name;
+    EXPECT_NE(place({name, "a", key_like("a", false)}).error, "") << name;
+    EXPECT_EQ(place({name, "a", key_like("a", true)}).error, "") << name;
   }
-  EXPECT_NE(place({"MSET", "a", "1", key_like("a", false), "2"}).refused, "");
-  EXPECT_EQ(place({"MSET", "a", key_like("a", false), "b"}).refused, "") << "a wrong one, anywhere";
-  EXPECT_EQ(place({"NOSUCH", "a"}).refused, "");
+  EXPECT_NE(place({"MSET", "a", "1", key_like("a", false), "2"}).error, "");
+  EXPECT_EQ(place({"MSET", "a", key_like("a", false), "b"}).error, "") << "a wrong one, anywhere";
+  EXPECT_EQ(place({"NOSUCH", "a"}).error, "");
 }
 
 TEST(Placing, GoesByWhatIsInBraces) {
@@ -46,7 +46,7 @@ TEST(Placing, GoesByWhatIsInBraces) {
   EXPECT_EQ(placed_part("{}user"), "{}user");
   EXPECT_EQ(placed_part("a{user"), "a{user");
   EXPECT_EQ(placed_part("user}{x"), "user}{x");
-  EXPECT_EQ(place({"MGET", "{x}1", "{x}2", "{x}3", "x"}).refused, "");
+  EXPECT_EQ(place({"MGET", "{x}1", "{x}2", "{x}3", "x"}).error, "");
 }
 
 /// A service with partitions, one after another in this process, as clients of its edge see it.

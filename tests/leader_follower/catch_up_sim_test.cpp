@@ -190,7 +190,7 @@ TEST_F(CatchUp, ASnapshotThatIsDamagedWhereItIsSentFromIsTakenAnew) {
   ASSERT_TRUE(
       cluster_.sim().node(cluster_.leader()).disk().damage("lists/snapshots/" + newest, 70));
   cluster_.sim().node(away).start();
-  until(rare::snapshot_refused);
+  until(rare::snapshot_rejected);
   until(rare::snapshot_installed);
   cluster_.heal_and_expect_life();
   cluster_.finish();

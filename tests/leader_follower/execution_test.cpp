@@ -286,11 +286,11 @@ TEST_F(Execution, KeepsNothingOfAnUpkeepThatThrowsOrChangesTooMuch) {
                                  writes.run(view);
                                  throw std::runtime_error{"not today"};
                                }};
-  EXPECT_EQ(now->run_periodic_task(throws, next(), {}).refused->text, "not today");
-  EXPECT_TRUE(now->run_periodic_task(writes, next(), {.request_bytes = 11}).refused);
+  EXPECT_EQ(now->run_periodic_task(throws, next(), {}).error->text, "not today");
+  EXPECT_TRUE(now->run_periodic_task(writes, next(), {.request_bytes = 11}).error);
   EXPECT_TRUE(now->empty());
   const auto kept = now->run_periodic_task(writes, next(), {.request_bytes = 12});
-  EXPECT_FALSE(kept.refused);
+  EXPECT_FALSE(kept.error);
   EXPECT_TRUE(kept.more);
   EXPECT_EQ(ahead->size(), 2u);
 }

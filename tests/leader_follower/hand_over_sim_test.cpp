@@ -56,7 +56,7 @@ TEST(MemberRemoval, LeavesOneThatMayLead) {
   ASSERT_TRUE(run.wait_for_leader(2s));
   run.sim().run_for(500ms);
   const auto refused = run.change("a", message::MemberAction::REMOVE, "c");
-  EXPECT_EQ(refused.what, change_outcome::kind::refused) << refused.text;
+  EXPECT_EQ(refused.what, change_outcome::kind::rejected) << refused.text;
   EXPECT_EQ(run.leader(), "c");
   const auto removed = run.change("a", message::MemberAction::REMOVE, "b");
   EXPECT_EQ(removed.what, change_outcome::kind::done) << removed.text;

@@ -161,10 +161,10 @@ TEST_F(Members, ARemovedOneDisturbsNobody) {
   expect_done(action::REMOVE, removed);
   cluster_.sim().run_for(4s);
   const auto before = cluster_.leader_epoch();
-  const auto asked = reached(rare::pre_vote_refused);
+  const auto asked = reached(rare::pre_vote_rejected_leader_alive);
   cluster_.sim().run_for(10s);
   EXPECT_EQ(cluster_.leader_epoch(), before);
-  EXPECT_GT(reached(rare::pre_vote_refused), asked) << "it has not tried";
+  EXPECT_GT(reached(rare::pre_vote_rejected_leader_alive), asked) << "it has not tried";
   EXPECT_TRUE(answers());
   make_voter(removed);
   make_voter("d");
@@ -177,9 +177,9 @@ TEST_F(Members, ARemovedOneKnows) {
   expect_done(action::REMOVE, removed);
   cluster_.sim().run_for(1s);
   EXPECT_EQ(voters_seen_by(removed), 2u);
-  const auto asked = reached(rare::pre_vote_refused);
+  const auto asked = reached(rare::pre_vote_rejected_leader_alive);
   cluster_.sim().run_for(5s);
-  EXPECT_EQ(reached(rare::pre_vote_refused), asked) << "it stands although it knows";
+  EXPECT_EQ(reached(rare::pre_vote_rejected_leader_alive), asked) << "it stands although it knows";
   make_voter(removed);
   make_voter("d");
   finish_with_all();
@@ -202,18 +202,18 @@ TEST_F(Members, AChangeThatIsNotCommittedIsUndone) {
 }
 
 TEST_F(Members, RefusalsSayWhy) {
-  EXPECT_EQ(change(action::PROMOTE, "d").what, change_kind::refused);
+  EXPECT_EQ(change(action::PROMOTE, "d").what, change_kind::rejected);
   cluster_.sim().node("d").kill();
   expect_done(action::ADD, "d");
   auto refused = change(action::PROMOTE, "d");
-  EXPECT_EQ(refused.what, change_kind::refused);
+  EXPECT_EQ(refused.what, change_kind::rejected);
   EXPECT_NE(refused.text.find("does not answer"), std::string::npos) << refused.text;
   cluster_.sim().node(a_follower()).kill();
   cluster_.sim().run_for(1s);
   refused = change(action::REMOVE, other_follower());
-  EXPECT_EQ(refused.what, change_kind::refused);
+  EXPECT_EQ(refused.what, change_kind::rejected);
   EXPECT_NE(refused.text.find("would not go on"), std::string::npos) << refused.text;
-  EXPECT_EQ(change(action::ADD, "nobody-knows-it").what, change_kind::refused);
+  EXPECT_EQ(change(action::ADD, "nobody-knows-it").what, change_kind::rejected);
   expect_done(action::REMOVE, "d");
   expect_done(action::REMOVE, "d");
   cluster_.sim().node(a_follower()).start();
@@ -276,7 +276,7 @@ TEST_F(Members, ALearnerWithoutItsDiskIsNotPromoted) {
   cluster_.sim().run_for(2s);
   cluster_.sim().node("d").restart_empty();
   cluster_.sim().run_for(100ms);
-  EXPECT_EQ(change(action::PROMOTE, "d").what, change_kind::refused);
+  EXPECT_EQ(change(action::PROMOTE, "d").what, change_kind::rejected);
   promote("d");
   EXPECT_TRUE(votes("d"));
   cluster_.start_clients();
@@ -288,7 +288,7 @@ TEST_F(Members, ALearnerThatHasJustLostItsDiskIsNotPromoted) {
   expect_done(action::ADD, "d");
   cluster_.sim().run_for(2s);
   cluster_.sim().node("d").restart_empty();
-  EXPECT_EQ(change(action::PROMOTE, "d").what, change_kind::refused);
+  EXPECT_EQ(change(action::PROMOTE, "d").what, change_kind::rejected);
   promote("d");
   EXPECT_TRUE(votes("d"));
   finish_with_all();
@@ -300,7 +300,7 @@ TEST_F(Members, ARemovalThatLeavesOneThatIsGoneIsRefused) {
   const auto gone = a_follower();
   cluster_.sim().node(gone).kill();
   const auto refused = change(action::REMOVE, other_follower());
-  EXPECT_EQ(refused.what, change_kind::refused);
+  EXPECT_EQ(refused.what, change_kind::rejected);
   EXPECT_NE(refused.text.find("no majority answers"), std::string::npos) << refused.text;
   cluster_.sim().node(gone).restart_empty();
   expect_done(action::ADD, "d");
@@ -316,7 +316,7 @@ TEST_F(Members, AGroupOfOneIsNotMadeTwoByOneThatIsGone) {
   for (const auto& each : removed) expect_done(action::REMOVE, each);
   ASSERT_EQ(cluster_.cluster().voters(), 1u);
   cluster_.sim().node("d").kill();
-  EXPECT_EQ(change(action::PROMOTE, "d").what, change_kind::refused);
+  EXPECT_EQ(change(action::PROMOTE, "d").what, change_kind::rejected);
   EXPECT_TRUE(answers());
   cluster_.sim().node("d").restart_empty();
   promote("d");

@@ -113,7 +113,7 @@ TEST(JudgeChange, AWitnessIsPromotedToOneAndStaysOne) {
   now = {{5}, added.next};
   EXPECT_EQ(now.find(node_id_of("d"))->kind, member_kind::witness_learner);
   const auto otherwise = judge_change(now, {member_action::add, "d", "", false}, all_is_well());
-  EXPECT_EQ(otherwise.verdict, change_verdict::refused);
+  EXPECT_EQ(otherwise.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(otherwise.text, "empty its data directory")) << otherwise.text;
   const auto promoted = judge_change(now, {member_action::promote, "d", ""}, all_is_well());
   ASSERT_EQ(promoted.verdict, change_verdict::proposes) << promoted.text;
@@ -129,12 +129,12 @@ TEST(JudgeChange, EveryMajorityHasOneThatKeepsTheRecords) {
   for (const char* name : {"w", "x"}) now.others.push_back({node_id_of(name), true, false, 0s});
   const configuration one_each{{1}, {voter("a"), w, of_kind("x", member_kind::witness_learner)}};
   const auto promoted = judge_change(one_each, {member_action::promote, "x", ""}, now);
-  EXPECT_EQ(promoted.verdict, change_verdict::refused);
+  EXPECT_EQ(promoted.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(promoted.text, "of a; witness w, x a majority")) << promoted.text;
   const configuration two_each{{1},
                                {voter("a"), voter("b"), w, of_kind("x", member_kind::witness)}};
   EXPECT_EQ(judge_change(two_each, {member_action::remove, "b", ""}, now).verdict,
-            change_verdict::refused);
+            change_verdict::rejected);
   EXPECT_EQ(judge_change(two_each, {member_action::remove, "w", ""}, now).verdict,
             change_verdict::proposes);
   const configuration last_pair{{1}, {voter("a"), voter("b"), w}};
@@ -145,7 +145,7 @@ TEST(JudgeChange, EveryMajorityHasOneThatKeepsTheRecords) {
 TEST(JudgeChange, AWitnessDoesNotStayAlone) {
   const configuration now{{1}, {voter("b"), of_kind("w", member_kind::witness)}};
   const auto judged = judge_change(now, {member_action::remove, "b", ""}, all_is_well());
-  EXPECT_EQ(judged.verdict, change_verdict::refused);
+  EXPECT_EQ(judged.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(judged.text, "last voter")) << judged.text;
 }
 
@@ -277,7 +277,7 @@ TEST(MemberChange, OfAnAddressIsRefused) {
   const configuration with{{2},
                            {voter("a"), {node_id_of("d"), "d", "host:1", member_kind::learner}}};
   EXPECT_EQ(judge_change(with, {member_action::add, "d", "host:2"}, all_is_well()).verdict,
-            change_verdict::refused);
+            change_verdict::rejected);
   EXPECT_EQ(judge_change(with, {member_action::add, "d", "host:1"}, all_is_well()).verdict,
             change_verdict::already);
 }
@@ -287,7 +287,7 @@ TEST(MemberChange, OfTheAddressThatTheFileHasIsRefused) {
   auto now = all_is_well();
   now.listed_at = "host:1";
   const auto judged = judge_change(abc(), {member_action::add, "b", "host:2"}, now);
-  EXPECT_EQ(judged.verdict, change_verdict::refused);
+  EXPECT_EQ(judged.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(judged.text, "b is a member with the address host:1")) << judged.text;
   for (const char* same : {"", "host:1"})
     EXPECT_EQ(judge_change(abc(), {member_action::add, "b", same}, now).verdict,
@@ -301,7 +301,7 @@ TEST(MemberChange, RemovesNobodyWhomItDoesNotKnow) {
   EXPECT_EQ(judge_change(abc(), remove, now).verdict, change_verdict::already);
   now.knows_address = false;
   const auto judged = judge_change(abc(), remove, now);
-  EXPECT_EQ(judged.verdict, change_verdict::refused);
+  EXPECT_EQ(judged.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(judged.text, "there is no member e")) << judged.text;
   EXPECT_EQ(judge_change(abc(), {member_action::remove, "b", ""}, now).verdict,
             change_verdict::proposes);
@@ -311,27 +311,27 @@ TEST(MemberChange, NeedsAnAddress) {
   auto now = all_is_well();
   now.knows_address = false;
   const auto judged = judge_change(abc(), {member_action::add, "d", ""}, now);
-  EXPECT_EQ(judged.verdict, change_verdict::refused);
+  EXPECT_EQ(judged.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(judged.text, "--address")) << judged.text;
 }
 
 TEST(MemberChange, PromotesOnlyWhoHasCaughtUp) {
   auto now = all_is_well();
   const member_change promote{member_action::promote, "d", ""};
-  EXPECT_EQ(judge_change(abc(), promote, now).verdict, change_verdict::refused) << "no member";
+  EXPECT_EQ(judge_change(abc(), promote, now).verdict, change_verdict::rejected) << "no member";
   at(now, "d").lag = 1500ms;
   auto judged = judge_change(abc_and_learner_d(), promote, now);
-  EXPECT_EQ(judged.verdict, change_verdict::refused);
+  EXPECT_EQ(judged.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(judged.text, "1500 ms")) << judged.text;
   at(now, "d").lag = 1s;
   judged = judge_change(abc_and_learner_d(), promote, now);
   EXPECT_EQ(judged.verdict, change_verdict::proposes);
   EXPECT_EQ((configuration{{10}, judged.next}.voters()), 4u);
   at(now, "d").recovering = true;
-  EXPECT_EQ(judge_change(abc_and_learner_d(), promote, now).verdict, change_verdict::refused);
+  EXPECT_EQ(judge_change(abc_and_learner_d(), promote, now).verdict, change_verdict::rejected);
   at(now, "d").recovering = false;
   at(now, "d").heard = false;
-  EXPECT_EQ(judge_change(abc_and_learner_d(), promote, now).verdict, change_verdict::refused);
+  EXPECT_EQ(judge_change(abc_and_learner_d(), promote, now).verdict, change_verdict::rejected);
 }
 
 TEST(MemberChange, RemovesADeadOneButNotTheMajority) {
@@ -341,7 +341,7 @@ TEST(MemberChange, RemovesADeadOneButNotTheMajority) {
   EXPECT_EQ(judged.verdict, change_verdict::proposes);
   EXPECT_EQ((configuration{{10}, judged.next}.voters()), 2u);
   judged = judge_change(abc(), {member_action::remove, "b", ""}, now);
-  EXPECT_EQ(judged.verdict, change_verdict::refused) << "a alone of {a, c} would be left";
+  EXPECT_EQ(judged.verdict, change_verdict::rejected) << "a alone of {a, c} would be left";
   EXPECT_EQ(judge_change(abc_and_learner_d(), {member_action::remove, "d", ""}, now).verdict,
             change_verdict::proposes)
       << "a learner is never needed";
@@ -352,7 +352,7 @@ TEST(MemberChange, TheLeaderHandsOverBeforeItIsRemoved) {
             change_verdict::hands_over);
   const configuration alone{{4}, {voter("a"), learner("d")}};
   EXPECT_EQ(judge_change(alone, {member_action::remove, "a", ""}, all_is_well()).verdict,
-            change_verdict::refused);
+            change_verdict::rejected);
 }
 
 // Of those that would be left, one has priority 0 and one keeps no records.
@@ -366,7 +366,7 @@ TEST(MemberChange, LeavesOneThatMayLead) {
   EXPECT_EQ(judged.verdict, change_verdict::proposes) << "a is left: " << judged.text;
   now.never_lead = {node_id_of("b"), node_id_of("c")};
   const auto last = judge_change(with, {member_action::remove, "a", ""}, now);
-  EXPECT_EQ(last.verdict, change_verdict::refused);
+  EXPECT_EQ(last.verdict, change_verdict::rejected);
   EXPECT_EQ(last.text,
             "a is the last voter that may lead: the others have priority = 0 or keep no records");
   EXPECT_EQ(judge_change(with, {member_action::remove, "c", ""}, now).verdict,
@@ -375,14 +375,14 @@ TEST(MemberChange, LeavesOneThatMayLead) {
 
 TEST(MemberChange, HasBounds) {
   EXPECT_EQ(judge_change(abc(), {member_action::add, "", ""}, all_is_well()).verdict,
-            change_verdict::refused);
+            change_verdict::rejected);
   EXPECT_EQ(
       judge_change(abc(), {member_action::add, std::string(300, 'x'), ""}, all_is_well()).verdict,
-      change_verdict::refused);
+      change_verdict::rejected);
   std::vector<group_member> many;
   for (std::size_t i = 0; i < members_max; ++i) many.push_back(voter("n" + std::to_string(i)));
   EXPECT_EQ(judge_change({{1}, many}, {member_action::add, "d", ""}, all_is_well()).verdict,
-            change_verdict::refused);
+            change_verdict::rejected);
 }
 
 }  // namespace

@@ -163,10 +163,10 @@ TEST(Progress, GoesBackToTheHintButNeverBelowWhatIsDurableThere) {
   p.next = {1};
   p.acknowledged({4});
   p.sent({9}, 10);
-  p.refused({2}, false);
+  p.on_rejected({2}, false);
   EXPECT_EQ(p.next, log_index{5});
   EXPECT_EQ(p.inflight_bytes, 0u);
-  p.refused({99}, false);
+  p.on_rejected({99}, false);
   EXPECT_EQ(p.next, log_index{5}) << "a hint beyond what was sent does not skip entries";
   EXPECT_TRUE(p.may_send(100));
 }
@@ -176,7 +176,7 @@ TEST(Progress, GoesBackToTheHintButNeverBelowWhatIsDurableThere) {
 TEST(Progress, DoesNotInsistOnWhatTheFollowerHadAndLacksNow) {
   progress p;
   p.acknowledged({4});
-  p.refused({2}, false);
+  p.on_rejected({2}, false);
   EXPECT_FALSE(p.may_send(100));
   p.acknowledged({4});
   EXPECT_TRUE(p.may_send(100)) << "the refusal was late";

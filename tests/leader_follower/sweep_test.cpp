@@ -295,7 +295,7 @@ class Sweep : public ::testing::TestWithParam<sweep_kind> {
   /// made there (catch_up_sim_test.cpp, follower_test.cpp, members_sim_test.cpp).
   static bool need_not_be_reached(rare branch) {
     return branch == rare::snapshot_damaged || branch == rare::data_damaged ||
-           branch == rare::snapshot_refused || branch == rare::snapshot_without_log ||
+           branch == rare::snapshot_rejected || branch == rare::snapshot_without_log ||
            branch == rare::snapshot_came_late || branch == rare::reply_of_lost_disk ||
            branch == rare::member_change_undone || branch == rare::witness_misplaced ||
            branch == rare::committed_overruled;

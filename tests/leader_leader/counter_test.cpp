@@ -107,7 +107,7 @@ TEST(LeaderLeader, ARefusedRequestMayBeTriedAgainUnderItsName) {
     EXPECT_TRUE(cluster.advance_until([&] { return call.ended(); }, 10s));
     return call;
   };
-  EXPECT_TRUE(named().refused());
+  EXPECT_TRUE(named().handler_failed());
   add_now(cluster, "a", "open");
   for (int i = 0; i < 2; ++i) {
     const auto call = named();

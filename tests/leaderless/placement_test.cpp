@@ -37,8 +37,8 @@ TEST(Owners, TheFirstThatCanExecutes) {
   using able = message::ReplicaAvailability::Ability;
   EXPECT_EQ(executor({{{1}, able::EXECUTES}, {{2}, able::EXECUTES}}), node_id{1});
   EXPECT_EQ(executor({{{1}, able::NONE}, {{2}, able::EXECUTES}}), node_id{2});
-  EXPECT_EQ(executor({{{1}, able::REFUSES}, {{2}, able::EXECUTES}}), node_id{2});
-  EXPECT_EQ(executor({{{1}, able::NONE}, {{2}, able::REFUSES}}), node_id{2}) << "it can say why";
+  EXPECT_EQ(executor({{{1}, able::REJECTING}, {{2}, able::EXECUTES}}), node_id{2});
+  EXPECT_EQ(executor({{{1}, able::NONE}, {{2}, able::REJECTING}}), node_id{2}) << "it can say why";
   EXPECT_EQ(executor({{{1}, able::NONE}, {{2}, able::NONE}}), node_id{});
 }
 

@@ -252,7 +252,7 @@ TEST_F(Journal, HearsOfWhatAnotherProcessHasReplayed) {
   clock->advance(5s);
   jobs->run_all();
   EXPECT_EQ(lost, 0u) << "nothing certainly is, while a replay is under way";
-  for (std::uint64_t index = 2; index <= 3; ++index) put(index, loss_state::REFUSED);
+  for (std::uint64_t index = 2; index <= 3; ++index) put(index, loss_state::REPLAY_REJECTED);
   clock->advance(5s);
   jobs->run_all();
   EXPECT_EQ(lost, 1u) << "2: its replay was refused; 3 was found to be there";

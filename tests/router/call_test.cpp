@@ -29,7 +29,7 @@ TEST(Call, IsSentWhileNobodyHasIt) {
   EXPECT_EQ(next_step(made(false), call_start, times), call_step::send);
   EXPECT_EQ(due(made(false), call_start, times), call_start + 50ms);
   auto refused = sent_to(0, false);
-  refused.attempts[0].refused = true;
+  refused.attempts[0].rejected = true;
   EXPECT_EQ(next_step(refused, call_start, times), call_step::send)
       << "it was certainly not executed";
 }

@@ -43,9 +43,9 @@ TEST(Partition, OfSeveralKeysIsTheirCommonOne) {
   while (partition_of(same, 8) != partition_of("a", 8)) same += "x";
   const std::vector<std::string_view> together{"a", same}, apart{"a", other};
   EXPECT_EQ(place_of_keys(together, 8).partition, partition_of("a", 8));
-  EXPECT_EQ(place_of_keys(together, 8).refused, "");
-  EXPECT_EQ(place_of_keys(apart, 8).refused, "its keys are in different partitions");
-  EXPECT_EQ(place_of_keys(apart, 1).refused, "");
+  EXPECT_EQ(place_of_keys(together, 8).error, "");
+  EXPECT_EQ(place_of_keys(apart, 8).error, "its keys are in different partitions");
+  EXPECT_EQ(place_of_keys(apart, 1).error, "");
 }
 
 TEST(Partition, NamesItsGroupUnlessItIsTheOnlyOne) {
@@ -65,8 +65,8 @@ TEST(ServicePlaces, ARequestAboutARecordLiesWhereTheRecordDoes) {
   const auto body = memory.getRoot<capnp::AnyPointer>().asReader();
   const auto type = capnp::typeId<test::ledger::Deposit>();
   EXPECT_EQ(s.place(type, body, 8).partition, partition_of("ann", 8));
-  EXPECT_EQ(s.place(1, body, 8).refused, "service ledger has no such request");
-  EXPECT_EQ(s.place(1, body, 1).refused, "") << "the only one answers it";
+  EXPECT_EQ(s.place(1, body, 8).error, "service ledger has no such request");
+  EXPECT_EQ(s.place(1, body, 1).error, "") << "the only one answers it";
   EXPECT_EQ(divided(s, 8).place(type, body).partition, partition_of("ann", 8));
 }
 
@@ -80,7 +80,7 @@ TEST(ServicePlaces, ARequestAboutSeveralRecordsHasToSayWhere) {
   capnp::MallocMessageBuilder memory;
   memory.initRoot<test::ledger::Deposit>().setAccount("ann");
   const auto body = memory.getRoot<capnp::AnyPointer>().asReader();
-  EXPECT_EQ(s.place(capnp::typeId<test::ledger::Deposit>(), body, 8).refused,
+  EXPECT_EQ(s.place(capnp::typeId<test::ledger::Deposit>(), body, 8).error,
             "it does not say which records it touches");
   s.touches<test::ledger::Deposit>([](test::ledger::Deposit::Reader deposit) {
     return touched{.keys = {std::string{deposit.getAccount().begin(), 1}}};

@@ -32,7 +32,7 @@ TEST_F(SimulatedNetwork, DeliversEverythingInOrderWhenNothingIsWrong) {
   EXPECT_TRUE(std::is_sorted(order.begin(), order.end()));
   const auto counts = sim.network().counts();
   EXPECT_EQ(counts.lost + counts.cut + counts.duplicated + counts.corrupted, 0u);
-  EXPECT_LE(counts.refused, 3u) << "only while the nodes start, one after another";
+  EXPECT_LE(counts.rejected, 3u) << "only while the nodes start, one after another";
 }
 
 TEST_F(SimulatedNetwork, LosesTheShareItWasAskedTo) {

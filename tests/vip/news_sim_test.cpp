@@ -106,7 +106,7 @@ TEST(ActivePassiveNews, ThatNobodyListensAtTheActiveIsHeard) {
     const auto a = node_id_of("a");
     bool told = false;
     group.at_step("b", step, [&] {
-      group.tell_now("b", peer_refused{a});
+      group.tell_now("b", peer_connection_refused{a});
       told = true;
     });
     group.tell("b", health_changed{});

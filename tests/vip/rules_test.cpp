@@ -98,16 +98,16 @@ TEST(LeaseBook, PromisesBeforeItGrants) {
 
 TEST(LeaseBook, GrantsToNobodyElseUntilTheGrantIsOver) {
   auto book = granted_to_a();
-  EXPECT_EQ(book.judge(for_b, at(1099ms)), answer::refused);
+  EXPECT_EQ(book.judge(for_b, at(1099ms)), answer::rejected);
   EXPECT_EQ(book.judge(for_a, at(1050ms)), answer::granted) << "a renewal begins anew";
-  EXPECT_EQ(book.judge(for_b, at(1149ms)), answer::refused);
+  EXPECT_EQ(book.judge(for_b, at(1149ms)), answer::rejected);
   EXPECT_EQ(book.judge(for_b, at(1150ms)), answer::promise_first);
 }
 
 TEST(LeaseBook, GrantsAtOnceWhenTheHolderReleased) {
   auto book = granted_to_a();
   book.released({{9}, a});
-  EXPECT_EQ(book.judge(for_b, at(1001ms)), answer::refused) << "that was another term";
+  EXPECT_EQ(book.judge(for_b, at(1001ms)), answer::rejected) << "that was another term";
   book.released(for_a);
   EXPECT_EQ(book.judge(for_b, at(1001ms)), answer::promise_first);
 }
@@ -115,13 +115,13 @@ TEST(LeaseBook, GrantsAtOnceWhenTheHolderReleased) {
 TEST(LeaseBook, RefusesOlderEpochsAndASecondHolderOfTheSame) {
   auto book = granted_to_a();
   book.promised(for_b);
-  EXPECT_EQ(book.judge(for_a, at(9s)), answer::refused);
-  EXPECT_EQ(book.judge({{2}, c}, at(9s)), answer::refused);
+  EXPECT_EQ(book.judge(for_a, at(9s)), answer::rejected);
+  EXPECT_EQ(book.judge({{2}, c}, at(9s)), answer::rejected);
 }
 
 TEST(LeaseBook, AfterAStartWaitsALeaseForAllButTheLastHolder) {
   lease_book book{for_a, at(0s), 100ms};
-  EXPECT_EQ(book.judge(for_b, at(99ms)), answer::refused);
+  EXPECT_EQ(book.judge(for_b, at(99ms)), answer::rejected);
   EXPECT_EQ(book.judge(for_a, at(99ms)), answer::granted);
   lease_book other{for_a, at(0s), 100ms};
   EXPECT_EQ(other.judge(for_b, at(100ms)), answer::promise_first);

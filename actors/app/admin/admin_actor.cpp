@@ -135,7 +135,7 @@ class admin_actor final : public node_actor {
   void take_transfer(message::TransferAnswer::Reader answer, const us::sender& from) {
     const auto at = asked_.find(answer.getNumber());
     if (from.node != node().id || at == asked_.end()) return;
-    if (!answer.getBegun()) return finish(at, change_outcome::kind::refused, answer.getWhy());
+    if (!answer.getBegun()) return finish(at, change_outcome::kind::rejected, answer.getWhy());
     auto& s = at->second;
     s.begun = true;
     if (s.leader == s.what.to.id)  // it did so before

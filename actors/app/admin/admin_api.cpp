@@ -140,7 +140,7 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
 }
 
 void admin_api::answer(http_request request, const http_reply& reply) const {
-  if (const auto refused = why_misdirected(*node_, request)) return reply.give(*refused);
+  if (const auto rejection = why_misdirected(*node_, request)) return reply.give(*rejection);
   if (request.method == "GET" && request.path == "/healthz") return health(reply);
   reply.work([this, request = std::move(request), reply] {
     return request.method == "GET" ? get(request, reply) : post(request, reply);
@@ -237,26 +237,26 @@ result<std::optional<std::uint32_t>> admin_api::asked_partition(const std::strin
 
 void admin_api::call(std::string_view target, const http_request& request,
                      const http_reply& reply) const {
-  const auto refuse = [&](int status, const std::string& why) {
+  const auto reject = [&](int status, const std::string& why) {
     reply.give(error_response(status, why));
   };
   auto slash = target.find('/');
   if (slash == std::string_view::npos)
-    return refuse(404, "the path of a request is " + std::string{services_path} + "SERVICE/TYPE");
+    return reject(404, "the path of a request is " + std::string{services_path} + "SERVICE/TYPE");
   auto name = std::string{target.substr(0, slash)};
   auto type_name = target.substr(slash + 1);
   const auto* called = find(name);
-  if (called == nullptr) return refuse(404, "there is no service " + name);
+  if (called == nullptr) return reject(404, "there is no service " + name);
   if (type_name == "members") return change_members(name, request, reply);
   const auto* type = called->find(type_name);
   if (type == nullptr)
-    return refuse(404, "service " + name + " has no request " + std::string{type_name});
+    return reject(404, "service " + name + " has no request " + std::string{type_name});
   if (const auto wrong = wrong_query(request, {"acknowledge", "reads", "after"}); !wrong.empty())
-    return refuse(400, wrong);
+    return reject(400, wrong);
   const auto options = read_options(request);
-  if (!options) return refuse(400, options.error().text);
+  if (!options) return reject(400, options.error().text);
   if (*options != submit_options{} && !is_replicated(name))
-    return refuse(400, name + " is not replicated: leave out acknowledge, reads, after and " +
+    return reject(400, name + " is not replicated: leave out acknowledge, reads, after and " +
                            "Idempotency-Key");
   using reads = read_policy::kind;
   const auto* how = configured(name);
@@ -264,7 +264,7 @@ void admin_api::call(std::string_view target, const http_request& request,
       (*options).reads.who == reads::linearizable || (*options).reads.who == reads::all;
   if (request.query.contains("reads") && of_more && how != nullptr &&
       how->replication == replication_pattern::leader_leader)
-    return refuse(400,
+    return reject(400,
                   "reads: every node leads " + name +
                       ", so none can tell whether another has taken a newer write; leave it out");
   execute(name, *type, request.body, *options, reply);
@@ -298,23 +298,23 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
 
 void admin_api::change_members(const std::string& name, const http_request& request,
                                const http_reply& reply) const {
-  const auto refuse = [&](int status, const std::string& why) {
+  const auto reject = [&](int status, const std::string& why) {
     reply.give(error_response(status, why));
   };
   if (const auto wrong = wrong_query(request, {"partition"}); !wrong.empty())
-    return refuse(400, wrong);
+    return reject(400, wrong);
   capnp::MallocMessageBuilder memory;
   auto built = memory.initRoot<message::MembersRequest>();
-  if (auto read = from_json(request.body, built); !read) return refuse(400, read.error().text);
+  if (auto read = from_json(request.body, built); !read) return reject(400, read.error().text);
   auto asked = built.asReader();
-  if (asked.getNode().size() == 0) return refuse(400, "node: which one?");
+  if (asked.getNode().size() == 0) return reject(400, "node: which one?");
   const std::string address = asked.getAddress();
   if (!address.empty())
     if (auto endpoint = parse_endpoint(address); !endpoint)
-      return refuse(400, "address: " + endpoint.error().text);
+      return reject(400, "address: " + endpoint.error().text);
   const auto which = asked_partition(name, request);
-  if (!which) return refuse(400, which.error().text);
-  if (!is_replicated(name)) return refuse(409, name + " is not replicated: it has no members");
+  if (!which) return reject(400, which.error().text);
+  if (!is_replicated(name)) return reject(409, name + " is not replicated: it has no members");
   std::vector<partition_id> groups;
   for (std::uint32_t i = 0; i < partitions_of(name); ++i)
     if (!*which || **which == i) groups.push_back({i, partitions_of(name)});

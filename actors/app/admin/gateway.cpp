@@ -163,12 +163,12 @@ actor_key gateway_key(const std::string& service) {
 }
 
 caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string service,
-                         actor_key target, bool final_refusals, partitioning partitions) {
+                         actor_key target, bool final_rejections, partitioning partitions) {
   return system.spawn<gateway>(std::move(node),
                                service_client::options{.service = std::move(service),
                                                        .target = target,
                                                        .open_max = open_max,
-                                                       .final_refusals = final_refusals},
+                                                       .final_rejections = final_rejections},
                                std::move(partitions));
 }
 

@@ -42,7 +42,7 @@ actor_key gateway_key(const std::string& service);
 
 /// `seat`, `final_refusals`: see service_client::options.
 caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string service,
-                         actor_key target = {}, bool final_refusals = false,
+                         actor_key target = {}, bool final_rejections = false,
                          partitioning partitions = {});
 
 }  // namespace us

@@ -90,7 +90,7 @@ class codec {
     json_.addTypeHandler(unsigned_);
     json_.addTypeHandler(data_);
     json_.handleByAnnotation(schema);
-    json_.setRejectUnknownFields(unknown == unknown_members::refuse);
+    json_.setRejectUnknownFields(unknown == unknown_members::reject);
     json_.setMaxNestingDepth(32);
   }
 
@@ -196,7 +196,7 @@ std::string one_line(const kj::Exception& e) {
 }  // namespace
 
 std::string to_json(capnp::DynamicStruct::Reader value) {
-  codec codec{value.getSchema(), unknown_members::refuse};
+  codec codec{value.getSchema(), unknown_members::reject};
   capnp::MallocMessageBuilder memory;
   auto root = memory.initRoot<JsonValue>();
   codec.json().encode(capnp::DynamicValue::Reader{value}, value.getSchema(), root);

@@ -55,7 +55,7 @@ bool wanted(const listed_loss& one, const losses_choice& choice) {
   if (one.copy() && !choice.copies) return false;
   switch (one.state) {
     case loss_state::LOST:
-    case loss_state::REFUSED: return true;
+    case loss_state::REPLAY_REJECTED: return true;
     case loss_state::WITHOUT_EFFECT:
     case loss_state::UNCERTAIN: return choice.uncertain;
     default: return false;
@@ -122,14 +122,14 @@ replay_outcome outcome_of(const http_response& answer) {
   const bool changed = answer.body.find("\"reason\":\"changed\"") != std::string::npos;
   const bool certainly_not = changed || answer.status == 503 || answer.status == 400 ||
                              answer.status == 404 || answer.status == 422;
-  return {certainly_not ? loss_state::REFUSED : loss_state::REPLAYING, answer.body, 0, changed};
+  return {certainly_not ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING, answer.body, 0, changed};
 }
 
 /// `records_were`: what it may change; 0: whatever is there.
 replay_outcome submit(const listed_loss& one, std::uint64_t records_were,
                       const cluster_config& config) {
   const auto body = request_json(one);
-  if (body.empty()) return {loss_state::REFUSED, "this program has no such request"};
+  if (body.empty()) return {loss_state::REPLAY_REJECTED, "this program has no such request"};
   const std::string type = one.type->request.getShortDisplayName().cStr();
   http_request request{"POST", "/api/v1/services/" + one.what.service + "/" + type, body};
   // Should the marks be lost or set back, the group still knows what it has replayed lately.
@@ -140,7 +140,7 @@ replay_outcome submit(const listed_loss& one, std::uint64_t records_were,
   if (records_were != 0) request.headers[records_were_header] = std::to_string(records_were);
   auto answer = call_first(config, nodes_to_call(config), request, call_timeout(config));
   if (answer) return outcome_of(*answer);
-  return {answer.error().code == errc::unreachable ? loss_state::REFUSED : loss_state::REPLAYING,
+  return {answer.error().code == errc::unreachable ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING,
           answer.error().text};
 }
 
@@ -154,7 +154,7 @@ void tell(const listed_loss& one, const std::string& state, const std::string& w
 status replay(const listed_loss& one, replay_marks& marks, replay_run& run) {
   const bool any = run.choice.overwrite;
   const auto records_were = any ? 0 : run.expected.of(one.what);
-  replay_outcome outcome{loss_state::REFUSED, {}, 0, true};
+  replay_outcome outcome{loss_state::REPLAY_REJECTED, {}, 0, true};
   if (any || records_were != 0) {
     if (auto noted = marks.put(one.what.key, loss_state::REPLAYING); !noted) return noted;
     outcome = submit(one, records_were, run.config);

@@ -18,7 +18,7 @@ change_outcome silent() {
 
 http_response answer(change_outcome::kind what, const std::string& text) {
   switch (what) {
-    case change_outcome::kind::refused: return not_done(409, "rejected", "refused", text);
+    case change_outcome::kind::rejected: return not_done(409, "rejected", "refused", text);
     case change_outcome::kind::unknown: return unknown_response(text);
     case change_outcome::kind::done: break;
   }

@@ -19,7 +19,7 @@ namespace us::compare {
 struct node_answer {
   enum class kind : std::uint8_t {
     done,
-    refused,   ///< the service itself said no
+    handler_failed,   ///< the service itself said no
     rejected,  ///< certainly not executed
     unknown,   ///< it may have been executed, or may be yet
   };

@@ -116,7 +116,7 @@ void clients::answered(std::size_t number, const node_answer& answer) {
   if (open == open_.end()) return;
   auto& request = requests_[number];
   using kind = node_answer::kind;
-  if (answer.what == kind::done || answer.what == kind::refused) {
+  if (answer.what == kind::done || answer.what == kind::handler_failed) {
     if (open->second.sent_to == at_[request.client]) heard_[request.client] = through_.now();
     request.seen = answer.marks;
     // A write that found nothing to change leaves no mark, and has nothing to lose.

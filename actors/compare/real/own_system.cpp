@@ -113,7 +113,7 @@ node_answer own_system::read_answer(const exchange_loop::answer& came) const {
   if (!response) return {kind::unknown};
   switch (response->status) {
     case 200: break;
-    case 422: return {kind::refused};
+    case 422: return {kind::handler_failed};
     case 503: return {kind::rejected};
     case 400:
     case 404: throw std::runtime_error{"a node does not understand its clients: " + response->body};

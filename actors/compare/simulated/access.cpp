@@ -45,7 +45,7 @@ simulated_client& simulated_access::connection(std::size_t node, std::uint32_t c
 
 node_answer simulated_access::answer_of(const call& ended) const {
   using kind = node_answer::kind;
-  if (ended.refused()) return {kind::refused};
+  if (ended.handler_failed()) return {kind::handler_failed};
   if (!ended.done())
     return {ended.outcome() == outcome_kind::rejected ? kind::rejected : kind::unknown};
   if (!marks_) return {kind::done};

@@ -171,7 +171,7 @@ void answer_transfer(role_base* self, std::uint64_t number, const std::string& w
                                                   });
 }
 
-typed_handler refuse_transfer(role_base* self) {
+typed_handler transfer_rejection_handler(role_base* self) {
   return on<message::TransferRequest>([self](auto request, const sender& from) {
     answer_transfer(self, request.getNumber(), self->node().name + " does not lead", from);
   });

@@ -32,7 +32,7 @@ struct disk_watch {
 void answer_transfer(role_base* self, std::uint64_t number, const std::string& why,
                      const sender& to);
 /// For every role but the leader.
-typed_handler refuse_transfer(role_base* self);
+typed_handler transfer_rejection_handler(role_base* self);
 
 namespace handing {
 

@@ -94,7 +94,7 @@ bool hears_leader(follower_actor* self, node_id asker) {
   const auto& s = self->state;
   if (self->leader().none() || s.leader_suspected) return false;
   if (s.rests && !mutant(bug::resting_grants_pre_vote))
-    return asker != self->leader() || mutant(bug::resting_refuses_former_leader);
+    return asker != self->leader() || mutant(bug::quiescent_rejects_former_leader);
   return self->now() - lived(self) < leader_timeout(self);
 }
 

@@ -46,7 +46,7 @@ void another_leads(role_base* self, const frame& f, const sender& from) {
   if (from.epoch >= self->epoch())
     return self->retire(role::follower, self->name_of(from.node) + " leads", f);
   self->send_to<message::AppendReply>(from.node, [&](message::AppendReply::Builder reply) {
-    reply.setRefused(true);
+    reply.setRejected(true);
     reply.setHint(self->log().last_index().next().value);
   });
 }

@@ -12,8 +12,8 @@ bool grants_vote(const vote& own, const log_end& own_end, const ballot& asked) {
   const bool free =
       asked.epoch > own.epoch || own.candidate.none() || mutant(bug::vote_given_twice);
   if (mutant(bug::vote_for_any_log)) return free;
-  if (!free && own.candidate != asked.candidate) probe(rare::vote_refused_used);
-  if (asked.end < own_end) probe(rare::vote_refused_behind);
+  if (!free && own.candidate != asked.candidate) probe(rare::vote_rejected_already_cast);
+  if (asked.end < own_end) probe(rare::vote_rejected_log_behind);
   return (free || own.candidate == asked.candidate) && asked.end >= own_end;
 }
 
@@ -21,7 +21,7 @@ bool grants_pre_vote(us::epoch own_epoch, const log_end& own_end, bool hears_lea
                      const ballot& asked) {
   if (mutant(bug::pre_vote_always)) return true;
   if (mutant(bug::pre_vote_despite_leader)) hears_leader = false;
-  if (hears_leader) probe(rare::pre_vote_refused);
+  if (hears_leader) probe(rare::pre_vote_rejected_leader_alive);
   if (asked.end < own_end) probe(rare::pre_vote_behind);
   return !hears_leader && asked.epoch > own_epoch && asked.end >= own_end;
 }

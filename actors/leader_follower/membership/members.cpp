@@ -19,7 +19,7 @@ outcome outcome_of(change_verdict verdict) {
   switch (verdict) {
     case change_verdict::proposes:
     case change_verdict::already: return outcome::DONE;
-    case change_verdict::refused: return outcome::REFUSED;
+    case change_verdict::rejected: return outcome::REJECTED;
     case change_verdict::later:
     case change_verdict::hands_over: return outcome::LATER;
   }
@@ -48,7 +48,7 @@ change_situation situation(leader_actor* self, const asked_change& asked) {
 
 void count(change_verdict verdict, member_action action) {
   if (verdict == change_verdict::later) probe(rare::member_change_waited);
-  if (verdict == change_verdict::refused) probe(rare::member_change_refused);
+  if (verdict == change_verdict::rejected) probe(rare::conf_change_rejected);
   if (verdict != change_verdict::proposes) return;
   probe(action == member_action::add       ? rare::member_added
         : action == member_action::promote ? rare::member_promoted
@@ -72,7 +72,7 @@ asked_change read(const frame& f, const sender& from) {
 judged_change judge(leader_actor* self, const asked_change& asked) {
   judged_change judged;
   if (!asked.what)
-    judged = {change_verdict::refused,
+    judged = {change_verdict::rejected,
               "the leader runs an older program that does not know this change: update it first",
               {}};
   else if (self->state.handing_over)
@@ -80,7 +80,7 @@ judged_change judge(leader_actor* self, const asked_change& asked) {
   else if (self->state.members.asked && asked.round == 0)
     judged = {change_verdict::later, "another change of members is under way", {}};
   else if (self->log().full())
-    judged = {change_verdict::refused, "no space left on the leader's disk, free some", {}};
+    judged = {change_verdict::rejected, "no space left on the leader's disk, free some", {}};
   else
     judged = rules::judge_change(self->configuration(), *asked.what, situation(self, asked));
   if (asked.what && !needs_word(self, asked, judged)) count(judged.verdict, asked.what->action);

@@ -220,8 +220,8 @@ bool reaches_majority(const configuration& next, const change_situation& s) {
   return heard >= majority(next.voters());
 }
 
-judged_change refused(std::string text) {
-  return {change_verdict::refused, std::move(text), {}};
+judged_change reject(std::string text) {
+  return {change_verdict::rejected, std::move(text), {}};
 }
 
 /// Whether each majority has one that keeps the records: else it could commit what nobody has.
@@ -232,7 +232,7 @@ bool majorities_have_records(const configuration& next) {
 }
 
 judged_change too_many_witnesses(const configuration& next) {
-  return refused("too many witnesses: of " + to_string(next) +
+  return reject("too many witnesses: of " + to_string(next) +
                  " a majority could be witnesses, which keep no records. First add and promote a "
                  "node that keeps records, or remove a witness");
 }
@@ -240,26 +240,26 @@ judged_change too_many_witnesses(const configuration& next) {
 judged_change add(const configuration& now, const member_change& asked, const change_situation& s) {
   if (asked.name.empty() || asked.name.size() > member_text_max ||
       asked.address.size() > member_text_max)
-    return refused("the name of a node has 1 to " + std::to_string(member_text_max) +
+    return reject("the name of a node has 1 to " + std::to_string(member_text_max) +
                    " characters");
   const auto node = node_id_of(asked.name);
   if (const auto* member = now.find(node)) {
     const auto& where = member->address.empty() ? s.listed_at : member->address;
     if (!asked.address.empty() && !where.empty() && asked.address != where)
-      return refused(asked.name + " is a member with the address " + where +
+      return reject(asked.name + " is a member with the address " + where +
                      "; to give it another, remove it first");
     if (asked.witness == stores(*member))
-      return refused(
+      return reject(
           asked.name + " is a " + std::string{name_of(member->kind)} +
           ": to have it otherwise, remove it, empty its data directory, and add it again");
     return {
         change_verdict::already, asked.name + " is a " + std::string{name_of(member->kind)}, {}};
   }
   if (now.members().size() >= members_max)
-    return refused("the group has " + std::to_string(members_max) +
+    return reject("the group has " + std::to_string(members_max) +
                    " members: more are not possible");
   if (!s.knows_address)
-    return refused("the leader does not know where " + asked.name +
+    return reject("the leader does not know where " + asked.name +
                    " is: give its address (--address HOST:PORT), or list it in the configuration "
                    "file of every node and start them again one by one");
   auto next = now.members();
@@ -273,18 +273,18 @@ judged_change promote(const configuration& now, const member_change& asked,
                       const change_situation& s) {
   const auto node = node_id_of(asked.name);
   const auto* member = now.find(node);
-  if (member == nullptr) return refused(asked.name + " is no member: add it first");
+  if (member == nullptr) return reject(asked.name + " is no member: add it first");
   const auto kind = stores(*member) ? member_kind::voter : member_kind::witness;
   const auto is = asked.name + " is a " + std::string{name_of(kind)};
   if (member->kind == kind) return {change_verdict::already, is, {}};
-  if (auto why = not_caught_up(asked, s, node); !why.empty()) return refused(std::move(why));
+  if (auto why = not_caught_up(asked, s, node); !why.empty()) return reject(std::move(why));
   auto next = now.members();
   for (auto& each : next)
     if (each.node == node) each.kind = kind;
   const configuration after{{}, next};
   if (!majorities_have_records(after)) return too_many_witnesses(after);
   if (!reaches_majority(after, s))
-    return refused("with " + asked.name + " the group would not go on: of " + to_string(after) +
+    return reject("with " + asked.name + " the group would not go on: of " + to_string(after) +
                    " no majority answers. Start the others first");
   return {change_verdict::proposes, is, std::move(next)};
 }
@@ -294,7 +294,7 @@ judged_change remove(const configuration& now, const member_change& asked,
   const auto node = node_id_of(asked.name);
   const auto* member = now.find(node);
   if (member == nullptr && !s.knows_address)  // a wrong name, or it was removed before
-    return refused("there is no member " + asked.name +
+    return reject("there is no member " + asked.name +
                    ", and the leader's configuration file has no such node");
   if (member == nullptr) return {change_verdict::already, asked.name + " is no member", {}};
   auto next = now.members();
@@ -307,14 +307,14 @@ judged_change remove(const configuration& now, const member_change& asked,
     return keeps_records(each) && std::ranges::find(s.never_lead, each.node) == s.never_lead.end();
   };
   if (std::ranges::none_of(next, keeps_records))
-    return refused(asked.name + " is the last voter: add and promote another node first");
+    return reject(asked.name + " is the last voter: add and promote another node first");
   if (may_lead(*member) && std::ranges::none_of(next, may_lead))
-    return refused(asked.name +
+    return reject(asked.name +
                    " is the last voter that may lead: the others "
                    "have priority = 0 or keep no records");
   if (!majorities_have_records(after)) return too_many_witnesses(after);
   if (now.votes(node) && !reaches_majority(after, s) && node != s.leader)
-    return refused("without " + asked.name + " the group would not go on: of " + to_string(after) +
+    return reject("without " + asked.name + " the group would not go on: of " + to_string(after) +
                    " no majority answers. Start the others first");
   if (node == s.leader)
     return {change_verdict::hands_over, asked.name + " leads, and hands over first", {}};

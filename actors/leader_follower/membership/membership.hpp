@@ -132,7 +132,7 @@ enum class change_verdict : std::uint8_t {
   already,     ///< it is so in the configuration in force, committed or not
   later,       ///< not now; it may be asked for again
   hands_over,  ///< the leader itself is to be removed: another one has to do it
-  refused,
+  rejected,
 };
 
 struct judged_change {

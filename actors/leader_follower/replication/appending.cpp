@@ -37,7 +37,7 @@ bool may_cut(follower_actor* self, log_index first_new) {
     auto& s = self->state;
     if (self->leader().none()) return;
     const auto from = std::min(first_new, self->log().last_index().next());
-    refuse(self, self->leader(), from, s.round, !noted);
+    send_rejection(self, self->leader(), from, s.round, !noted);
   });
 }
 
@@ -113,9 +113,9 @@ void reply(follower_actor* self, node_id to, log_index match, std::uint64_t roun
   });
 }
 
-void refuse(follower_actor* self, node_id to, log_index hint, std::uint64_t round, bool full) {
+void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint64_t round, bool full) {
   self->send_to<message::AppendReply>(to, [&](message::AppendReply::Builder answer) {
-    answer.setRefused(true);
+    answer.setRejected(true);
     answer.setHint(hint.value);
     answer.setRound(round);
     answer.setFull(full);

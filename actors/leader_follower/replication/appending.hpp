@@ -34,6 +34,6 @@ log_index acknowledged(follower_actor* self);
 
 void reply(follower_actor* self, node_id to, log_index match, std::uint64_t round);
 /// `hint`: where the leader had better go on.
-void refuse(follower_actor* self, node_id to, log_index hint, std::uint64_t round, bool full);
+void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint64_t round, bool full);
 
 }  // namespace us::appending

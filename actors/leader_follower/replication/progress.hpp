@@ -70,7 +70,7 @@ struct progress {
   /// It lacks the entry before what was sent: go on from `hint`. One that lacks what it had
   /// acknowledged answers late, or its disk forgot: then only an answer to a beat makes it worth
   /// sending more, or the two would refuse and repeat as fast as the network can.
-  void refused(log_index hint, bool disk_full) {
+  void on_rejected(log_index hint, bool disk_full) {
     next = std::max(match.next(), std::min(hint, next));
     inflight_.clear();
     inflight_bytes = 0;
@@ -81,7 +81,7 @@ struct progress {
 
   /// It has a snapshot up to `index`: go on from there.
   void restored(log_index index) {
-    refused(index.next(), full);
+    on_rejected(index.next(), full);
     next = std::max(match.next(), index.next());
   }
 
@@ -92,7 +92,7 @@ struct progress {
     round = 0;
     admit_round = 0;
     recovering = replaced = true;
-    refused({1}, false);
+    on_rejected({1}, false);
   }
 
   /// For so long the leader heard nobody, whoever spoke.
@@ -105,7 +105,7 @@ struct progress {
   /// Nothing came back for long: what was on its way counts as lost, and only an answer (to a beat)
   /// makes it worth sending more.
   void forget_inflight() {
-    refused(match.next(), full);
+    on_rejected(match.next(), full);
     waiting = true;
   }
 

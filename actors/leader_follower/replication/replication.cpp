@@ -302,9 +302,9 @@ reply_effect accept(leader_actor* self, message::AppendReply::Reader reply, cons
   follower->no_space = reply.getFull();
   const log_index match{mutant(bug::leader_counts_sent) ? follower->next.previous().value
                                                         : reply.getMatch()};
-  if (reply.getRefused()) {
+  if (reply.getRejected()) {
     probe(rare::probed);
-    follower->refused({reply.getHint()}, reply.getFull());
+    follower->on_rejected({reply.getHint()}, reply.getFull());
   } else if (match <= self->log().last_index())  // beyond: no follower of this epoch says that
     follower->acknowledged(match);
   in_sync::look(self, *follower);

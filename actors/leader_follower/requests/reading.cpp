@@ -49,12 +49,12 @@ read_policy policy_of(message::SubmitBatch::Reader batch) {
           .after = {batch.getAfter()}};
 }
 
-request_answer refused(request_sequence sequence, message::Reason reason, std::string text) {
+request_answer rejected_read(request_sequence sequence, message::Reason reason, std::string text) {
   return {sequence, message::Outcome::REJECTED, reason, std::move(text), {}};
 }
 
-request_answer refused(request_sequence sequence, refusal why) {
-  return refused(sequence, why.reason, std::move(why.text));
+request_answer rejected_read(request_sequence sequence, rejection why) {
+  return rejected_read(sequence, why.reason, std::move(why.text));
 }
 
 template <class Base>
@@ -65,8 +65,8 @@ request_answer execute(role_base* self, const Base& base, message::Request::Read
   read_view<Base> view{base, now_ms, group.partition};
   auto ended = us::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
                            group.limits.request_changes_bytes());
-  if (ended.refused) return refused(sequence, std::move(*ended.refused));
-  if (!view.is_read()) return refused(sequence, message::Reason::NOT_A_READ, not_a_read);
+  if (ended.error) return rejected_read(sequence, std::move(*ended.error));
+  if (!view.is_read()) return rejected_read(sequence, message::Reason::NOT_A_READ, not_a_read);
   return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(ended.reply)};
 }
 
@@ -80,7 +80,7 @@ std::vector<frame> execute_all(role_base* self, const Base& base,
   std::size_t bytes = 0;
   for (auto request : batch.getRequests()) {
     answers.push_back(bytes < most ? execute(self, base, request, now_ms)
-                                   : refused({request.getSequence()}, message::Reason::OVERLOADED,
+                                   : rejected_read({request.getSequence()}, message::Reason::OVERLOADED,
                                              answers_too_long));
     bytes += answers.back().body.size();
   }
@@ -139,7 +139,7 @@ void expire(role_base* self, waiting_reads& reads) {
   const auto over = [&](const waiting_reads::waiting& read) {
     if (self->now() < read.deadline) return false;
     probe(rare::stale_read_expired);
-    reading::refuse(self, read.batch, read.from, message::Reason::NO_LEADER,
+    reading::reject(self, read.batch, read.from, message::Reason::NO_LEADER,
                     why_unanswered(self, read));
     return true;
   };
@@ -204,13 +204,13 @@ void waiting_reads::hand_on(std::vector<frame>& to) {
 
 namespace reading {
 
-void refuse(role_base* self, const frame& batch, const sender& from, message::Reason reason,
+void reject(role_base* self, const frame& batch, const sender& from, message::Reason reason,
             const std::string& text) {
   opened_frame opened{batch};
   const auto asked = opened.body<message::SubmitBatch>();
   std::vector<request_answer> answers;
   for (auto request : asked.getRequests())
-    answers.push_back(refused({request.getSequence()}, reason, text));
+    answers.push_back(rejected_read({request.getSequence()}, reason, text));
   send(self, from,
        encode_answers({self->node().id, self->group().replica}, from, self->epoch(),
                       {{asked.getSession()}, {}, {}}, answers, self->group().limits.entry_bytes));
@@ -224,7 +224,7 @@ bool take(role_base* self, waiting_reads& reads, const frame& f, const sender& f
   waiting_reads::waiting read{f, from, policy_of(batch), now,
                               now + std::chrono::milliseconds{batch.getTimeoutMillis()}};
   if (reads.batches.size() >= batches_max) {
-    refuse(self, f, from, message::Reason::OVERLOADED,
+    reject(self, f, from, message::Reason::OVERLOADED,
            "too many reads wait for this replica to catch up, try again");
     return true;
   }

@@ -46,7 +46,7 @@ namespace reading {
 /// `reads` is the role's.
 bool take(role_base* self, waiting_reads& reads, const frame& batch, const sender& from);
 /// Tells the client that certainly nothing of a batch was executed, and why.
-void refuse(role_base* self, const frame& batch, const sender& from, message::Reason reason,
+void reject(role_base* self, const frame& batch, const sender& from, message::Reason reason,
             const std::string& text);
 /// To be called when more is applied or another leader is known.
 void look(role_base* self, waiting_reads& reads);

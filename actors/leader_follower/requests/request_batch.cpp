@@ -95,20 +95,20 @@ request_batch::answer request_batch::execute_one(session_id session, message::Re
                                                     : rare::retry_before_commit);
   if (reply != nullptr)
     return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
-  const auto* refused =
-      mutant(bug::refused_copy_executed) ? nullptr : ahead_.refused().find(session, sequence);
-  if (refused != nullptr)
-    return {sequence, message::Outcome::REJECTED, refused->reason, refused->text, {}};
+  const auto* rejected =
+      mutant(bug::rejected_duplicate_executed) ? nullptr : ahead_.rejected().find(session, sequence);
+  if (rejected != nullptr)
+    return {sequence, message::Outcome::REJECTED, rejected->reason, rejected->text, {}};
   if (request.getOnce() != 0)
     if (auto before = executed_before(session, request)) return *before;
   if (limits.stopping)
     return {sequence, message::Outcome::REDIRECTED, message::Reason::STOPPING, {}, {}};
   if (limits.overloaded())
-    return refuse(
+    return reject(
         session, sequence,
         {message::Reason::OVERLOADED, "too many requests wait for their commit, try again"});
   if (limits.answers_bytes == 0)
-    return refuse(session, sequence, {message::Reason::OVERLOADED, answers_too_long});
+    return reject(session, sequence, {message::Reason::OVERLOADED, answers_too_long});
   return run(session, request, next, limits, when);
 }
 
@@ -119,7 +119,7 @@ std::optional<request_batch::answer> request_batch::executed_before(session_id s
   if (reply == nullptr) return std::nullopt;
   const request_sequence sequence{request.getSequence()};
   if (ahead_.find(name, place_of_content(request)) == nullptr)
-    return refuse(session, sequence, {message::Reason::MALFORMED, other_of_that_name});
+    return reject(session, sequence, {message::Reason::MALFORMED, other_of_that_name});
   return answer{sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
 }
 
@@ -132,8 +132,8 @@ void request_batch::remember(message::Request::Reader request, const std::string
   bytes_ += reply.size();
 }
 
-request_batch::answer request_batch::refuse(session_id session, request_sequence sequence, refusal why) {
-  ahead_.refused().add(session, sequence, why);
+request_batch::answer request_batch::reject(session_id session, request_sequence sequence, rejection why) {
+  ahead_.rejected().add(session, sequence, why);
   return {sequence, message::Outcome::REJECTED, why.reason, std::move(why.text), {}};
 }
 
@@ -142,13 +142,13 @@ request_batch::answer request_batch::run(session_id session, message::Request::R
   const request_sequence sequence{request.getSequence()};
   transaction view{ahead_, now_ms(), group_.partition};
   auto ended = us::execute(group_.service, request, view, *node_.ports.busy_heartbeat, limits.request_bytes);
-  if (ended.refused) return refuse(session, sequence, std::move(*ended.refused));
+  if (ended.error) return reject(session, sequence, std::move(*ended.error));
   if (limits.only_reads && (view.changed() || !view.reads_only()))
-    return refuse(session, sequence, {message::Reason::NOT_A_READ, not_a_read});
+    return reject(session, sequence, {message::Reason::NOT_A_READ, not_a_read});
   const bool conditional = request.getRecordsWere() != 0 && view.changed();
   const auto records = conditional ? view.changed_records() : transaction::digests{};
   if (conditional && records.before != request.getRecordsWere())
-    return refuse(session, sequence,
+    return reject(session, sequence,
                   {message::Reason::CHANGED, "a record that it changes was written since"});
   auto& bytes = ended.reply;
   std::optional<small_message_builder> body;  // for the loss journal
@@ -156,18 +156,18 @@ request_batch::answer request_batch::run(session_id session, message::Request::R
       body.emplace().getRoot<capnp::AnyPointer>().set(request.getBody());
     } catch (...) {
       // It is malformed where its handler did not look.
-      return refuse(session, sequence, refusal_of_exception());
+      return reject(session, sequence, rejection_from_exception());
     }
   const auto body_bytes = body ? size_in_bytes(*body) : 0;
   const auto whole = view.bytes() + bytes.size() + body_bytes;
   if (whole > limits.request_bytes)
-    return refuse(session, sequence,
+    return reject(session, sequence,
                   {message::Reason::FAILED, outcome_too_long(whole, limits.request_bytes)});
   // What changed nothing this time might if it is executed once more, by a retry that is under way
   // while its client takes this answer. So its outcome is kept too, unless it only reads.
   const bool kept = request.getRemember() && !limits.disk_full;
   const bool repeatable =
-      !view.changed() && !kept && (view.reads_only() || mutant(bug::refusal_not_remembered));
+      !view.changed() && !kept && (view.reads_only() || mutant(bug::no_op_outcome_not_logged));
   if (repeatable)
     return {sequence,   message::Outcome::DONE, message::Reason::NONE,
             {},         std::move(bytes),       nullptr,
@@ -177,10 +177,10 @@ request_batch::answer request_batch::run(session_id session, message::Request::R
   const bool frees =
       view.only_erases() && whole < limits.reserve_bytes && (view.changed() || limits.much_reserve);
   if (limits.disk_full && !frees)
-    return refuse(session, sequence,
+    return reject(session, sequence,
                   {message::Reason::DISK_FULL,
                    "no space left on the leader's disk, free some: reads and deletes go on"});
-  if (!view.changed()) probe(rare::refusal_kept);
+  if (!view.changed()) probe(rare::no_op_outcome_logged);
   const auto changes = keep(view.take(), next);
   if (body) {
     bytes_ += body_bytes;
@@ -222,10 +222,10 @@ periodic_task_result request_batch::run_periodic_task(const service::periodic_ta
                              const batch_limits& limits) {
   transaction view{ahead_, now_ms(), group_.partition};
   auto ended = us::execute(work, view, *node_.ports.busy_heartbeat);
-  if (ended.refused) return ended;
+  if (ended.error) return ended;
   if (view.bytes() > limits.request_bytes)
     return {false,
-            refusal{message::Reason::FAILED, outcome_too_long(view.bytes(), limits.request_bytes)}};
+            rejection{message::Reason::FAILED, outcome_too_long(view.bytes(), limits.request_bytes)}};
   keep(view.take(), next);
   return ended;
 }

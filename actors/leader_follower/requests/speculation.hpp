@@ -51,7 +51,7 @@ class speculation {
   group_time& time() { return store_.time; }
 
   /// What was refused; outlives this leadership.
-  refusals& refused() { return store_.refused; }
+  rejected_requests& rejected() { return store_.rejected; }
 
   // -- the entry that is being made, which will be the one at `index`
   void add(change c, log_index index);

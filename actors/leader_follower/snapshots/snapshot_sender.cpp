@@ -169,7 +169,7 @@ void accept(leader_actor* self, message::SnapshotReply::Reader reply, const send
   auto* t = find(self, from.node);
   if (t == nullptr || t->what.id.salt != reply.getSalt() || t->installed) return;
   if (reply.getDamaged()) {
-    probe(rare::snapshot_refused);
+    probe(rare::snapshot_rejected);
     if (t->own.empty()) self->store().snapshots->discard(t->what.id);
     return finish(self, *t);
   }

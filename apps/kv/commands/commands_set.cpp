@@ -92,8 +92,8 @@ void set(call& c) {
   if (!expires_at) return;
   auto* old = c.find(c.argument(1));
   if (options->get_old) get(c);
-  const bool refused = old != nullptr ? options->only_absent : options->only_present;
-  if (refused) {
+  const bool condition_failed = old != nullptr ? options->only_absent : options->only_present;
+  if (condition_failed) {
     if (!options->get_old) c.nil();
     return;
   }

@@ -81,7 +81,7 @@ bool request_batcher::add(request_origin origin, connection& source,
   us::request_place route;
   if (partitions_ > 1)
     route = executed != nullptr ? executed->place(partitions_) : place_of(arguments, partitions_);
-  if (!route.refused.empty() && !origin.is_scan) return false;
+  if (!route.error.empty() && !origin.is_scan) return false;
   adopt_options(submit_options_for(source.client_session(), arguments[0]));
   if (executed != nullptr) {
     open_.transactions.emplace(open_.origins.size(), executed);

@@ -12,9 +12,9 @@ namespace us::checkers {
 namespace {
 
 struct field {
-  enum class kind { absent, one, list, refused } kind = kind::absent;
+  enum class kind { absent, one, list, invalid } kind = kind::absent;
   std::vector<history_value> items;
-  std::string refused;  ///< why it cannot be a value
+  std::string error;  ///< why it cannot be a value
 };
 
 constexpr std::array<std::string_view, 7> field_names{"process", "type",    "f",      "key",
@@ -35,28 +35,28 @@ class event_tokens {
   const std::string& wrong() const { return wrong_; }
 
   bool null() { return item(history_value{}); }
-  bool boolean(bool) { return refuse("is true or false"); }
+  bool boolean(bool) { return reject("is true or false"); }
   bool number_integer(number_integer_t n) { return item(history_value{std::int64_t{n}}); }
   bool number_unsigned(number_unsigned_t n) {
     if (n > static_cast<number_unsigned_t>(std::numeric_limits<std::int64_t>::max()))
-      return refuse("does not fit into 64 bits with a sign: write it as a string");
+      return reject("does not fit into 64 bits with a sign: write it as a string");
     return item(history_value{static_cast<std::int64_t>(n)});
   }
   bool number_float(number_float_t n, const string_t& written) {
     if (written.find_first_of(".eE") == string_t::npos)
-      return refuse("does not fit into 64 bits with a sign: write it as a string");
+      return reject("does not fit into 64 bits with a sign: write it as a string");
     return item(number_value(n));
   }
   bool string(string_t& text) { return item(history_value{std::move(text)}); }
-  bool binary(binary_t&) { return refuse("is binary"); }
+  bool binary(binary_t&) { return reject("is binary"); }
 
   bool start_object(std::size_t) {
     if (depth_++ == 0) return true;
-    return refuse("is an object");
+    return reject("is an object");
   }
   bool start_array(std::size_t) {
     if (depth_ == 0) return fail("must be a JSON object, is a list");
-    if (depth_++ != 1) return refuse("is a list of lists");
+    if (depth_++ != 1) return reject("is a list of lists");
     if (current_ != nullptr) current_->kind = field::kind::list;
     return true;
   }
@@ -84,16 +84,16 @@ class event_tokens {
     wrong_ = std::move(what);
     return false;
   }
-  bool refuse(const char* why) {
+  bool reject(const char* why) {
     if (depth_ == 0) return fail(std::string{"must be a JSON object, "} + why);
     if (current_ == nullptr) return true;
-    current_->kind = field::kind::refused;
-    if (current_->refused.empty()) current_->refused = why;
+    current_->kind = field::kind::invalid;
+    if (current_->error.empty()) current_->error = why;
     return true;
   }
   bool item(history_value v) {
     if (depth_ == 0) return fail("must be a JSON object");
-    if (current_ == nullptr || current_->kind == field::kind::refused) return true;
+    if (current_ == nullptr || current_->kind == field::kind::invalid) return true;
     if (depth_ == 1) current_->kind = field::kind::one;
     if (current_->items.size() == 3) return true;  // more than any list may have
     current_->items.push_back(std::move(v));
@@ -117,7 +117,7 @@ result<T> one(const fields& all, field_index which, const char* must) {
   const std::string name{field_names.at(which)};
   switch (from.kind) {
     case field::kind::absent: return wrong(name + ": is missing, " + must);
-    case field::kind::refused: return wrong(name + ": " + must + ", " + from.refused);
+    case field::kind::invalid: return wrong(name + ": " + must + ", " + from.error);
     case field::kind::list: return wrong(name + ": " + must + ", is a list");
     case field::kind::one: break;
   }
@@ -154,8 +154,8 @@ std::optional<failure> read_names(const fields& all, history_event& e) {
 
 std::optional<failure> read_numbers(const fields& all, history_event& e) {
   const auto& v = all[value];
-  if (v.kind == field::kind::refused)
-    return wrong("value: must be null, a number, a string or [old, new], " + v.refused);
+  if (v.kind == field::kind::invalid)
+    return wrong("value: must be null, a number, a string or [old, new], " + v.error);
   e.value = v.items;
   e.is_pair = v.kind == field::kind::list;
   if (given(all, time_ns)) {

@@ -103,9 +103,9 @@ datagram_network::~datagram_network() {
   stop();
 }
 
-void datagram_network::start(const node_ptr& node, refused_function refused) {
+void datagram_network::start(const node_ptr& node, refused_callback on_refused) {
   node_ = node;
-  refused_ = std::move(refused);
+  on_refused_ = std::move(on_refused);
   thread_ = std::thread{[this] { run(); }};
 }
 
@@ -115,7 +115,7 @@ void datagram_network::stop() {
   [[maybe_unused]] const auto written = ::write(wakeup_.get(), &one, sizeof one);
   thread_.join();
   node_.reset();
-  refused_ = {};
+  on_refused_ = {};
 }
 
 errc datagram_network::send(node_id to, const frame& f) {
@@ -211,7 +211,7 @@ void datagram_network::greeted(const frame& hello, node_id by, target& from) {
   auto said = read_hello(hello);
   if (!said) return;
   said->address.clear();  // it is where it should be: the datagram came from there
-  const auto reason = refusal(*node_, *said, "", &from.address);
+  const auto reason = check_hello(*node_, *said, "", &from.address);
   const bool known = std::exchange(from.is_foreign, !reason.why.empty());
   if (from.is_foreign) report_foreign_node(by, to_string(from.address), reason.why, !known);
 }
@@ -264,7 +264,7 @@ void datagram_network::read_errors(const path& from) {
       // it, its silence tells enough.
       if (what.ee_errno != ECONNREFUSED || what.ee_origin == SO_EE_ORIGIN_LOCAL) continue;
       const auto node = sender_of(from, to);
-      if (!node.none() && refused_) refused_(node);
+      if (!node.none() && on_refused_) on_refused_(node);
     }
   }
 }

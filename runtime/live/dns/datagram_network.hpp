@@ -36,13 +36,13 @@ struct datagram_path {
 class datagram_network final : public network {
  public:
   static constexpr std::size_t datagram_max = 1400;
-  using refused_function = std::function<void(node_id)>;
+  using refused_callback = std::function<void(node_id)>;
 
   static result<std::shared_ptr<datagram_network>> open(const std::vector<datagram_path>& paths);
   ~datagram_network() override;
 
   /// Begins to deliver, to actors of this node. `refused` is called on the receiving thread.
-  void start(const node_ptr& node, refused_function refused);
+  void start(const node_ptr& node, refused_callback on_refused);
   /// Ends delivering: what this holds of the node is let go.
   void stop();
 
@@ -81,7 +81,7 @@ class datagram_network final : public network {
   std::mutex greeting_;
   owned_socket wakeup_;
   node_ptr node_;
-  refused_function refused_;
+  refused_callback on_refused_;
   std::thread thread_;
 };
 

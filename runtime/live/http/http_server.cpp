@@ -120,7 +120,7 @@ class http_loop {
     const auto bytes = receive(c);
     if (bytes.empty()) return;
     const auto state = c.reader.take(bytes);
-    if (state == request_reader::state::refused) return c.answer(c.reader.refusal());
+    if (state == request_reader::state::rejected) return c.answer(c.reader.rejection());
     if (state == request_reader::state::whole) return ask(id, c);
     if (c.reader.must_invite()) {
       constexpr std::string_view invitation = "HTTP/1.1 100 Continue\r\n\r\n";

@@ -209,7 +209,7 @@ void link_broker::start_handshake_timer(const link_connection& connection) {
 
 void link_broker::on_handshake_frame(const link_connection_ptr& connection, const frame& received) {
   auto* dialed = connection->dialed;
-  if (const auto rejection = read_refused(received); rejection && dialed != nullptr) {
+  if (const auto rejection = read_rejection(received); rejection && dialed != nullptr) {
     const auto foreign_node = rejection->foreign_node.none() ? node_id{} : dialed->id();
     admission_->report_rejection(dialed->name(), dialed->name(),
                                  {"it says: " + rejection->why, foreign_node});
@@ -219,12 +219,12 @@ void link_broker::on_handshake_frame(const link_connection_ptr& connection, cons
   const auto& remote = connection->remote_address;
   const auto handshake = read_hello(received);
   const auto reason = handshake ? admission_->check(*handshake, remote, dialed_name(*connection))
-                                : refused_link{"its first frame is no hello"};
+                                : link_rejection{"its first frame is no hello"};
   if (reason.why.empty()) return on_valid_hello(connection, *handshake);
   admission_->report_rejection(remote + (handshake ? " (node '" + handshake->node + "')" : ""),
                                dialed_name(*connection), reason);
   if (dialed == nullptr)
-    (void)send_handshake_frame(connection->descriptor(), make_refused(*node_, reason));
+    (void)send_handshake_frame(connection->descriptor(), make_rejection(*node_, reason));
   else
     dialed->reconnect().maximize_backoff();
   disconnect(connection);

@@ -28,11 +28,11 @@ frame make_hello(const node_context& self, const endpoint& address, std::string_
   });
 }
 
-frame make_refused(const node_context& self, const refused_link& reason) {
-  return make_frame<message::Refused>({0, {self.id, {}}, {}, {}},
-                                      [&](message::Refused::Builder refused) {
-                                        refused.setReason(reason.why);
-                                        refused.setForeignCluster(!reason.foreign_node.none());
+frame make_rejection(const node_context& self, const link_rejection& reason) {
+  return make_frame<message::HelloRejected>({0, {self.id, {}}, {}, {}},
+                                      [&](message::HelloRejected::Builder body) {
+                                        body.setReason(reason.why);
+                                        body.setForeignCluster(!reason.foreign_node.none());
                                       });
 }
 
@@ -54,19 +54,19 @@ std::optional<hello> read_hello(const frame& f) {
   }
 }
 
-std::optional<refused_link> read_refused(const frame& f) {
-  if (f.type() != capnp::typeId<message::Refused>()) return std::nullopt;
+std::optional<link_rejection> read_rejection(const frame& f) {
+  if (f.type() != capnp::typeId<message::HelloRejected>()) return std::nullopt;
   try {
     opened_frame opened{f};
-    auto body = opened.body<message::Refused>();
-    return refused_link{short_text(body.getReason(), reason_length_max),
+    auto body = opened.body<message::HelloRejected>();
+    return link_rejection{short_text(body.getReason(), reason_length_max),
                         body.getForeignCluster() ? f.head().from.node : node_id{}};
   } catch (const kj::Exception&) {
     return std::nullopt;
   }
 }
 
-refused_link refusal(const node_context& self, const hello& h, std::string_view dialled,
+link_rejection check_hello(const node_context& self, const hello& h, std::string_view dialled,
                      const endpoint* known_at) {
   if (h.version < link_version)
     return {"protocol version " + std::to_string(h.version) + " is too old"};

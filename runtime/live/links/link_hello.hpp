@@ -33,7 +33,7 @@ struct hello {
 };
 
 /// Why a connection does not become a link; no text: it does.
-struct refused_link {
+struct link_rejection {
   std::string why;
   node_id foreign_node =
       {};  ///< not none: this one seems to belong to another cluster of the same name
@@ -41,17 +41,17 @@ struct refused_link {
 
 /// `address`: this node's own.
 frame make_hello(const node_context& self, const endpoint& address, std::string_view expects);
-frame make_refused(const node_context& self, const refused_link& reason);
+frame make_rejection(const node_context& self, const link_rejection& reason);
 
 /// Returns nullopt if the frame is not a Hello, is malformed or lacks the sender's address.
 std::optional<hello> read_hello(const frame& f);
 /// The reason, when the frame is Refused.
-std::optional<refused_link> read_refused(const frame& f);
+std::optional<link_rejection> read_rejection(const frame& f);
 
 /// Why this node does not talk to who says `h`. `dialled`: the node that this side wanted to reach,
 /// empty on the accepting side. `known_at`: where this node reaches one of that name; null: the
 /// cluster has none.
-refused_link refusal(const node_context& self, const hello& h, std::string_view dialled,
+link_rejection check_hello(const node_context& self, const hello& h, std::string_view dialled,
                      const endpoint* known_at);
 
 /// Of each pair one node dials, so that there is one connection. The other one only knocks.

@@ -31,7 +31,7 @@ errc link_network::send(node_id to, const frame& f) {
   if (out == nullptr) return errc::unreachable;
   // The peer would end the connection over it, and take the other frames with it.
   if (f.size() > frame_max_) return errc::overloaded;
-  if (auto refused = out->push(f); refused != errc::none) return refused;
+  if (auto error = out->push(f); error != errc::none) return error;
   if (!flush_wanted_.exchange(true)) post(broker_, link_flush{});
   return errc::none;
 }

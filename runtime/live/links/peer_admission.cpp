@@ -24,7 +24,7 @@ peer_admission::peer_admission(node_ptr node, std::map<node_id, endpoint> addres
       rejections_(node_->metrics->make_counter("understudy_links_refused_total",
                                                "Connections that did not become links")) {}
 
-refused_link peer_admission::check(hello received, const std::string& remote_address,
+link_rejection peer_admission::check(hello received, const std::string& remote_address,
                                    std::string_view dialed) {
   const auto sender = node_id_of(received.node);
   const auto address = addresses_.find(sender);
@@ -36,7 +36,7 @@ refused_link peer_admission::check(hello received, const std::string& remote_add
       history != nullptr && history->linked_host && is_clone(*history, received, host, *expected);
   const auto announced = received.address;
   if (history != nullptr && tolerates_address(*history, received)) received.address.clear();
-  auto reason = refusal(*node_, received, dialed, expected);
+  auto reason = check_hello(*node_, received, dialed, expected);
   if (!reason.why.empty() || !cloned) return reason;
   return {"node '" + received.node + "' is here already, from " + *history->linked_host +
               " with the address " + history->last_hello.address +
@@ -84,7 +84,7 @@ bool peer_admission::revoke_if_foreign(node_id peer) {
 }
 
 void peer_admission::report_rejection(const std::string& remote, std::string_view dialed,
-                                      const refused_link& reason) {
+                                      const link_rejection& reason) {
   count_rejection();
   const bool foreign = !reason.foreign_node.none();
   if (foreign)

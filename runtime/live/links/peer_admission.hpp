@@ -29,7 +29,7 @@ class peer_admission {
   /// Validates a Hello that arrived from `remote_address`. `dialed` names the node that this node
   /// dialed, and is empty for an inbound connection.
   /// @returns the reason for rejecting the Hello. An empty text means that the Hello is accepted.
-  refused_link check(hello received, const std::string& remote_address, std::string_view dialed);
+  link_rejection check(hello received, const std::string& remote_address, std::string_view dialed);
 
   /// Records that `accepted` has established the link to `peer`.
   void on_link_up(node_id peer, const hello& accepted, const std::string& remote_address);
@@ -49,7 +49,7 @@ class peer_admission {
 
   /// Counts and logs a rejected connection. `remote` describes the other side for the log.
   void report_rejection(const std::string& remote, std::string_view dialed,
-                        const refused_link& reason);
+                        const link_rejection& reason);
 
   /// Logs that an admitted peer has sent a malformed frame.
   void report_malformed_frame(const std::string& peer_name);

@@ -37,7 +37,7 @@ struct line_queue {
   std::size_t size = 0;
   std::size_t written = 0;  ///< of the first line
   std::uint64_t dropped = 0;
-  bool refused = false;  ///< the last write failed: it is tried again with the next line
+  bool write_failed = false;  ///< the last write failed: it is tried again with the next line
 
   // After a drop there must be much room, else every other line would tell one.
   bool takes(std::size_t more) const {
@@ -119,14 +119,14 @@ void line_output::write(stream to, std::string line) {
   }
   state_->tell_dropped(queue);
   queue.push({++state_->last, std::move(line)});
-  queue.refused = false;
+  queue.write_failed = false;
   (void)::eventfd_write(state_->bell.get(), 1);
 }
 
 bool line_output::state::goes_on() {
   const std::lock_guard lock{mutex};
   for (auto& each : queues)
-    if (each.lines.empty() && !each.refused) tell_dropped(each);
+    if (each.lines.empty() && !each.write_failed) tell_dropped(each);
   if (empty()) drained.notify_all();
   return !ending;
 }
@@ -170,7 +170,7 @@ void line_output::state::write_first(line_queue& from) {
   if (count > 0) from.written += static_cast<std::size_t>(count);
   if (from.written == line.size()) from.pop();
   if (error == 0 || error == EAGAIN || error == EINTR) return;
-  from.refused = true;  // nobody reads, or the disk is full
+  from.write_failed = true;  // nobody reads, or the disk is full
   for (; !from.lines.empty(); from.pop()) from.dropped += from.lines.front().stands_for;
 }
 

@@ -74,7 +74,7 @@ link_counts& link_counts::operator+=(const link_counts& other) {
   caught += other.caught;
   receiver_down += other.receiver_down;
   no_receiver += other.no_receiver;
-  refused += other.refused;
+  rejected += other.rejected;
   return *this;
 }
 
@@ -250,11 +250,11 @@ errc fabric::send(std::size_t from, node_id to, const frame& f) {
   auto& l = at(from, receiver->index());
   ++l.counts.sent;
   if (!receiver->running()) {
-    ++l.counts.refused;
+    ++l.counts.rejected;
     return errc::unreachable;
   }
   if (l.inflight_bytes + f.size() > inflight_bytes_max) {
-    ++l.counts.refused;
+    ++l.counts.rejected;
     return errc::overloaded;
   }
   if (is_cut(l)) {

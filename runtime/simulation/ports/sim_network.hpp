@@ -52,7 +52,7 @@ struct link_counts {
   std::uint64_t caught = 0;     ///< refused by checksum or decoder
   std::uint64_t receiver_down = 0;
   std::uint64_t no_receiver = 0;  ///< no actor under the key
-  std::uint64_t refused = 0;      ///< overloaded or unreachable at send()
+  std::uint64_t rejected = 0;      ///< overloaded or unreachable at send()
 
   link_counts& operator+=(const link_counts& other);
 };

@@ -15,28 +15,28 @@
 
 namespace us {
 
-class refusals {
+class rejected_requests {
  public:
-  explicit refusals(std::size_t kept_max = 16384) : kept_max_(kept_max) {}
+  explicit rejected_requests(std::size_t kept_max = 16384) : kept_max_(kept_max) {}
 
-  const refusal* find(session_id session, request_sequence sequence) const {
-    auto at = refused_.find({session, sequence});
-    return at == refused_.end() ? nullptr : &at->second;
+  const rejection* find(session_id session, request_sequence sequence) const {
+    auto at = rejections_.find({session, sequence});
+    return at == rejections_.end() ? nullptr : &at->second;
   }
-  void add(session_id session, request_sequence sequence, refusal what) {
-    if (!refused_.emplace(std::pair{session, sequence}, std::move(what)).second) return;
+  void add(session_id session, request_sequence sequence, rejection what) {
+    if (!rejections_.emplace(std::pair{session, sequence}, std::move(what)).second) return;
     order_.emplace_back(session, sequence);
     if (order_.size() <= kept_max_) return;
-    refused_.erase(order_.front());
+    rejections_.erase(order_.front());
     order_.pop_front();
   }
-  std::size_t size() const { return refused_.size(); }
+  std::size_t size() const { return rejections_.size(); }
 
  private:
   using id = std::pair<session_id, request_sequence>;
 
   std::size_t kept_max_;
-  std::map<id, refusal> refused_;
+  std::map<id, rejection> rejections_;
   std::deque<id> order_;  ///< oldest first
 };
 

@@ -37,7 +37,7 @@ struct LeaseRequest {      # for the envelope's epoch; the first, or a renewal
   leaseMicros @1 :UInt64;
 }
 
-struct LeaseAnswer {
+struct LeaseReply {
   round @0 :UInt64;
   granted @1 :Bool;
   promised @2 :UInt64;     # refused: the newest epoch that this node has promised

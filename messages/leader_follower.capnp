@@ -78,7 +78,7 @@ struct TransferRequest {     # an operator wants that node to lead; to the leade
   number @1 :UInt64;         # echoed
 }
 
-struct TransferAnswer {
+struct TransferReply {
   number @0 :UInt64;
   begun @1 :Bool;            # it is asked to lead; who leads then tells whether it does
   why @2 :Text;              # not begun

@@ -16,7 +16,7 @@ struct ReplicaHas {          # at every beat while something is new, and at once
   full @6 :Bool;             # its disk has no space: send it only what frees some
   offers @7 :Bool;           # the receiver lacks what this log no longer has: it may ask for the records
   question @9 :UInt64;       # the newest of this run: answer a new one at once
-  answers @10 :UInt64;       # the newest question of the receiver, of the run that was heard
+  ackedRound @10 :UInt64;       # the newest question of the receiver, of the run that was heard
   received @11 :Data;        # applied and not on the disk yet, beyond `vector`; leaderless only
   lacks @12 :Bool;           # the sender waits for what the receiver has: give it now, whoever made it
   wentBack @13 :Bool;        # the receiver's disk has had more than it has now

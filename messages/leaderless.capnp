@@ -15,7 +15,7 @@ struct ReplicaAvailability {
   ability @0 :Ability;
   table @1 :UInt64;          # stands for the table of owners that it goes by: who has another one asks it nothing
   ended @2 :Bool;            # its seat is gone, though its node may live: it answers no questions either
-  answers @3 :Bool;          # a WatchOwner of the receiver's
+  isReply @3 :Bool;          # a WatchOwner of the receiver's
 
   enum Ability {
     none @0;                 # it takes no requests: it starts, catches up or stops

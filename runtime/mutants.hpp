@@ -45,7 +45,7 @@ enum class bug : unsigned char {
   lease_renewed_by_rest,
   promise_forgotten,
   promise_forgotten_at_start,
-  answered_before_commit,
+  replied_before_commit,
   // requests once
   retry_executed,
   retry_of_uncommitted_executed,
@@ -76,7 +76,7 @@ enum class bug : unsigned char {
   boot_ignored,
   unsure_votes_counted,
   // acknowledgement modes and the loss journal
-  async_answer_before_own_disk,
+  async_reply_before_durable,
   all_ignores_lagging_out,
   journal_written_after_cut,
   journal_skipped,
@@ -95,7 +95,7 @@ enum class bug : unsigned char {
   witness_told_before_disk,
   // hand-over
   handed_over_before_all,
-  answers_while_handing_over,
+  serves_during_transfer,
   transfer_asked_again,
   late_lead_now_taken,
   // priorities
@@ -124,13 +124,13 @@ enum class bug : unsigned char {
   // owners that nobody leads
   read_quorum_skipped,
   unsynced_told,
-  answered_before_majority,
+  replied_before_write_quorum,
   executed_elsewhere_forgotten,
   forgotten_executed,
   own_tail_kept,
   lost_disk_trusted,
-  earlier_answer_counts,
-  answer_before_entries,
+  stale_round_reply_counted,
+  quorum_reply_before_entries,
   entries_of_restarted_ignored,
   quorum_lease_outlives_grant,
   quorum_lease_ignored,

@@ -52,7 +52,7 @@ enum class rare : unsigned char {
   witness_misplaced,  ///< a witness's directory where a replica is wanted
   witness_sent_snapshot,
   // acknowledgement modes
-  answered_early,  ///< before a majority had it
+  replied_before_commit,  ///< before a majority had it
   in_sync_left,    ///< a follower lagged beyond the bound
   in_sync_back,    ///< and caught up
   loss_journalled,
@@ -60,7 +60,7 @@ enum class rare : unsigned char {
   loss_executed_again,  ///< by its client's retry
   loss_uncertain,       ///< a snapshot came in between
   // requests
-  retry_answered,       ///< from the session table
+  retry_deduplicated,       ///< from the session table
   retry_before_commit,  ///< from what is executed and not committed
   came_late,            ///< a request whose client has its answer
   no_op_outcome_logged,         ///< an outcome kept though nothing changed

@@ -215,12 +215,12 @@ void on_tick(active_actor* self) {
   hold_until(self, heartbeat_hold(self));
 }
 
-void on_lease_answer(active_actor* self, message::LeaseAnswer::Reader answer,
+void on_renewal_reply(active_actor* self, message::LeaseReply::Reader reply,
                      const us::sender& from) {
   auto& s = self->state;
   if (s.draining ? self->now() >= s.until : overdue(self)) return;
-  if (!s.tally || from.epoch != self->epoch() || !answer.getGranted()) return;
-  if (self->node().is_member(from.node) && s.tally->granted(answer.getRound(), from.node))
+  if (!s.tally || from.epoch != self->epoch() || !reply.getGranted()) return;
+  if (self->node().is_member(from.node) && s.tally->granted(reply.getRound(), from.node))
     hold_until(self, s.tally->held_until());
 }
 
@@ -279,7 +279,7 @@ caf::behavior active(active_actor* self) {
   dispatch_table table{{on<message::HandOverRequest>([self](auto, const us::sender& from) {
                           on_hand_over_request(self, from);
                         }),
-                        on<message::LeaseAnswer>(std::bind_front(on_lease_answer, self))}};
+                        on<message::LeaseReply>(std::bind_front(on_renewal_reply, self))}};
   auto behavior = self->serve_role(
       {.on_heartbeat = [self](node_id from, const peer_view& peer) { on_heartbeat(self, from, peer); },
        .on_tick = [self](duration) { on_tick(self); },

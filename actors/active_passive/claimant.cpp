@@ -70,16 +70,16 @@ void fence(claimant_actor* self) {
                       });
 }
 
-void on_answer(claimant_actor* self, message::LeaseAnswer::Reader answer, const us::sender& from) {
+void on_lease_reply(claimant_actor* self, message::LeaseReply::Reader reply, const us::sender& from) {
   auto& s = self->state;
   if (!s.tally || !self->node().is_member(from.node)) return;
-  if (answer.getGranted()) {
-    if (from.epoch == self->epoch() && s.tally->granted(answer.getRound(), from.node)) fence(self);
+  if (reply.getGranted()) {
+    if (from.epoch == self->epoch() && s.tally->granted(reply.getRound(), from.node)) fence(self);
     return;
   }
-  if (answer.getLeaseMicros() != 0)
+  if (reply.getLeaseMicros() != 0)
     return give_up(self, self->node().name_of(from.node) + " has a shorter lease configured");
-  if (const us::epoch promised{answer.getPromised()}; promised > self->epoch()) {
+  if (const us::epoch promised{reply.getPromised()}; promised > self->epoch()) {
     self->view().newest = std::max(self->view().newest, promised);
     give_up(self, self->node().name_of(from.node) + " has promised a newer epoch");
   }
@@ -111,7 +111,7 @@ caf::behavior claimant(claimant_actor* self) {
   self->set_epoch(newest);
   if (self->group().safety == safety::lease) s.tally = new_tally(self);
   dispatch_table table{
-      {on<message::LeaseAnswer>(std::bind_front(on_answer, self)),
+      {on<message::LeaseReply>(std::bind_front(on_lease_reply, self)),
        // The active may take a claimant for able to follow it; this one may be about to give up.
        on_frame<message::HandOver>(
            [self](const frame& f, const us::sender&) { self->leave_to_next(f); })}};

@@ -44,9 +44,9 @@ struct fence_request {
   us::epoch epoch;     ///< of the one that takes over
   std::string why;
 };
-using fence_answer = std::function<void(bool well, const std::string& why)>;
+using fence_callback = std::function<void(bool well, const std::string& why)>;
 using fence_function =
-    std::function<void(const fence_request&, caf::actor receiver, fence_answer then)>;
+    std::function<void(const fence_request&, caf::actor receiver, fence_callback then)>;
 
 /// The newest active that is known of.
 struct former_active {

@@ -26,9 +26,9 @@ void lease_granter::request(message::LeaseRequest::Reader request, const us::sen
 
 void lease_granter::judge(const question& q) {
   switch (book_.judge(q.asked, host_.now())) {
-    case rules::answer::granted: return reply(q, true);
-    case rules::answer::rejected: return reply(q, false);
-    case rules::answer::promise_first:
+    case rules::grant_decision::granted: return reply(q, true);
+    case rules::grant_decision::rejected: return reply(q, false);
+    case rules::grant_decision::promise_first:
       wanted_ = q.asked;
       waiting_ = q;
       return write();
@@ -72,15 +72,15 @@ void lease_granter::written(const kept_promise& kept, const status& how) {
 }
 
 void lease_granter::reply(const question& q, bool granted, duration lease) {
-  (void)host_.send_frame<message::LeaseAnswer>(
-      q.from, q.asked.epoch, [&](message::LeaseAnswer::Builder answer) {
-        answer.setRound(q.round);
-        answer.setGranted(granted);
-        answer.setLeaseMicros(
+  (void)host_.send_frame<message::LeaseReply>(
+      q.from, q.asked.epoch, [&](message::LeaseReply::Builder reply) {
+        reply.setRound(q.round);
+        reply.setGranted(granted);
+        reply.setLeaseMicros(
             static_cast<std::uint64_t>(std::chrono::duration_cast<microseconds>(lease).count()));
         if (granted) return;
-        answer.setPromised(book_.last().epoch.value);
-        answer.setHolder(book_.holder(host_.now()).value);
+        reply.setPromised(book_.last().epoch.value);
+        reply.setHolder(book_.holder(host_.now()).value);
       });
 }
 

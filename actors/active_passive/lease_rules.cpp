@@ -4,15 +4,15 @@
 
 namespace us::active_passive::rules {
 
-answer lease_book::judge(const promise& asked, time_point now) {
-  if (asked.epoch < promise_.epoch) return answer::rejected;
-  if (asked.epoch == promise_.epoch && asked.holder != promise_.holder) return answer::rejected;
+grant_decision lease_book::judge(const promise& asked, time_point now) {
+  if (asked.epoch < promise_.epoch) return grant_decision::rejected;
+  if (asked.epoch == promise_.epoch && asked.holder != promise_.holder) return grant_decision::rejected;
   // Another may rely on this node's grant; so may, after a start, the one it promised to last.
-  if (now < ends_ && asked.holder != granted_.holder) return answer::rejected;
-  if (asked != promise_) return answer::promise_first;
+  if (now < ends_ && asked.holder != granted_.holder) return grant_decision::rejected;
+  if (asked != promise_) return grant_decision::promise_first;
   granted_ = asked;
   ends_ = now + lease_;
-  return answer::granted;
+  return grant_decision::granted;
 }
 
 void lease_book::promised(const promise& durable) {

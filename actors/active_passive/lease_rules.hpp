@@ -33,7 +33,7 @@ struct promise {
   friend bool operator==(const promise&, const promise&) = default;
 };
 
-enum class answer : unsigned char {
+enum class grant_decision : unsigned char {
   granted,
   rejected,
   promise_first,  ///< make the promise durable, call promised(), then judge again
@@ -47,7 +47,7 @@ class lease_book {
       : promise_(kept), granted_(kept), lease_(lease), ends_(now + lease) {}
 
   /// Judges a request for that epoch by that node; granted: the grant begins now.
-  answer judge(const promise& asked, time_point now);
+  grant_decision judge(const promise& asked, time_point now);
   /// It is durable now.
   void promised(const promise& durable);
   /// The holder of that epoch no longer needs it.

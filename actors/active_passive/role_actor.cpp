@@ -165,8 +165,8 @@ void role_base::begin_ending() {
 
 caf::behavior role_base::ending_behavior() {
   receive_directly(false);
-  return {[this](const task& answer) {
-            if (view_) answer();
+  return {[this](const task& completion) {
+            if (view_) completion();
           },
           [this](const local_message& news) {
             if (news.get<dismissed>() != nullptr) return quit();

@@ -38,14 +38,14 @@ class write_quorum {
   std::string told_of(request_sequence request) const;
 
  private:
-  struct answer {
+  struct ack {
     std::uint64_t entry;
     node_id by;
-    friend bool operator==(const answer&, const answer&) = default;
+    friend bool operator==(const ack&, const ack&) = default;
   };
   struct counted {
     std::size_t needed = 0;
-    std::vector<answer> answers;
+    std::vector<ack> acks;
 
     std::size_t same(std::uint64_t entry) const;
   };

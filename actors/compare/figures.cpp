@@ -13,7 +13,7 @@ using kind = seen_request::kind;
 /// the end.
 duration longest_outage(const std::vector<seen_request>& requests) {
   struct client {
-    std::vector<duration> answers;
+    std::vector<duration> reply_times;
     duration first = duration::max();
     duration last{0};
   };
@@ -22,14 +22,14 @@ duration longest_outage(const std::vector<seen_request>& requests) {
     auto& of = clients[each.client];
     of.first = std::min(of.first, each.asked);
     of.last = std::max(of.last, each.asked);
-    if (each.answered()) of.answers.push_back(each.ended);
+    if (each.is_answered()) of.reply_times.push_back(each.ended);
   }
   duration longest{0};
   for (auto& [name, of] : clients) {
-    std::ranges::sort(of.answers);
+    std::ranges::sort(of.reply_times);
     auto before = of.first;
-    of.answers.push_back(std::max(of.last, before));
-    for (const auto at : of.answers) {
+    of.reply_times.push_back(std::max(of.last, before));
+    for (const auto at : of.reply_times) {
       longest = std::max(longest, at - before);
       before = std::max(before, at);
     }
@@ -69,10 +69,10 @@ void merge(std::vector<duration>& into, const std::vector<duration>& sorted) {
 void count_reads(const run_record& run, figures& into) {
   std::map<std::uint32_t, std::vector<const seen_request*>> kept;
   for (const auto& each : run.requests)
-    if (each.what == kind::write && each.answered() && has(run.at_end, each))
+    if (each.what == kind::write && each.is_answered() && has(run.at_end, each))
       kept[each.key].push_back(&each);
   for (const auto& each : run.requests) {
-    if (each.what != kind::read || !each.answered()) continue;
+    if (each.what != kind::read || !each.is_answered()) continue;
     ++into.reads;
     duration missed{0};
     for (const auto* write : kept[each.key])
@@ -86,7 +86,7 @@ void count_reads(const run_record& run, figures& into) {
 std::uint64_t count_conflicts(const std::vector<seen_request>& requests) {
   std::map<std::uint32_t, std::vector<const seen_request*>> writes;
   for (const auto& each : requests)
-    if (each.what == kind::write && each.answered()) writes[each.key].push_back(&each);
+    if (each.what == kind::write && each.is_answered()) writes[each.key].push_back(&each);
   std::uint64_t count = 0;
   for (const auto& [key, all] : writes)
     count += static_cast<std::uint64_t>(std::ranges::count_if(all, [&all = all](const auto* one) {
@@ -104,7 +104,7 @@ std::vector<std::size_t> lost_writes(const run_record& run) {
   std::vector<std::size_t> lost;
   for (std::size_t i = 0; i < run.requests.size(); ++i) {
     const auto& each = run.requests[i];
-    if (each.what == kind::write && each.answered() && !has(run.at_end, each)) lost.push_back(i);
+    if (each.what == kind::write && each.is_answered() && !has(run.at_end, each)) lost.push_back(i);
   }
   return lost;
 }
@@ -116,7 +116,7 @@ figures count(const run_record& run, duration bound) {
   all.outage = longest_outage(run.requests);
   const auto [from, to] = faulty_time(run.faults);
   for (const auto& each : run.requests) {
-    if (!each.answered()) continue;
+    if (!each.is_answered()) continue;
     ++all.answered;
     all.in_time += each.ended - each.asked <= bound ? 1 : 0;
     all.writes += each.what == kind::write ? 1 : 0;

@@ -38,7 +38,7 @@ struct seen_request {
   std::size_t node = 0;  ///< that was asked last, and answered if any did
   mark_set seen = {};    ///< that the record had when the request was executed
 
-  bool answered() const { return how == ending::done; }
+  bool is_answered() const { return how == ending::done; }
 };
 
 /// What a node was from one time to another: "leader", "follower", "down", ...

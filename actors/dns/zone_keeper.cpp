@@ -29,7 +29,7 @@ class zone_keeper final : public node_actor {
   void heard(message::CheckView::Reader view, const us::sender& from);
   void publish();
   void decide();
-  void answer();
+  void publish_answers();
   std::uint32_t next_serial() const;
   bool may_begin(const std::vector<tally>& votes) const;
   void tell(std::size_t backend, const tally& votes) const;
@@ -126,7 +126,7 @@ void zone_keeper::heard(message::CheckView::Reader view, const us::sender& from)
     decide();
   if (view.getSerial() > serial_) {
     serial_ = view.getSerial();
-    if (begun_) answer();
+    if (begun_) publish_answers();
   }
 }
 
@@ -169,10 +169,10 @@ void zone_keeper::decide() {
   if (std::exchange(begun_, true) && living == living_) return;
   living_ = living;
   serial_ = next_serial();
-  answer();
+  publish_answers();
 }
 
-void zone_keeper::answer() {
+void zone_keeper::publish_answers() {
   setup_.answers->set(answer_table::make(setup_.zone, living_, serial_));
   // Without the file the zone is answered all the same.
   node().ports.executor->run(lane::bulk,

@@ -27,7 +27,7 @@ namespace us::dns {
 
 struct backend_info {
   std::string name;
-  bool answered = true;  ///< it stands in the answers, as far as it goes by health
+  bool healthy = true;  ///< it stands in the answers, as far as it goes by health
   check_state own = check_state::unknown;  ///< what this node's checks say
   tally votes;
   std::string why;  ///< the result that turned the own state down
@@ -55,7 +55,7 @@ struct zone_keeper_setup {
   dns::zone zone;
   std::vector<check_target> targets;  ///< one per backend of the zone, in its order
   std::shared_ptr<us::prober> prober;
-  std::shared_ptr<current_answers> answers;
+  std::shared_ptr<answer_table_holder> answers;
   std::shared_ptr<backend_table> table;
   std::shared_ptr<void> serving;  ///< lives as long as the keeper: the responder
 };

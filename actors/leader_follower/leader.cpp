@@ -37,12 +37,12 @@ void handle_reads(leader_actor* self, message::SubmitBatch::Reader batch, const 
     const auto as_of = store.fresh.as_of();
     const auto age = as_of ? std::optional{self->now() - *as_of} : std::nullopt;
     return committing::gate(
-        self, {{}, 0, from.where(), reading::answer(self, batch, from, age, self->group_ms())});
+        self, {{}, 0, from.where(), reading::execute_reads(self, batch, from, age, self->group_ms())});
   }
   const auto last = self->log().last_index();
   const auto index = s.batch->empty() ? last : last.next();
   committing::gate(self,
-                   {index, 0, from.where(), reading::answer(self, *s.ahead, batch, from, index),
+                   {index, 0, from.where(), reading::execute_reads(self, *s.ahead, batch, from, index),
                     acknowledgement::quorum});
 }
 
@@ -50,7 +50,7 @@ void handle_reads(leader_actor* self, message::SubmitBatch::Reader batch, const 
 void lead_read_point(leader_actor* self, message::ReadPoint::Reader ask, const sender& from) {
   const auto commit = self->store().commit;
   const auto index = std::max(commit, self->state.first_own);
-  const auto answer = make_frame<message::ReadPointReply>(
+  const auto reply_frame = make_frame<message::ReadPointReply>(
       {0, {self->node().id, self->group().replica}, from.actor, self->epoch(), true},
       [&](message::ReadPointReply::Builder reply) {
         reply.setNonce(ask.getNonce());
@@ -58,8 +58,8 @@ void lead_read_point(leader_actor* self, message::ReadPoint::Reader ask, const s
         reply.setIndex(mutant(bug::read_point_unconfirmed) ? commit.value : index.value);
       },
       8);
-  if (mutant(bug::read_point_unconfirmed)) return (void)self->node().send(from.node, answer);
-  committing::gate(self, {index, 0, from.where(), {answer}, acknowledgement::quorum});
+  if (mutant(bug::read_point_unconfirmed)) return (void)self->node().send(from.node, reply_frame);
+  committing::gate(self, {index, 0, from.where(), {reply_frame}, acknowledgement::quorum});
 }
 
 void lead_requests(leader_actor* self, message::SubmitBatch::Reader batch, const sender& from) {
@@ -90,7 +90,7 @@ void change_members(leader_actor* self, asked_change asked) {
     members::wait_for_word(self, std::move(asked));
     return replication::broadcast_heartbeat(self);
   }
-  const auto answer = members::reply(self, asked, judged);
+  const auto reply_frame = members::reply(self, asked, judged);
   if (judged.verdict == change_verdict::proposes) {
     auto& batch = *self->state.batch;
     if (!batch.empty()) committing::propose(self, batch.take());  // it counts on the next index
@@ -106,9 +106,9 @@ void change_members(leader_actor* self, asked_change asked) {
     return committing::gate(self, {std::max(self->configuration().index(), self->state.first_own),
                                    0,
                                    asked.from,
-                                   {answer},
+                                   {reply_frame},
                                    acknowledgement::quorum});
-  (void)self->node().send(asked.from.node, answer);
+  (void)self->node().send(asked.from.node, reply_frame);
   if (judged.verdict == change_verdict::hands_over) handing::to_anyone(self);
 }
 
@@ -125,7 +125,7 @@ void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
       return self->retire(role::follower, self->name_of(from.node) + " has a newer epoch");
     case replication::reply_effect::advanced: break;
   }
-  quieting::note_answer(self, from.node, reply.getQuiet(), reply.getRound());
+  quieting::on_append_reply(self, from.node, reply.getQuiet(), reply.getRound());
   committing::advance(self);
   replication::pump(self);
   go_on_with_change(self);
@@ -164,7 +164,7 @@ void schedule_heartbeat(leader_actor* self) {
     surveying::look_after(self);
     sending::look_after(self, silence);
     go_on_with_change(self);
-    if (in_sync::review(self)) committing::release_answers(self);
+    if (in_sync::review(self)) committing::release_replies(self);
     marking::look_after(self);
     if (quieting::rests(self)) return;
     replication::broadcast_heartbeat(self, true);
@@ -194,7 +194,7 @@ void handle_transfer(leader_actor* self, message::TransferRequest::Reader reques
   const bool stays = to == self->node().id && lead_balancing::chooses(*self);
   if (stays) lead_balancing::stay(self);
   const auto why = stays ? std::string{} : handing::to_node(self, to, true);
-  answer_transfer(self, request.getNumber(), why, from);
+  send_transfer_reply(self, request.getNumber(), why, from);
 }
 
 std::vector<typed_handler> handlers(leader_actor* self) {
@@ -208,7 +208,7 @@ std::vector<typed_handler> handlers(leader_actor* self) {
       on<message::OpenSession>(std::bind_front(handle_open_session, self)),
       on<message::TransferRequest>(std::bind_front(handle_transfer, self)),
       on<message::SnapshotReply>(std::bind_front(sending::accept, self)),
-      answer_standing(self),  // whoever asks needs a leader that does not rest
+      recovery_state_handler(self),  // whoever asks needs a leader that does not rest
   };
   std::ranges::move(rival_handlers(self), std::back_inserter(all));
   return all;

@@ -52,7 +52,7 @@ struct leader_state {
   us::flush_state flush;
   linger_state linger;
   uncommitted_entries uncommitted;
-  answer_queue gated;
+  reply_queue gated;
 
   std::vector<transfer> transfers;
   members_watch members;

@@ -193,7 +193,7 @@ caf::behavior role_base::serve_role(dispatch_table table, role_functions functio
   // What is the seat's own goes back to it: frames for the seat come straight to its role.
   table.add(on_frame<message::WatchLeader>(
       [supervisor = start_.supervisor](const frame& f, const us::sender&) { post(supervisor, f); }));
-  table.add(answer_standing(this));
+  table.add(recovery_state_handler(this));
   table.add(transfer_rejection_handler(this));  // unless the role has taken it already
   table.add(on<message::StatusRequest>(
       [this, more = std::move(functions.on_status)](auto, const us::sender& from) {

@@ -56,11 +56,11 @@ void asking::go_on() {
   asked_at_ = self_.now();
   if (asked_.empty()) awake_ = asked_at_;
   asked_.push_back({0, take_next()});
-  execute_answered();
+  execute_completed_rounds();
   if (asked_.empty() && !others_.leases_due()) return;
   const auto number = others_.ask(every_);
   if (!asked_.empty() && asked_.back().number == 0) asked_.back().number = number;
-  execute_answered();  // a single owner needs no answer
+  execute_completed_rounds();  // a single owner needs no answer
 }
 
 /// A question serves all requests that wait. Under leases they go in portions: the loop sends the
@@ -104,11 +104,11 @@ bool asking::gathers() {
 }
 
 void asking::ask_all() {
-  all_answer_ = others_.ask(true);
+  barrier_round_ = others_.ask(true);
 }
 
 void asking::heard() {
-  execute_answered();
+  execute_completed_rounds();
   go_on();
 }
 
@@ -120,11 +120,11 @@ void asking::ask_anew_after_sleep() {
   const auto since = now - std::exchange(awake_, now);
   if (since <= 2 * duration{self_.node().timing.leader_heartbeat} || asked_.empty()) return;
   ask_all();
-  for (auto& each : asked_) each.number = all_answer_;
+  for (auto& each : asked_) each.number = barrier_round_;
 }
 
 /// The process may stand still between any two of them.
-void asking::execute_answered() {
+void asking::execute_completed_rounds() {
   for (ask_anew_after_sleep(); !asked_.empty() && over(asked_.front()); ask_anew_after_sleep()) {
     auto& requests = asked_.front().requests;
     if (requests.empty()) {
@@ -138,9 +138,9 @@ void asking::execute_answered() {
 }
 
 bool asking::over(const question& of) {
-  if (all_answer_ != 0 && others_.answered_by_all(all_answer_)) all_answer_ = 0;
-  if (all_answer_ != 0) return false;
-  return leased() || (of.number != 0 && others_.answered(of.number) + 1 >= needed_);
+  if (barrier_round_ != 0 && others_.all_replied(barrier_round_)) barrier_round_ = 0;
+  if (barrier_round_ != 0) return false;
+  return leased() || (of.number != 0 && others_.reply_count(of.number) + 1 >= needed_);
 }
 
 void asking::tick() {

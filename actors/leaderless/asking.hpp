@@ -83,7 +83,7 @@ class asking {
   void go_on();
   row take_next();
   bool gathers();
-  void execute_answered();
+  void execute_completed_rounds();
   void ask_anew_after_sleep();
   bool over(const question& of);
   bool leased() const;
@@ -101,7 +101,7 @@ class asking {
   row next_;                      ///< wait for the next question
   std::deque<question> asked_;    ///< under way, the oldest first
   time_point asked_at_{};         ///< the newest
-  std::uint64_t all_answer_ = 0;  ///< this one, before anything is executed; 0: none
+  std::uint64_t barrier_round_ = 0;  ///< this one, before anything is executed; 0: none
   std::size_t bytes_ = 0;         ///< of all that wait
   duration linger_max_ = linger_remote;
   bool collects_ = false;  ///< more requests may be in the mailbox, or in the sockets

@@ -85,7 +85,7 @@ std::vector<typed_handler> replica::more_frames() {
             else if (executes && state.getTable() == of().table)
               expect(from.node);
             tracker_.heard(state, from);
-            look_at_answers();
+            advance_quorums();
           }),
           on<message::WatchReplica>([this](auto watch, const us::sender& from) {
             tracker_.tell(from.where());
@@ -108,7 +108,7 @@ local_handlers replica::more_handlers() {
     if (change.state == member_state::suspected) lost(change.node);
     if (change.state == member_state::unknown) doubt(change.node);
     tracker_.heard(change);
-    look_at_answers();
+    advance_quorums();
   }};
 }
 
@@ -137,7 +137,7 @@ std::vector<node_id> replica::sent_by_clients() const {
 void replica::take_here(const frame& f, const us::sender& from) {
   misdirected_.asked_by(from.node);
   if (takes_requests()) {
-    const auto by = answers(f);
+    const auto by = route_of(f);
     if (by == answerer::this_one) return execute(f, from);
     if (by == answerer::this_one_with_all) return asking_every().take(f, from);
   }
@@ -161,7 +161,7 @@ void replica::take_strays() {
 
 /// This owner: opening a session, and reads that ask for no more than what it has. What their
 /// client has seen elsewhere is on a majority's disks: whoever executes requests knows it.
-replica::answerer replica::answers(const frame& f) const {
+replica::answerer replica::route_of(const frame& f) const {
   if (f.type() != capnp::typeId<message::SubmitBatch>()) return answerer::this_one;
   opened_frame opened{f};
   auto batch = opened.body<message::SubmitBatch>();
@@ -197,7 +197,7 @@ leaderless::asking& replica::asking_every() {
   return *asking_every_;
 }
 
-void replica::look_at_answers() {
+void replica::advance_quorums() {
   for (auto* each : {asking_.get(), asking_every_.get()})
     if (each != nullptr) each->heard();
 }
@@ -253,11 +253,11 @@ void replica::heard() {
   look_at_tail();
   if (tail_settled_) others().give();
   tell_of_copies();
-  look_at_answers();
+  advance_quorums();
 }
 
 void replica::disk_has_more() {
-  look_at_answers();
+  advance_quorums();
 }
 
 /// It cannot tell whether a request that is under way was executed, so that one would end unknown.

@@ -64,7 +64,7 @@ class replica final : public multi_writer::replica_base {
   void tell_of_copies();
   /// `this_one_with_all`: after it has asked every owner.
   enum class answerer : unsigned char { this_one, this_one_with_all, executor };
-  answerer answers(const frame& f) const;
+  answerer route_of(const frame& f) const;
   void look_at_tail();
   replica_tracker::ability able() const;
   void executor_changed();
@@ -72,7 +72,7 @@ class replica final : public multi_writer::replica_base {
   std::unique_ptr<leaderless::asking> make_asking(bool every);
   leaderless::asking& asking();
   leaderless::asking& asking_every();
-  void look_at_answers();
+  void advance_quorums();
 
   replica_tracker tracker_;
   misdirected_requests misdirected_;

@@ -69,7 +69,7 @@ void replica_tracker::heard(message::ReplicaAvailability::Reader state, const se
   auto* of = find(from.node);
   if (of == nullptr || of->gone) return;  // its first heartbeat may come later
   of->met = true;
-  if (state.getAnswers()) of->asked = of->anew = false;
+  if (state.getIsReply()) of->asked = of->anew = false;
   // One that stops in order has said before that it takes no requests.
   if (state.getTable() == table_) return learn(*of, state.getAbility(), state.getEnded());
   learn(*of, ability::NONE);
@@ -118,27 +118,27 @@ void replica_tracker::say_to_all(bool ended) const {
     if (each.id != self_.node().id) say({each.id, self_.key()}, ended);
 }
 
-void replica_tracker::say(const us::address& to, bool ended, bool answers) const {
+void replica_tracker::say(const us::address& to, bool ended, bool is_reply) const {
   (void)self_.send_frame<message::ReplicaAvailability>(
       to, {},
-      [this, ended, answers](message::ReplicaAvailability::Builder state) {
+      [this, ended, is_reply](message::ReplicaAvailability::Builder state) {
         state.setAbility(own_);
         state.setTable(table_);
         state.setEnded(ended);
-        state.setAnswers(answers);
+        state.setIsReply(is_reply);
       },
       8);
 }
 
 void replica_tracker::learn(replica_status& of, ability now, bool died) {
-  const bool answered = std::exchange(of.able, now) != ability::NONE;
+  const bool was_responsive = std::exchange(of.able, now) != ability::NONE;
   const auto next = choose();
   const bool same = next == executor_;
   if (!same) former_lives_ = !(died && executor_ == of.node);
   if (auto* former = find(executor_); !same && former != nullptr && former->lives)
     ask(*former, true);
   executor_ = next;
-  if (!same || answered != (now != ability::NONE)) changed_();
+  if (!same || was_responsive != (now != ability::NONE)) changed_();
 }
 
 node_id replica_tracker::choose() {

@@ -63,7 +63,7 @@ class replica_tracker {
   void leave();
 
  private:
-  void say(const us::address& to, bool ended, bool answers = false) const;
+  void say(const us::address& to, bool ended, bool is_reply = false) const;
   void say_to_all(bool ended) const;
   replica_status* find(node_id node);
 

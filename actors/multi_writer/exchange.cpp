@@ -124,7 +124,7 @@ void exchange::say() {
 bool exchange::has_news_for(const peer& to) const {
   if (!hears(to)) return false;
   return !to.known || to.asks || to.went_back || to.confirmed < changed_ || to.echoed < question_ ||
-         needs_records(to) || !to.answers.empty() || misses(to);
+         needs_records(to) || !to.pending_replies.empty() || misses(to);
 }
 
 void exchange::hear(message::ReplicaHas::Reader has, const sender& from) {
@@ -159,7 +159,7 @@ void exchange::hear(message::ReplicaHas::Reader has, const sender& from) {
   if (peer->known && !peer->had_first) peer->had_first = peer->has;
   if (has.getLacks()) peer->wanted = store_.log().last_index();
   if (group_.strict) look_at_disk(*peer, has);
-  take_answer(*peer, has);
+  handle_round_fields(*peer, has);
   compare_speed(*peer, before);
   const auto told = std::ranges::find(said_, peer->confirmed, &said::heartbeat);
   if (peer->known && told != said_.end() && store_.records().applied().covers(peer->has))
@@ -181,10 +181,10 @@ void exchange::begin_anew(peer& with, std::uint64_t run) {
   with.run = run;
   if (group_.strict) forget_early();  // it may have taken them back
   with.heartbeat = with.confirmed = with.question = 0;
-  with.echoed = with.replied = with.answered = with.served = with.number = 0;
+  with.echoed = with.replied = with.completed_round = with.served = with.number = 0;
   with.leased_until = {};
   with.counted = {};
-  with.answers.clear();
+  with.pending_replies.clear();
   with.known = false;
   with.may_have_cut = !std::exchange(with.stays, false);
   if (!with.may_have_cut)

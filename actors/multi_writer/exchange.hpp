@@ -91,10 +91,10 @@ class exchange {
   void refresh();
   /// How many have answered it or a later one while they took requests, and all that they had then
   /// is here. Those that may lack what they once had do not count.
-  std::size_t answered(std::uint64_t question) const;
+  std::size_t reply_count(std::uint64_t question) const;
   /// Whether all that were heard of late have, and all that they had then is here, but for what
   /// they may take back.
-  bool answered_by_all(std::uint64_t question) const;
+  bool all_replied(std::uint64_t question) const;
   /// Something that was executed here is not yet on as many disks as clients wait for.
   bool writing();
   /// A client waits until others have what is here: they get it at once, whoever made it.
@@ -208,20 +208,20 @@ class exchange {
     /// Of this replica's questions, the newest
     std::uint64_t echoed = 0;    ///< that it has heard,
     std::uint64_t replied = 0;   ///< that it has answered,
-    std::uint64_t answered = 0;  ///< and all that it had then is here,
+    std::uint64_t completed_round = 0;  ///< and all that it had then is here,
     std::uint64_t served = 0;    ///< and it took requests then.
     time_point leased_until{};   ///< its newest lease for this replica
     std::uint64_t number = 0;    ///< of its newest message
     bool granted = false;        ///< it gets a lease with the answer to its question
     versions::vector counted;    ///< leaderless: of `has`, what counts for a majority
     bool uncounted = false;      ///< it was told what does not count for it yet
-    struct answer {
+    struct round_reply {
       std::uint64_t question = 0;
       bool served = false;
       time_point leased_until{};
       versions::vector had;  ///< on its disk or not
     };
-    std::deque<answer> answers;  ///< of which something is not here yet
+    std::deque<round_reply> pending_replies;  ///< of which something is not here yet
     bool first = false;          ///< leaderless: it gets questions and entries at once
     log_index wanted;            ///< it waits for the log up to here
     /// When it had more of an origin than before: it gets those entries from elsewhere.
@@ -255,7 +255,7 @@ class exchange {
   void learn(peer& of, const versions::vector& more);
   void look_at_disk(peer& of, message::ReplicaHas::Reader has);
   void forget_taken_back(peer& by);
-  void take_answer(peer& from, message::ReplicaHas::Reader has);
+  void handle_round_fields(peer& from, message::ReplicaHas::Reader has);
   void settle(peer& of);
   void heed_lease(peer& of, message::ReplicaHas::Reader has);
   bool grants(const peer& to, message::ReplicaHas::Reader has);

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 /// Then nobody else has given what is offered, and who offers knows what is here.
 constexpr int offer_delay_heartbeats = 25;
 /// Of one peer, that wait for its entries.
-constexpr std::size_t answers_max = 64;
+constexpr std::size_t pending_replies_max = 64;
 constexpr std::size_t reserve_bytes = 8192;  ///< a small entry that frees some takes less
 
 }  // namespace
@@ -96,36 +96,36 @@ void exchange::refresh() {
   (void)ask(true);
 }
 
-std::size_t exchange::answered(std::uint64_t question) const {
+std::size_t exchange::reply_count(std::uint64_t question) const {
   if (mutant(bug::read_quorum_skipped)) return peers_.size();
   return static_cast<std::size_t>(std::ranges::count_if(peers_, [&](const peer& each) {
-    const auto needed = mutant(bug::earlier_answer_counts) ? 1 : question;
+    const auto needed = mutant(bug::stale_round_reply_counted) ? 1 : question;
     return each.served >= needed && each.serves && !each.went_back;
   }));
 }
 
 /// Also by one that takes no requests: it may begin before it hears the question, and it may have
 /// executed some before it was started anew.
-bool exchange::answered_by_all(std::uint64_t question) const {
+bool exchange::all_replied(std::uint64_t question) const {
   return std::ranges::all_of(peers_, [&](const peer& each) {
     const bool has_to_come = each.stays && !mutant(bug::entries_of_restarted_ignored);
     const bool lives = (hears(each) || lately(each.expected)) && !each.doubted;
-    return !lives || (has_to_come ? each.answered : each.echoed) >= question;
+    return !lives || (has_to_come ? each.completed_round : each.echoed) >= question;
   });
 }
 
 /// Its answers count once all that it had then is here.
 void exchange::settle(peer& of) {
   const auto& applied = store_.records().applied();
-  while (!of.answers.empty()) {
-    const auto& first = of.answers.front();
-    if (!applied.covers(first.had) && !mutant(bug::answer_before_entries)) return;
-    of.answered = std::max(of.answered, first.question);
+  while (!of.pending_replies.empty()) {
+    const auto& first = of.pending_replies.front();
+    if (!applied.covers(first.had) && !mutant(bug::quorum_reply_before_entries)) return;
+    of.completed_round = std::max(of.completed_round, first.question);
     if (first.served) {
       of.served = std::max(of.served, first.question);
       of.leased_until = std::max(of.leased_until, first.leased_until);
     }
-    of.answers.pop_front();
+    of.pending_replies.pop_front();
   }
 }
 
@@ -150,22 +150,22 @@ bool exchange::made_by_peer(versions::origin_id origin) const {
 }
 
 /// What is not on its disk counts, too: a request that it has seen must not be executed again.
-void exchange::take_answer(peer& from, message::ReplicaHas::Reader has) {
+void exchange::handle_round_fields(peer& from, message::ReplicaHas::Reader has) {
   auto bytes = text_of(has.getReceived());
   from.received = versions::vector::decode(bytes).value_or(versions::vector{});
   from.stays = has.getStays() || !group_.strict;
   // What it had answered before it took requests counts only now that it has said it again.
   if (!std::exchange(from.serves, has.getServes()) && from.serves) from.replied = 0;
-  const auto question = has.getHeardRun() == run_ ? has.getAnswers() : 0;
+  const auto question = has.getHeardRun() == run_ ? has.getAckedRound() : 0;
   from.echoed = std::max(from.echoed, question);
   if (from.known && question > from.replied) {
     from.replied = question;
-    if (from.answers.size() == answers_max) from.answers.pop_back();
+    if (from.pending_replies.size() == pending_replies_max) from.pending_replies.pop_back();
     const std::chrono::microseconds lease{has.getLeaseMicros()};
-    from.answers.push_back({question, from.serves, leases_.end(question, lease), from.has});
-    from.answers.back().had.merge(from.received);
+    from.pending_replies.push_back({question, from.serves, leases_.end(question, lease), from.has});
+    from.pending_replies.back().had.merge(from.received);
     settle(from);
-    if (!from.answers.empty()) tell(from);  // a client waits: not only at the next beat
+    if (!from.pending_replies.empty()) tell(from);  // a client waits: not only at the next beat
   }
   if (has.getQuestion() <= from.question) return;
   from.question = has.getQuestion();
@@ -243,14 +243,14 @@ void exchange::tell(peer& to) {
         has.setHeard(to.known ? to.heartbeat : 0);
         has.setHeardRun(to.run);
         has.setQuestion(question_);
-        has.setAnswers(to.question);
+        has.setAckedRound(to.question);
         has.setVector(data_of(vector));
         has.setWhole(whole);
         has.setBegun(store_.begun() || store_.begins_again());
         has.setFull(store_.log().full());
         has.setOffers(offers_records(to));
         has.setReceived(data_of(received));
-        has.setLacks(!to.answers.empty() || misses(to));
+        has.setLacks(!to.pending_replies.empty() || misses(to));
         has.setWentBack(to.went_back);
         has.setServes(serves_);
         has.setAsks(asks);

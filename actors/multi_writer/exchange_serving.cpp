@@ -58,7 +58,7 @@ void exchange::serve_others_later() {
 /// `before`: others_later_by ago.
 void exchange::serve_others(const under_way& before) {
   const auto open = [this](std::uint64_t question) {
-    return group_.strict && answered(question) + 1 < group_.majority();
+    return group_.strict && reply_count(question) + 1 < group_.majority();
   };
   const bool unanswered = open(before.question);
   const bool steady = group_.strict && !unanswered && newest_own_ > before.newest &&

@@ -22,14 +22,14 @@ const std::pair<request_sequence, known_requests::run>* known_requests::session:
 }
 
 bool known_requests::note(const versions::entry& applied, const request_notes& of) {
-  if (!of.answered || mutant(bug::executed_elsewhere_forgotten)) return false;
-  const auto& answered = *of.answered;
-  if (last_ == nullptr || last_->reply != answered.reply)
-    last_ = std::make_shared<const answer>(
-        answer{message::Outcome::DONE, message::Reason::NONE, {}, std::string{answered.reply}});
-  if (answered.name != 0) put_named(answered.name, {last_, applied.id, answered.mark});
+  if (!of.reply || mutant(bug::executed_elsewhere_forgotten)) return false;
+  const auto& reply = *of.reply;
+  if (last_ == nullptr || last_->reply != reply.reply)
+    last_ = std::make_shared<const cached_reply>(
+        cached_reply{message::Outcome::DONE, message::Reason::NONE, {}, std::string{reply.reply}});
+  if (reply.name != 0) put_named(reply.name, {last_, applied.id, reply.mark});
   auto& in = touch(of.session, applied.stamp);
-  advance(in, answered.first_open);
+  advance(in, reply.first_open);
   if (extend(in, of.sequence, applied.id)) return true;
   put(in, of.sequence, {last_, applied.id});
   shrink();

@@ -12,7 +12,7 @@
 /// if their answers have more than names_bytes_max. Pure: no actor, no clock.
 
 #include "actors/multi_writer/notes.hpp"
-#include "actors/replica/answer_table.hpp"
+#include "actors/replica/reply_cache.hpp"
 #include "actors/replica/by_sequence.hpp"
 
 #include <algorithm>
@@ -34,9 +34,9 @@ class known_requests {
     std::size_t names_max = 65'536;
     std::size_t names_bytes_max = 8u << 20;
   };
-  using answer = answer_table::answer;
+  using cached_reply = reply_cache::cached_reply;
   struct outcome {
-    std::shared_ptr<const answer> what;
+    std::shared_ptr<const cached_reply> what;
     versions::dot by = {};   ///< the entry that it made; none: nothing was changed
     std::uint64_t mark = 0;  ///< of a named one: tells it apart from others under its name
   };
@@ -108,7 +108,7 @@ class known_requests {
   bounds limits_;
   std::unordered_map<session_id, session> sessions_;
   std::list<session_id> by_use_;        ///< the one used longest ago first
-  std::shared_ptr<const answer> last_;  ///< from an entry: the next one is often answered alike
+  std::shared_ptr<const cached_reply> last_;  ///< from an entry: the next one is often answered alike
   std::size_t bytes_ = 0;
   std::unordered_map<std::uint64_t, outcome> named_;
   std::deque<std::uint64_t> names_;  ///< the oldest first

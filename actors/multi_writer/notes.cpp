@@ -44,13 +44,13 @@ void encode(const request_notes& what, bool named, versions::number_writer& out)
   out.number(what.sequence.value);
   out.fixed(what.type);
   out.text(what.body);
-  if (!what.answered) return;
-  const auto open = what.sequence.value - what.answered->first_open.value;
-  out.number(2 * open + (what.answered->alone ? 1 : 0));
-  out.text(what.answered->reply);
-  if (what.answered->name == 0 && !named) return;
-  out.fixed(what.answered->name);
-  out.fixed(what.answered->mark);
+  if (!what.reply) return;
+  const auto open = what.sequence.value - what.reply->first_open.value;
+  out.number(2 * open + (what.reply->alone ? 1 : 0));
+  out.text(what.reply->reply);
+  if (what.reply->name == 0 && !named) return;
+  out.fixed(what.reply->name);
+  out.fixed(what.reply->mark);
 }
 
 /// `request`: null if it is not wanted.
@@ -60,13 +60,13 @@ std::optional<request_notes> read(std::string_view notes, shortened_request* req
   if (!in.done()) {
     const auto head = in.number();
     in.insist(head / 2 <= read->sequence.value);
-    auto& answered = read->answered.emplace();
-    answered.first_open = {read->sequence.value - head / 2};
-    answered.reply = in.text();
-    answered.alone = head % 2 != 0;
+    auto& reply = read->reply.emplace();
+    reply.first_open = {read->sequence.value - head / 2};
+    reply.reply = in.text();
+    reply.alone = head % 2 != 0;
     if (!in.done()) {
-      answered.name = in.fixed();
-      answered.mark = in.fixed();
+      reply.name = in.fixed();
+      reply.mark = in.fixed();
     }
     if (!in.done() && request != nullptr) *request = {in.fixed(), in.text(), in.number()};
   }
@@ -89,12 +89,12 @@ std::string encode(const request_notes& what) {
 [[gnu::flatten]] void encode(const request_notes& what, const std::vector<versions::change>& made,
                              std::string& into) {
   into.clear();
-  const auto same = what.answered && !made.empty() ? same_at_end(what.body, made.front().value) : 0;
+  const auto same = what.reply && !made.empty() ? same_at_end(what.body, made.front().value) : 0;
   versions::number_writer out{into};
   if (same < left_out_min) {
     encode(what, false, out);
   } else {
-    encode({what.session, what.sequence, 0, {}, what.answered}, true, out);
+    encode({what.session, what.sequence, 0, {}, what.reply}, true, out);
     out.fixed(what.type);
     out.text(what.body.substr(0, what.body.size() - same));
     out.number(same);

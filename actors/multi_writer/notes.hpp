@@ -23,14 +23,14 @@ struct request_notes {
   std::uint64_t type = 0;      ///< 0: the request was too long to be noted
   std::string_view body = {};  ///< a Cap'n Proto stream message
 
-  struct answer {
+  struct reply_info {
     request_sequence first_open;  ///< the first of its session that had no outcome then
     std::string_view reply;       ///< a Cap'n Proto stream message
     bool alone = false;           ///< it is told as soon as the disk of whoever executed it has it
     std::uint64_t name = 0;       ///< its client's own for it; 0: none
     std::uint64_t mark = 0;       ///< tells requests apart that come under one name
   };
-  std::optional<answer> answered = {};
+  std::optional<reply_info> reply = {};
 };
 
 std::string encode(const request_notes& what);

@@ -42,7 +42,7 @@ void records_transfer::give(message::RecordsWanted::Reader wanted, const sender&
   std::vector<std::string> parts(1);
   at.slot = store_.copy_for_other(at.slot, parts.front());
   if (at.slot == 0) at.end = store_.next_index();
-  answer(to, wanted.getNumber(), parts, at, !goes_on);
+  send_chunk(to, wanted.getNumber(), parts, at, !goes_on);
 }
 
 void records_transfer::give_entries(const place& from, std::uint64_t number, const sender& to) {
@@ -59,11 +59,11 @@ void records_transfer::give_entries(const place& from, std::uint64_t number, con
                   parts.emplace_back(1, static_cast<char>(log_part::received_bundle));
                   parts.back() += *each.bytes;
                 }
-                answer(to, number, parts, at, false);
+                send_chunk(to, number, parts, at, false);
               });
 }
 
-void records_transfer::answer(const sender& to, std::uint64_t number,
+void records_transfer::send_chunk(const sender& to, std::uint64_t number,
                               const std::vector<std::string>& parts, const place& next, bool anew) {
   std::size_t bytes = 0;
   for (const auto& each : parts) bytes += each.size() + 16;

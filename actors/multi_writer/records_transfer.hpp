@@ -46,7 +46,7 @@ class records_transfer {
   static place read(message::RecordsPlace::Reader from);
   static void fill(message::RecordsPlace::Builder to, const place& from);
   void give_entries(const place& from, std::uint64_t number, const sender& to);
-  void answer(const sender& to, std::uint64_t number, const std::vector<std::string>& parts,
+  void send_chunk(const sender& to, std::uint64_t number, const std::vector<std::string>& parts,
               const place& next, bool anew);
   void ask();
 

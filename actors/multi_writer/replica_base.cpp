@@ -61,18 +61,18 @@ caf::behavior replica_base::make_behavior() {
        on<message::WatchLeader>(
            [this](auto, const us::sender& from) { watchers_.add(from, leading()); }),
        on<message::TransferRequest>([this](auto request, const us::sender& from) {
-         (void)send_frame<message::TransferAnswer>(
-             from.where(), {}, [&](message::TransferAnswer::Builder answer) {
-               answer.setNumber(request.getNumber());
-               answer.setWhy(name_ + " " + std::string{group_.words.not_chosen});
+         (void)send_frame<message::TransferReply>(
+             from.where(), {}, [&](message::TransferReply::Builder reply) {
+               reply.setNumber(request.getNumber());
+               reply.setWhy(name_ + " " + std::string{group_.words.not_chosen});
              });
        }),
        on<message::MembersRequest>([this](auto request, const us::sender& from) {
          (void)send_frame<message::MembersReply>(
-             from.where(), {}, [&](message::MembersReply::Builder answer) {
-               answer.setNonce(request.getNonce());
-               answer.setOutcome(message::MembersReply::Outcome::REJECTED);
-               answer.setText(name_ + " " + std::string{group_.words.not_changed});
+             from.where(), {}, [&](message::MembersReply::Builder reply) {
+               reply.setNonce(request.getNonce());
+               reply.setOutcome(message::MembersReply::Outcome::REJECTED);
+               reply.setText(name_ + " " + std::string{group_.words.not_changed});
              });
        }),
        on<message::StatusRequest>([this](auto, const us::sender& from) { report(from); })}};
@@ -113,7 +113,7 @@ void replica_base::opened(result<std::unique_ptr<multi_writer::store>> store) {
       exchange::callbacks{[this](const versions::conflict& met) { conflict(met); },
                           [this] {
                             heard();
-                            answer();
+                            send_ready_replies();
                             begin_if_possible();
                             may_end();
                           }});
@@ -164,7 +164,7 @@ void replica_base::tick() {
     measure(node(), group_, *store_, *exchange_, losing_->contested());
     if (full_ && may_copy) store_->copy_if_small();
   }
-  requests_->answer();  // some clients give up
+  requests_->send_ready_replies();  // some clients give up
   beaten();
   begin_if_possible();
   complain();
@@ -318,21 +318,21 @@ void replica_base::schedule_flush() {
   defer([this] {
     flush_scheduled_ = false;
     requests_->flush_batch();
-    requests_->answer();
+    requests_->send_ready_replies();
     wake();
   });
 }
 
 /// An open turn answers at its end, after its entries have left. So the disks work while the
 /// answers are written to the clients' sockets. A seat that ends may not see the end of its turn.
-void replica_base::answer() {
-  if (!flush_scheduled_ || phase_ == phase::ending) requests_->answer();
+void replica_base::send_ready_replies() {
+  if (!flush_scheduled_ || phase_ == phase::ending) requests_->send_ready_replies();
 }
 
 void replica_base::disks_have_more() {
   exchange_->durable();
   disk_has_more();
-  answer();
+  send_ready_replies();
   may_end();
 }
 

@@ -127,7 +127,7 @@ class replica_base : public node_actor, private inspected {
   void copy_records();
   void take_records(message::RecordsPart::Reader part, const us::sender& from);
   void schedule_flush();
-  void answer();
+  void send_ready_replies();
   void disks_have_more();
   void conflict(const versions::conflict& met);
   void report(const us::sender& to);

@@ -2,7 +2,7 @@
 
 #include "actors/multi_writer/notes.hpp"
 #include "actors/multi_writer/watched_view.hpp"
-#include "actors/replica/answers.hpp"
+#include "actors/replica/replies.hpp"
 #include "actors/replica/client_messages.hpp"
 #include "messages/flat_copy.hpp"
 #include "messages/text.hpp"
@@ -21,7 +21,7 @@ namespace {
 using standing = known_requests::standing;
 
 /// Returns the entry that a refused request makes: none.
-versions::dot reject(request_answer& reply, rejection why) {
+versions::dot reject(request_reply& reply, rejection why) {
   reply.outcome = message::Outcome::REJECTED;
   reply.reason = why.reason;
   reply.text = std::move(why.text);
@@ -151,16 +151,16 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
   store_.heard(born);
   if (!reads) store_.requests().advance(session, {batch.getFirstOpen()});
   const auto asked = batch.getRequests();
-  std::vector<request_answer> replies;
+  std::vector<request_reply> replies;
   replies.reserve(asked.size());
-  held answer{.to = from.where(),
+  held pending{.to = from.where(),
               .frames = {},
               .when = when_of(batch, group_.acknowledge),
               .until = gives_up_at(batch, bytes)};
   auto known = text_of(batch.getSeen());
   running all{batch,
               session,
-              answer.when,
+              pending.when,
               {store_, now_ms_, group_},
               versions::vector::decode(known).value_or(versions::vector{}),
               how.instead};
@@ -183,35 +183,35 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
     const auto wrote = reads ? read_one(all, request, how.up_to_date, reply)
                              : execute_one(all, request, before, reply);
     all.saw.cover(wrote);  // whoever has it has all that its handler had seen
-    const bool newer = wrote.origin != answer.wrote.origin || wrote.number > answer.wrote.number;
-    if (!wrote.none() && newer) answer.wrote = wrote;
+    const bool newer = wrote.origin != pending.wrote.origin || wrote.number > pending.wrote.number;
+    if (!wrote.none() && newer) pending.wrote = wrote;
     // Not those that were known by their name: other owners look for an entry of this request.
     const bool logged = counts && store_.requests().executed_from(session, sequence) == sequence;
     all_logged = all_logged && logged;
     reply.entry = logged ? number_of(wrote) : 0;
   }
-  answer.needs = all.needs;
+  pending.needs = all.needs;
   if (replies.empty()) return;
   std::string told;
   if (const auto some = all.saw.beyond(others_.common()); !some.empty()) some.encode(told);
   // What was asked of a majority is as new as its question.
   const auto age = !reads ? std::nullopt : how.up_to_date ? duration{0} : others_.age();
-  const auto disks = counts ? group_.disks(answer.when) : 0;
-  answer.frames =
-      encode_answers({self_.node().id, self_.key()}, from, {}, {session, {}, age, told, disks},
+  const auto disks = counts ? group_.disks(pending.when) : 0;
+  pending.frames =
+      encode_replies({self_.node().id, self_.key()}, from, {}, {session, {}, age, told, disks},
                      replies, group_.limits.frame_bytes / 4);
-  if (counts && !how.entries_only) batch_ack_level_ = std::max(batch_ack_level_, answer.when);
-  answer.counted = all_logged;
+  if (counts && !how.entries_only) batch_ack_level_ = std::max(batch_ack_level_, pending.when);
+  pending.counted = all_logged;
   if (all_logged)
-    answer.when = acknowledgement::async;  // the others tell of their disks themselves
+    pending.when = acknowledgement::async;  // the others tell of their disks themselves
   const bool of_this_disk =
-      answer.wrote.none() ? !how.up_to_date : answer.when == acknowledgement::async;
-  answer.of_majority = group_.strict && !of_this_disk;
-  hold(std::move(answer));
+      pending.wrote.none() ? !how.up_to_date : pending.when == acknowledgement::async;
+  pending.of_majority = group_.strict && !of_this_disk;
+  hold(std::move(pending));
 }
 
 versions::dot requests::execute_one(running& in, const request_reader& request, standing before,
-                                    request_answer& reply) {
+                                    request_reply& reply) {
   auto& known = store_.requests();
   if (before == standing::known) return repeat(in, *known.find(in.session, reply.sequence), reply);
   if (before == standing::forgotten)
@@ -239,12 +239,12 @@ versions::dot requests::execute_one(running& in, const request_reader& request, 
              message::Reason::UNREACHABLE,
              "another owner executed the requests after it, and its answer to this one is lost",
              {}};
-  if (!wrote.none() && notes_answer_of(request)) return wrote;
+  if (!wrote.none() && logs_reply_of(request)) return wrote;
   // What the service refused stays refused: a copy that comes late must not be executed after all.
   if (reply.outcome != message::Outcome::DONE || !repeatable(in.view, request))
     known.keep(in.session, reply.sequence,
-               {std::make_shared<const answer_table::answer>(
-                    answer_table::answer{reply.outcome, reply.reason, reply.text, reply.body}),
+               {std::make_shared<const reply_cache::cached_reply>(
+                    reply_cache::cached_reply{reply.outcome, reply.reason, reply.text, reply.body}),
                 wrote},
                store_.latest_stamp());
   return wrote;
@@ -252,7 +252,7 @@ versions::dot requests::execute_one(running& in, const request_reader& request, 
 
 /// Answers as before. What was done then may not be on the disks yet.
 versions::dot requests::repeat(running& in, const known_requests::outcome& before,
-                               request_answer& reply) const {
+                               request_reply& reply) const {
   const auto& what = *before.what;
   reply = {reply.sequence, what.outcome, what.reason, what.text, what.reply};
   in.needs = store_.latest();
@@ -260,7 +260,7 @@ versions::dot requests::repeat(running& in, const known_requests::outcome& befor
 }
 
 versions::dot requests::read_one(running& in, const request_reader& request, bool up_to_date,
-                                 request_answer& reply) {
+                                 request_reply& reply) {
   if (in.instead) return reject(reply, *in.instead);
   if (in.batch.getAfter() != 0)
     return reject(reply,
@@ -278,7 +278,7 @@ versions::dot requests::read_one(running& in, const request_reader& request, boo
 }
 
 versions::dot requests::run(running& in, const request_reader& request, bool may_write,
-                            std::uint64_t mark, request_answer& reply) {
+                            std::uint64_t mark, request_reply& reply) {
   if (held_bytes_ > group_.limits.unanswered_bytes)
     return reject(reply,
                   {message::Reason::OVERLOADED, "too many answers wait for the disk, try again"});
@@ -307,7 +307,7 @@ versions::dot requests::run(running& in, const request_reader& request, bool may
   }
   // Another replica may be asked for it. So it gets an entry even if it has changed nothing: a DEL
   // that found no record would otherwise be executed there again, after the SET that followed it.
-  const bool tell = !repeatable(view, request) && notes_answer_of(request) && may_write && !full &&
+  const bool tell = !repeatable(view, request) && logs_reply_of(request) && may_write && !full &&
                     !mutant(bug::idle_write_without_entry);
   versions::dot wrote;
   if (view.changed() || tell) {
@@ -329,7 +329,7 @@ versions::dot requests::run(running& in, const request_reader& request, bool may
 }
 
 /// Whether the entry of such a request has its answer: another replica may be asked for it.
-bool requests::notes_answer_of(const request_reader& request) const {
+bool requests::logs_reply_of(const request_reader& request) const {
   return group_.strict || request.getOnce() != 0;
 }
 
@@ -343,12 +343,12 @@ request_notes requests::notes_of(const running& in, const request_reader& reques
                      {request.getSequence()},
                      fits ? request.getType() : 0,
                      fits ? std::string_view{body_} : std::string_view{},
-                     request_notes::answer{{in.batch.getFirstOpen()},
+                     request_notes::reply_info{{in.batch.getFirstOpen()},
                                            reply,
                                            in.when == acknowledgement::async,
                                            request.getOnce(),
                                            mark}};
-  if (!notes_answer_of(request)) what.answered.reset();
+  if (!logs_reply_of(request)) what.reply.reset();
   return what;
 }
 

@@ -11,7 +11,7 @@
 
 #include "actors/multi_writer/exchange.hpp"
 #include "actors/multi_writer/notes.hpp"
-#include "actors/replica/answers.hpp"
+#include "actors/replica/replies.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <deque>
@@ -46,7 +46,7 @@ class requests {
   /// Ends the turn: what it changed is written and sent.
   void flush_batch();
   /// Sends the answers whose time has come: more is on the disks, here or elsewhere.
-  void answer();
+  void send_ready_replies();
 
  private:
   using request_reader = message::Request::Reader;
@@ -66,19 +66,19 @@ class requests {
 
   // These four fill in `reply`, and return the request's entry; none: it has none.
   versions::dot execute_one(running& in, const request_reader& request,
-                            known_requests::standing before, request_answer& reply);
+                            known_requests::standing before, request_reply& reply);
   versions::dot read_one(running& in, const request_reader& request, bool up_to_date,
-                         request_answer& reply);
+                         request_reply& reply);
   versions::dot run(running& in, const request_reader& request, bool may_write, std::uint64_t mark,
-                    request_answer& reply);
+                    request_reply& reply);
   versions::dot repeat(running& in, const known_requests::outcome& before,
-                       request_answer& reply) const;
+                       request_reply& reply) const;
 
-  bool notes_answer_of(const request_reader& request) const;
+  bool logs_reply_of(const request_reader& request) const;
   /// Views of the reply, and of body_.
   request_notes notes_of(const running& in, const request_reader& request, const std::string& reply,
                          std::uint64_t mark, std::size_t bytes_max) const;
-  void hold(held answer);
+  void hold(held pending);
   bool enough_have(const held& what) const;
   std::size_t holders(const versions::dot& wrote, log_index needs) const;
   void give_up(const held& what);

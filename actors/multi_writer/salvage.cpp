@@ -114,7 +114,7 @@ void salvage::take(const entry_bytes& bundle) {
       return;
     }
     const auto request = read_notes(each.notes);
-    if (!request || (request->answered && !request->answered->alone)) return;
+    if (!request || (request->reply && !request->reply->alone)) return;
     ++left_;
     if (last_) calls_.lost(each);
   });

@@ -189,7 +189,7 @@ void store::came_whole() {
 }
 
 void store::note(const versions::entry& applied, const request_notes* of, log_index place) {
-  if (of && requests_.note(applied, *of) && notes_answers_)
+  if (of && requests_.note(applied, *of) && logs_replies_)
     executed_.push_back({of->session, of->sequence});
   for (const auto& each : applied.changes)
     if (each.kind == versions::change_kind::clear)
@@ -270,7 +270,7 @@ void store::took(const versions::entry& theirs, log_index place) {
   const auto notes = read_notes(theirs.notes);
   note(theirs, notes ? &*notes : nullptr, place);
   // Made by a former seat here, and lost by the disk. Only with its answer it would be known.
-  if (!notes_answers_ && theirs.node == node_) requests_.forget_until(theirs.stamp);
+  if (!logs_replies_ && theirs.node == node_) requests_.forget_until(theirs.stamp);
 }
 
 }  // namespace us::multi_writer

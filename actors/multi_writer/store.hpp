@@ -165,7 +165,7 @@ class store {
   static constexpr std::size_t cells = 1024;
 
   store(std::string node, const group& of)
-      : node_(std::move(node)), limits_(of.limits), notes_answers_(of.strict) {}
+      : node_(std::move(node)), limits_(of.limits), logs_replies_(of.strict) {}
   static result<std::unique_ptr<store>> look(const ports& with, const std::string& node,
                                              const group& of);
   static std::size_t cell_of(std::string_view key) {
@@ -216,7 +216,7 @@ class store {
   versions::vector decided_;
   known_requests requests_;
   std::vector<known_requests::request_id> executed_;
-  bool notes_answers_;  ///< entries do, of all requests
+  bool logs_replies_;  ///< entries do, of all requests
   own_tail tail_;
   bool copied_ = false;
   bool begins_again_ = false;

@@ -57,7 +57,7 @@ status store::restore() {
   on_disk_until_ = log_->last_index();
   came_whole();
   // The log says of all that was executed only while it goes back to the beginning.
-  if (!notes_answers_ || !contents_.missing().empty()) requests_.forget_until(records_.latest());
+  if (!logs_replies_ || !contents_.missing().empty()) requests_.forget_until(records_.latest());
   return done{};
 }
 
@@ -132,7 +132,7 @@ result<store::read_bundle> store::apply_bundle(std::string_view bundle) {
     if (*applied == versions::verdict::applied && notes) requests_.note(next, *notes);
     if (next.node != node_) return true;
     found.own = true;
-    found.told_alone = found.told_alone || (notes && (!notes->answered || notes->answered->alone));
+    found.told_alone = found.told_alone || (notes && (!notes->reply || notes->reply->alone));
     return true;
   });
   if (!read) return read.error();
@@ -186,7 +186,7 @@ void store::copy_if_small() {
 /// Leaderless: entries that may be taken back stay in the log. What a copy has of them could not
 /// be.
 void store::forget_copied() {
-  const bool stays = !notes_answers_ || on_majority_ >= copy_.last || log_->full();
+  const bool stays = !logs_replies_ || on_majority_ >= copy_.last || log_->full();
   if (!copy_.last.none() && log_->synced_index() >= copy_.last && stays) {
     copied_before_ = copy_.first;
     copy_ = {0, {}, {}, copy_.bytes};

@@ -1,6 +1,6 @@
 #include "actors/replica/client_messages.hpp"
 
-#include "actors/replica/answers.hpp"
+#include "actors/replica/replies.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <cstddef>
@@ -24,15 +24,15 @@ frame opened_session(const address& replica, const sender& client, us::epoch epo
       8);
 }
 
-void open_session(node_actor& self, answer_table& in, message::OpenSession::Reader request,
+void open_session(node_actor& self, reply_cache& in, message::OpenSession::Reader request,
                   const sender& client) {
   (void)self.node().send(client.node, opened_session({self.node().id, self.key()}, client, {},
                                                      request.getNonce(), in.open()));
 }
 
-void answer_one(node_actor& self, const address& client, session_id session,
-                request_sequence sequence, const answer_table::answer& what) {
-  const auto all = encode_answers(
+void send_single_reply(node_actor& self, const address& client, session_id session,
+                request_sequence sequence, const reply_cache::cached_reply& what) {
+  const auto all = encode_replies(
       {self.node().id, self.key()}, {client.node, client.actor, {}}, {}, {session, {}, {}},
       {{sequence, what.outcome, what.reason, what.text, what.reply}}, what.reply.size());
   for (const auto& part : all) (void)self.node().send(client.node, part);

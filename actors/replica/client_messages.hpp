@@ -1,7 +1,7 @@
 #pragma once
 /// What the seats of all patterns say to their clients.
 
-#include "actors/replica/answer_table.hpp"
+#include "actors/replica/reply_cache.hpp"
 #include "messages/handlers.hpp"
 #include "runtime/service/acknowledgement.hpp"
 
@@ -19,12 +19,12 @@ class node_actor;
 frame opened_session(const address& replica, const sender& client, us::epoch epoch,
                      std::uint64_t nonce, session_id session);
 /// Opens a session that lives in that table, and tells its client.
-void open_session(node_actor& self, answer_table& in, message::OpenSession::Reader request,
+void open_session(node_actor& self, reply_cache& in, message::OpenSession::Reader request,
                   const sender& client);
 
 /// Answers one request of a batch.
-void answer_one(node_actor& self, const address& client, session_id session,
-                request_sequence sequence, const answer_table::answer& what);
+void send_single_reply(node_actor& self, const address& client, session_id session,
+                request_sequence sequence, const reply_cache::cached_reply& what);
 
 /// When a batch is answered: as its client says, else as usual.
 acknowledgement when_of(message::SubmitBatch::Reader batch, acknowledgement usual);

@@ -27,7 +27,7 @@ bool target_health::check_sent() {
   return missed_ == rules_->misses_max + 1 && !suspected_;
 }
 
-void target_health::check_answered(time_point now) {
+void target_health::on_check_reply(time_point now) {
   if (down()) back_since_ = now;
   missed_ = 0;
   suspected_ = false;

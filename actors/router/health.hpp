@@ -43,7 +43,7 @@ class target_health {
   // -- active
   /// True when it is down from now on.
   bool check_sent();
-  void check_answered(time_point now);
+  void on_check_reply(time_point now);
   /// True when it is down from now on.
   bool suspect();
   bool down() const { return suspected_ || missed_ > rules_->misses_max; }

@@ -17,7 +17,7 @@ class router_actor final : public node_actor {
   router_actor(caf::actor_config& config, node_ptr with, router::options how)
       : node_actor(config, std::move(with)),
         options_(std::move(how)),
-        answers_(node().ports.random->next()) {}
+        replies_(node().ports.random->next()) {}
 
   const char* name() const override { return "router"; }
 
@@ -29,7 +29,7 @@ class router_actor final : public node_actor {
     dispatch_table table{router_->handlers()};
     table.add(on<message::SubmitBatch>(std::bind_front(&router_actor::take, this)));
     table.add(on<message::OpenSession>([this](auto request, const us::sender& from) {
-      open_session(*this, answers_, request, from);
+      open_session(*this, replies_, request, from);
     }));
     table.add(on<message::WatchLeader>([this](auto, const us::sender& from) {
       tell_leader(*this, from.where(), {.leader = node().id});
@@ -54,7 +54,7 @@ class router_actor final : public node_actor {
 
   void take(message::SubmitBatch::Reader batch, const us::sender& from) {
     const session_id session{batch.getSession()};
-    answers_.advance(session, {batch.getFirstOpen()});
+    replies_.advance(session, {batch.getFirstOpen()});
     // So that its client hears the outcome within its own patience.
     const std::chrono::milliseconds timeout{batch.getTimeoutMillis() -
                                             batch.getTimeoutMillis() / 20};
@@ -64,10 +64,10 @@ class router_actor final : public node_actor {
 
   void route(const client& who, message::Request::Reader request,
              std::chrono::milliseconds timeout) {
-    const auto [fresh, known] = answers_.judge(who.session, who.sequence);
-    if (known != nullptr) answer_one(*this, who.where, who.session, who.sequence, *known);
+    const auto [fresh, known] = replies_.judge(who.session, who.sequence);
+    if (known != nullptr) send_single_reply(*this, who.where, who.session, who.sequence, *known);
     if (!fresh) return;
-    answers_.begin(who.session, who.sequence);
+    replies_.begin(who.session, who.sequence);
     early_.reset();
     const auto id = router_->submit(
         [&](message::Request::Builder to) {
@@ -76,13 +76,13 @@ class router_actor final : public node_actor {
         },
         {.key = {}, .timeout = timeout}, request.totalSize().wordCount + 16);
     if (early_)
-      answer(who, *std::exchange(early_, std::nullopt));
+      reply_to_caller(who, *std::exchange(early_, std::nullopt));
     else
       clients_.emplace(id, who);
   }
 
   void ended(request_sequence id, const outcome& o) {
-    answer_table::answer what{message::Outcome::DONE, o.reason, o.text, std::string{o.reply}};
+    reply_cache::cached_reply what{message::Outcome::DONE, o.reason, o.text, std::string{o.reply}};
     if (o.kind == outcome_kind::rejected) what.outcome = message::Outcome::REJECTED;
     if (o.kind == outcome_kind::unknown) what.outcome = message::Outcome::UNKNOWN;
     auto at = clients_.find(id);
@@ -92,19 +92,19 @@ class router_actor final : public node_actor {
     }
     const auto who = at->second;
     clients_.erase(at);
-    answer(who, what);
+    reply_to_caller(who, what);
   }
 
-  void answer(const client& who, const answer_table::answer& what) {
-    answers_.end(who.session, who.sequence, what);
-    answer_one(*this, who.where, who.session, who.sequence, what);
+  void reply_to_caller(const client& who, const reply_cache::cached_reply& what) {
+    replies_.end(who.session, who.sequence, what);
+    send_single_reply(*this, who.where, who.session, who.sequence, what);
   }
 
   router::options options_;
-  answer_table answers_;
+  reply_cache replies_;
   std::shared_ptr<router> router_;
   std::unordered_map<request_sequence, client> clients_;
-  std::optional<answer_table::answer> early_;
+  std::optional<reply_cache::cached_reply> early_;
 };
 
 }  // namespace

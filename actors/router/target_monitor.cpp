@@ -43,7 +43,7 @@ void target_monitor::on_session_opened(message::SessionOpened::Reader reply, nod
   peer.nonce = 0;
   peer.check_at_open = peer.check;
   peer.draining = false;
-  peer.health.check_answered(channel_.now());
+  peer.health.on_check_reply(channel_.now());
   // Checks that a target missed before its first session do not cause a slow start.
   if (!std::exchange(peer.known, true)) peer.health = target_health{rules_};
   log(peer, "target_up");
@@ -55,7 +55,7 @@ void target_monitor::on_health_reply(message::HealthReply::Reader reply, node_id
   if (!index) return;
   auto& peer = targets_[*index];
   if (peer.check - reply.getNonce() >= health_check_window) return;
-  peer.health.check_answered(channel_.now());
+  peer.health.on_check_reply(channel_.now());
   peer.draining = reply.getDraining();
   // A check from before the current session says nothing about the current session.
   if (reply.getSessionKnown() || reply.getNonce() <= peer.check_at_open) return;

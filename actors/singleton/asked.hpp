@@ -40,7 +40,7 @@ class asked {
   }
   /// Done. `fill` gets Reply::Builder. No effect when it was answered before.
   template <class Reply, class Fill>
-  void answer(Fill&& fill) const {
+  void reply(Fill&& fill) const {
     capnp::MallocMessageBuilder reply;
     fill(reply.initRoot<Reply>());
     settle({.reply = to_bytes(reply)});

@@ -27,7 +27,7 @@ verdict unknown(std::string text) {
   return {message::SingletonOutcome::UNKNOWN, message::Reason::FAILED, std::move(text), {}};
 }
 
-void tell(const host::answer_to& to, const status& how) {
+void tell(const host::completion& to, const status& how) {
   if (to.receiver) post(to.receiver, task{[then = to.then, how] { then(how); }});
 }
 
@@ -69,7 +69,7 @@ void host::watch(caf::actor watcher, vip_manager::watch_function f) {
 
 // -- life
 
-void host::assume(std::shared_ptr<us::tenure> with, answer_to then) {
+void host::assume(std::shared_ptr<us::tenure> with, completion then) {
   if (!with->holds(now())) return tell(then, failure{errc::io_failed, "its time is over already"});
   if (instance_) {
     next_.emplace(std::move(with), std::move(then));
@@ -125,7 +125,7 @@ void host::end_instance(bool at_once) {
   });
 }
 
-void host::release(bool at_once, answer_to then) {
+void host::release(bool at_once, completion then) {
   if (next_) tell(std::exchange(next_, std::nullopt)->second, failure{errc::io_failed, "released"});
   if (!instance_) {
     if (tenure_) tenure_->end();

@@ -30,9 +30,9 @@ namespace us::singletons {
 class host final : public node_actor {
  public:
   /// Ends an order, in the context of who gave it.
-  struct answer_to {
+  struct completion {
     caf::actor receiver;
-    vip_manager::answer then;
+    vip_manager::status_callback then;
   };
 
   host(caf::actor_config& config, node_ptr node, singleton of, singleton_config how);
@@ -44,9 +44,9 @@ class host final : public node_actor {
   void watch(caf::actor watcher, vip_manager::watch_function f);
   void begin_term(const active_passive::term_start& term) { term_ = term; }
   /// Starts the instance, once the one before it is down.
-  void assume(std::shared_ptr<us::tenure> with, answer_to then);
+  void assume(std::shared_ptr<us::tenure> with, completion then);
   /// Ends the instance. `at_once`: kills it.
-  void release(bool at_once, answer_to then);
+  void release(bool at_once, completion then);
 
  protected:
   caf::behavior make_behavior() override;
@@ -104,8 +104,8 @@ class host final : public node_actor {
   std::uint64_t tickets_ = 0;
   std::uint64_t generation_ = 0;  ///< tells timers of former instances and terms
 
-  std::vector<answer_to> releases_;  ///< to be answered once it is down
-  std::optional<std::pair<std::shared_ptr<us::tenure>, answer_to>> next_;  ///< to start then
+  std::vector<completion> releases_;  ///< to be answered once it is down
+  std::optional<std::pair<std::shared_ptr<us::tenure>, completion>> next_;  ///< to start then
 
   supervision::restart_window window_;
   supervision::failure_streak streak_;

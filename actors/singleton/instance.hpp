@@ -67,9 +67,9 @@ struct request_handler {
 
 /// Answered at once: f(Request::Reader, Reply::Builder).
 template <class Request, class Reply, class F>
-request_handler answers(F f) {
+request_handler on_request(F f) {
   return {capnp::Schema::from<Request>(), [f = std::move(f)](const asked& request) {
-            request.answer<Reply>(
+            request.reply<Reply>(
                 [&](typename Reply::Builder reply) { f(request.read<Request>(), reply); });
           }};
 }

@@ -19,9 +19,9 @@ void instance_adapter::watch(caf::actor watcher, watch_function f) {
   order([watcher = std::move(watcher), f = std::move(f)](host& h) { h.watch(watcher, f); });
 }
 
-void instance_adapter::assume(time_point until, caf::actor receiver, answer then) {
+void instance_adapter::assume(time_point until, caf::actor receiver, status_callback then) {
   tenure_ = std::make_shared<tenure>(until);
-  order([with = tenure_, to = host::answer_to{std::move(receiver), std::move(then)}](host& h) {
+  order([with = tenure_, to = host::completion{std::move(receiver), std::move(then)}](host& h) {
     h.assume(with, to);
   });
 }
@@ -31,14 +31,14 @@ void instance_adapter::hold_until(time_point until) {
 }
 
 /// Nobody waits for the answer: whoever held it is gone.
-void instance_adapter::release(caf::actor receiver, answer then) {
+void instance_adapter::release(caf::actor receiver, status_callback then) {
   const bool at_once = !receiver;
-  order([at_once, to = host::answer_to{std::move(receiver), std::move(then)}](host& h) {
+  order([at_once, to = host::completion{std::move(receiver), std::move(then)}](host& h) {
     h.release(at_once, to);
   });
 }
 
-void instance_adapter::probe(duration, caf::actor receiver, probe_answer then) {
+void instance_adapter::probe(duration, caf::actor receiver, probe_callback then) {
   post(receiver, task{[then = std::move(then)] { then({}); }});
 }
 

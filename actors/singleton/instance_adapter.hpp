@@ -18,11 +18,11 @@ class instance_adapter final : public vip_manager {
   void begin_term(const active_passive::term_start& term);
 
   void watch(caf::actor watcher, watch_function f) override;
-  void assume(time_point until, caf::actor receiver, answer then) override;
+  void assume(time_point until, caf::actor receiver, status_callback then) override;
   void hold_until(time_point until) override;
-  void release(caf::actor receiver, answer then) override;
+  void release(caf::actor receiver, status_callback then) override;
   void announce() override {}
-  void probe(duration wait, caf::actor receiver, probe_answer then) override;
+  void probe(duration wait, caf::actor receiver, probe_callback then) override;
 
   const std::vector<ip_prefix>& addresses() const override { return none_; }
   hardware_address hardware() const override { return {}; }

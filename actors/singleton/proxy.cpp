@@ -20,7 +20,7 @@ using message::Outcome;
 using message::Reason;
 using std::chrono::milliseconds;
 
-answer_table::answer ended_as(Outcome outcome, Reason reason, std::string text) {
+reply_cache::cached_reply ended_as(Outcome outcome, Reason reason, std::string text) {
   return {outcome, reason, std::move(text), {}};
 }
 
@@ -38,7 +38,7 @@ class proxy final : public node_actor {
       : node_actor(config, std::move(node)),
         how_(std::move(how)),
         origin_(this->node().ports.random->next() | 1),
-        answers_(this->node().ports.random->next()),
+        replies_(this->node().ports.random->next()),
         live_(how_.heartbeat * how_.missed_max),
         book_({.requests_max = how_.requests_max,
                .retry = how_.heartbeat,
@@ -59,14 +59,14 @@ class proxy final : public node_actor {
     look_at_time();
     return serve(
         dispatch_table{{on<message::OpenSession>([this](auto request, const us::sender& from) {
-                          open_session(*this, answers_, request, from);
+                          open_session(*this, replies_, request, from);
                         }),
                         on_frame<message::SubmitBatch>(std::bind_front(&proxy::take, this)),
                         on<message::WatchLeader>([this](auto, const us::sender& from) {
                           tell_leader(*this, from.where(), {.leader = node().id});
                         }),
                         on<message::SingletonAt>(std::bind_front(&proxy::hear, this)),
-                        on<message::SingletonReply>(std::bind_front(&proxy::answered, this))}});
+                        on<message::SingletonReply>(std::bind_front(&proxy::handle_reply, this))}});
   }
 
  private:
@@ -85,7 +85,7 @@ class proxy final : public node_actor {
     opened_frame opened{f};
     const auto batch = opened.body<message::SubmitBatch>();
     const session_id session{batch.getSession()};
-    answers_.advance(session, {batch.getFirstOpen()});
+    replies_.advance(session, {batch.getFirstOpen()});
     // So that the client hears the outcome within its own patience.
     const milliseconds timeout{batch.getTimeoutMillis() - batch.getTimeoutMillis() / 20};
     const auto requests = batch.getRequests();
@@ -94,14 +94,14 @@ class proxy final : public node_actor {
   }
 
   void take_one(client who, time_point deadline) {
-    const auto [fresh, known] = answers_.judge(who.session, who.sequence);
-    if (known != nullptr) answer_one(*this, who.where, who.session, who.sequence, *known);
+    const auto [fresh, known] = replies_.judge(who.session, who.sequence);
+    if (known != nullptr) send_single_reply(*this, who.where, who.session, who.sequence, *known);
     if (!fresh) return;
-    answers_.begin(who.session, who.sequence);
+    replies_.begin(who.session, who.sequence);
     if (stopping())
-      return answer(who, ended_as(Outcome::REJECTED, Reason::STOPPING, "this node stops"));
+      return reply_to_caller(who, ended_as(Outcome::REJECTED, Reason::STOPPING, "this node stops"));
     if (book_.full())
-      return answer(who, ended_as(Outcome::REJECTED, Reason::OVERLOADED,
+      return reply_to_caller(who, ended_as(Outcome::REJECTED, Reason::OVERLOADED,
                                   "too many requests wait for an outcome"));
     const auto sequence = next_;
     next_ = next_.next();
@@ -149,10 +149,10 @@ class proxy final : public node_actor {
         if (at.getInstance() != before.instance || !at.getLive()) send_to(sequence, before);
   }
 
-  void answered(message::SingletonReply::Reader reply, const us::sender& from) {
+  void handle_reply(message::SingletonReply::Reader reply, const us::sender& from) {
     if (reply.getOrigin() != origin_ || !node().is_member(from.node)) return;
     const request_sequence sequence{reply.getSequence()};
-    switch (book_.answered(sequence, reply.getInstance(), reply.getOutcome())) {
+    switch (book_.on_reply(sequence, reply.getInstance(), reply.getOutcome())) {
       case request_book::meaning::none: return;
       case request_book::meaning::again: live_.lost(reply.getInstance()); return send_waiting();
       case request_book::meaning::final: break;
@@ -178,7 +178,7 @@ class proxy final : public node_actor {
     after(how_.heartbeat / 2, [this] { look_at_time(); });
   }
 
-  void finish(request_sequence sequence, answer_table::answer what) {
+  void finish(request_sequence sequence, reply_cache::cached_reply what) {
     book_.end(sequence);
     const auto who = clients_.extract(sequence);
     if (what.outcome == Outcome::UNKNOWN)
@@ -187,12 +187,12 @@ class proxy final : public node_actor {
           ->make_counter("understudy_singleton_unknown_total", "Requests of unknown outcome",
                          {{"singleton", how_.name}})
           .add();
-    answer(who.mapped(), std::move(what));
+    reply_to_caller(who.mapped(), std::move(what));
   }
 
-  void answer(const client& who, answer_table::answer what) {
-    answer_one(*this, who.where, who.session, who.sequence, what);
-    answers_.end(who.session, who.sequence, std::move(what));
+  void reply_to_caller(const client& who, reply_cache::cached_reply what) {
+    send_single_reply(*this, who.where, who.session, who.sequence, what);
+    replies_.end(who.session, who.sequence, std::move(what));
   }
 
   void stop() {
@@ -205,7 +205,7 @@ class proxy final : public node_actor {
 
   singleton_config how_;
   std::uint64_t origin_;
-  answer_table answers_;
+  reply_cache replies_;
   live_view live_;
   request_book book_;
   request_sequence next_{1};

@@ -63,7 +63,7 @@ void request_book::sent(request_sequence sequence, const target& to, time_point 
   ++r.attempts;
 }
 
-request_book::meaning request_book::answered(request_sequence sequence, std::uint64_t instance,
+request_book::meaning request_book::on_reply(request_sequence sequence, std::uint64_t instance,
                                              message::SingletonOutcome how) {
   const auto at = open_.find(sequence);
   if (at == open_.end()) return meaning::none;

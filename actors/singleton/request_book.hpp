@@ -87,7 +87,7 @@ class request_book {
   void sent(request_sequence sequence, const target& to, time_point now);
   /// Of one that was sent.
   const target& whereto(request_sequence sequence) const { return *open_.at(sequence).to; }
-  meaning answered(request_sequence sequence, std::uint64_t instance,
+  meaning on_reply(request_sequence sequence, std::uint64_t instance,
                    message::SingletonOutcome how);
   /// `newest`: the newest instance known of.
   due look(time_point now, const target& newest);

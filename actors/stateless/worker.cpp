@@ -50,7 +50,7 @@ stateless_worker::stateless_worker(caf::actor_config& config, node_ptr node, ser
     : node_actor(config, std::move(node)),
       service_(std::move(of)),
       frame_bytes_(frame_bytes),
-      answers_(this->node().ports.random->next()) {
+      replies_(this->node().ports.random->next()) {
   when_stopped([this] { drain(); });
 }
 
@@ -69,7 +69,7 @@ caf::behavior stateless_worker::make_behavior() {
       {on<message::SubmitBatch>(std::bind_front(&stateless_worker::execute, this)),
        on<message::HealthCheck>(std::bind_front(&stateless_worker::check, this)),
        on<message::OpenSession>([this](auto request, const us::sender& from) {
-         if (!stopping()) open_session(*this, answers_, request, from);
+         if (!stopping()) open_session(*this, replies_, request, from);
        }),
        on<message::WatchLeader>([this](auto, const us::sender& from) {
          if (from.node == node().id) tell_leader(*this, from.where(), {.leader = node().id});
@@ -83,8 +83,8 @@ caf::behavior stateless_worker::make_behavior() {
 
 void stateless_worker::execute(message::SubmitBatch::Reader batch, const us::sender& from) {
   const session_id session{batch.getSession()};
-  answers_.advance(session, {batch.getFirstOpen()});
-  std::vector<request_answer> all;
+  replies_.advance(session, {batch.getFirstOpen()});
+  std::vector<request_reply> all;
   all.reserve(batch.getRequests().size());
   for (auto request : batch.getRequests())
     if (auto what = execute_one(session, request))
@@ -95,24 +95,24 @@ void stateless_worker::execute(message::SubmitBatch::Reader batch, const us::sen
                      std::move(what->reply)});
   if (all.empty()) return;
   for (const auto& part :
-       encode_answers({node().id, key()}, from, {}, {session, {}, {}}, all, frame_bytes_ / 4))
+       encode_replies({node().id, key()}, from, {}, {session, {}, {}}, all, frame_bytes_ / 4))
     (void)node().send(from.node, part);
 }
 
-std::optional<answer_table::answer> stateless_worker::execute_one(session_id session,
+std::optional<reply_cache::cached_reply> stateless_worker::execute_one(session_id session,
                                                                 message::Request::Reader request) {
   const request_sequence sequence{request.getSequence()};
-  const auto [fresh, known] = answers_.judge(session, sequence);
+  const auto [fresh, known] = replies_.judge(session, sequence);
   if (known != nullptr) return *known;
   if (!fresh) return std::nullopt;
   auto what = stopped_ ? rejected_reply(message::Reason::STOPPING, "this node stops") : run(request);
   // What was refused stays refused too: a copy that comes late must not be executed after all.
   const auto* type = service_.find(request.getType());
-  if (type != nullptr && !type->idempotent) answers_.end(session, sequence, what);
+  if (type != nullptr && !type->idempotent) replies_.end(session, sequence, what);
   return what;
 }
 
-answer_table::answer stateless_worker::run(message::Request::Reader request) {
+reply_cache::cached_reply stateless_worker::run(message::Request::Reader request) {
   no_records none{node().date_ms()};
   auto ended = us::execute(service_, request, none, *node().ports.busy_heartbeat, frame_bytes_ / 8 * 5);
   if (ended.error) return rejected_reply(ended.error->reason, std::move(ended.error->text));
@@ -126,7 +126,7 @@ void stateless_worker::check(message::HealthCheck::Reader check, const us::sende
       from.where(), {},
       [&](message::HealthReply::Builder reply) {
         reply.setNonce(check.getNonce());
-        reply.setSessionKnown(answers_.knows({check.getSession()}));
+        reply.setSessionKnown(replies_.knows({check.getSession()}));
         reply.setDraining(stopping());
       },
       8);

@@ -12,8 +12,8 @@
 /// each has noted it (so nothing of theirs is on its way any more) or drain_max has passed, then
 /// refuses what is left in its mailbox as stopping, and ends.
 
-#include "actors/replica/answer_table.hpp"
-#include "actors/replica/answers.hpp"
+#include "actors/replica/reply_cache.hpp"
+#include "actors/replica/replies.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/service/service.hpp"
 
@@ -46,9 +46,9 @@ class stateless_worker final : public node_actor {
  private:
   void execute(message::SubmitBatch::Reader batch, const us::sender& from);
   /// nullopt: it gets no answer.
-  std::optional<answer_table::answer> execute_one(session_id session,
+  std::optional<reply_cache::cached_reply> execute_one(session_id session,
                                                   message::Request::Reader request);
-  answer_table::answer run(message::Request::Reader request);
+  reply_cache::cached_reply run(message::Request::Reader request);
   void check(message::HealthCheck::Reader check, const us::sender& from);
   void report(const us::sender& to);
 
@@ -57,7 +57,7 @@ class stateless_worker final : public node_actor {
 
   service service_;
   std::size_t frame_bytes_;
-  answer_table answers_;
+  reply_cache replies_;
   std::map<us::address, time_point> routers_;  ///< last heard
   std::set<us::address> to_note_;              ///< while draining
   bool stopped_ = false;

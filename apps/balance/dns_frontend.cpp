@@ -37,7 +37,7 @@ struct responders {
 us::result<caf::actor> start(const shared_ptr& app, caf::actor_system& system,
                              const us::node_ptr& node, const us::endpoint& where) {
   const auto& settings = app->settings;
-  const auto answers = std::make_shared<us::dns::current_answers>();
+  const auto answers = std::make_shared<us::dns::answer_table_holder>();
   const us::dns_udp_options udp_options{settings.responses_per_second, node->ports.random->next()};
   auto udp = us::dns_udp::open(where, udp_options, answers, node->metrics);
   if (!udp) return udp.error();
@@ -60,7 +60,7 @@ void add_status(const shared_ptr& app, const us::node_context& node,
   for (unsigned i = 0; i < list.size(); ++i) {
     const auto& each = backends[i];
     list[i].setName(each.name);
-    list[i].setState(each.answered ? "up" : "down");
+    list[i].setState(each.healthy ? "up" : "down");
     list[i].setOwn(to_string(each.own));
     list[i].setVotesUp(static_cast<std::uint32_t>(each.votes.up));
     list[i].setVotesDown(static_cast<std::uint32_t>(each.votes.down));

@@ -2,7 +2,7 @@
 
 #include "actors/active_passive/roles.hpp"
 #include "actors/app/vip_setup.hpp"
-#include "actors/app/admin/admin_answers.hpp"
+#include "actors/app/admin/admin_responses.hpp"
 #include "actors/app/commands/node_call.hpp"
 #include "actors/client/service_client.hpp"
 #include "apps/guard/guardian.hpp"
@@ -78,7 +78,7 @@ caf::actor guard_node::start() {
   api_ = std::make_unique<us::admin_api>(node(), std::vector{us::service{group_name}});
   if (admin_)
     admin_->serve([this](us::http_request request, const us::http_reply& reply) {
-      answer(std::move(request), reply);
+      handle_http(std::move(request), reply);
     });
   return root;
 }
@@ -92,8 +92,8 @@ void guard_node::stop() {
   if (live_) live_->stop();
 }
 
-void guard_node::answer(us::http_request request, const us::http_reply& reply) const {
-  if (request.method != "POST") return api_->answer(std::move(request), reply);
+void guard_node::handle_http(us::http_request request, const us::http_reply& reply) const {
+  if (request.method != "POST") return api_->handle(std::move(request), reply);
   const auto rejection = us::why_misdirected(*node(), request);
   reply.give(rejection ? *rejection : change(request.path));
 }

@@ -41,7 +41,7 @@ class guard_node {
   us::status prepare(us::log_style style);
   us::status open_network();
   us::status open_vip_manager();
-  void answer(us::http_request request, const us::http_reply& reply) const;
+  void handle_http(us::http_request request, const us::http_reply& reply) const;
   /// `path`: POST.
   us::http_response change(const std::string& path) const;
 

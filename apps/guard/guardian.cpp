@@ -114,7 +114,7 @@ us::active_passive::fence_function make_fence(const us::node_ptr& node, const co
   if (settings.hooks.fence.empty()) return {};
   return [node, settings, hooks = std::move(hooks)](
              const us::active_passive::fence_request& request, caf::actor receiver,
-             us::active_passive::fence_answer then) {
+             us::active_passive::fence_callback then) {
     auto words = settings.hooks.fence;
     words.push_back(request.victim);
     auto line = hook_line(*node, settings, std::move(words), "fence", request.epoch, request.why);

@@ -25,11 +25,11 @@ constexpr std::chrono::milliseconds ask_again{50};
 
 us::result<std::string> status_of(const config& settings, const us::node_config& node) {
   if (node.admin.port == 0) return us::failure{us::errc::not_found, "it has no admin address"};
-  auto answer = us::call_node(settings.cluster, node, {"GET", "/api/v1/status", ""}, admin_timeout);
-  if (!answer) return answer.error();
-  if (answer->status != 200)
-    return us::failure{us::errc::unreachable, "it answers " + answer->body};
-  return answer->body;
+  auto response = us::call_node(settings.cluster, node, {"GET", "/api/v1/status", ""}, admin_timeout);
+  if (!response) return response.error();
+  if (response->status != 200)
+    return us::failure{us::errc::unreachable, "it answers " + response->body};
+  return response->body;
 }
 
 /// What a group is on the node that says so.
@@ -44,9 +44,9 @@ us::result<std::vector<group_row>> groups_in(const us::node_config& node, const 
   auto status = memory.initRoot<us::message::NodeStatus>();
   if (auto read = us::from_json(body, status, us::unknown_members::skip); !read)
     return read.error();
-  const std::string answers = status.asReader().getNode();
-  if (answers != node.name)
-    return us::failure{us::errc::unreachable, "node " + answers + " answers at its address"};
+  const std::string responder = status.asReader().getNode();
+  if (responder != node.name)
+    return us::failure{us::errc::unreachable, "node " + responder + " answers at its address"};
   std::vector<group_row> rows;
   for (auto group : status.asReader().getServices())
     rows.push_back({group.getRole().cStr(), group.getEpoch(), group.getLeader().cStr()});
@@ -131,9 +131,9 @@ int ask(const config& settings, const std::string& name, const std::string& path
   if (node->admin.port == 0)
     return us::usage_error(settings.cluster.file + ": node " + name +
                            " has no admin address, so it cannot be asked for anything");
-  auto answer = us::call_node(settings.cluster, *node, {"POST", path, "{}"}, admin_timeout);
-  if (answer && answer->status == 202) return exit_ok;
-  return us::failed(name + ": " + (answer ? answer->body : answer.error().text));
+  auto response = us::call_node(settings.cluster, *node, {"POST", path, "{}"}, admin_timeout);
+  if (response && response->status == 202) return exit_ok;
+  return us::failed(name + ": " + (response ? response->body : response.error().text));
 }
 
 int tell_checked(const config& settings) {

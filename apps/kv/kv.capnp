@@ -19,7 +19,7 @@ struct Watched {
   mark @1 :Int64;            # what WATCH answered for it
 }
 
-struct Answer {              # what a Redis server would reply; it is logged with the change, so it is small
+struct Reply {              # what a Redis server would reply; it is logged with the change, so it is small
   union {
     nil @0 :Void;
     ok @1 :Void;             # +OK
@@ -27,7 +27,7 @@ struct Answer {              # what a Redis server would reply; it is logged wit
     error @3 :Text;          # without the leading '-'
     integer @4 :Int64;
     bulk @5 :Data;
-    array @6 :List(Answer);
+    array @6 :List(Reply);
     double @7 :Float64;
     nilArray @8 :Void;       # of a transaction: a watched key was changed, nothing was executed
   }

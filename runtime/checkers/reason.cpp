@@ -63,9 +63,9 @@ std::vector<std::size_t> seen_until(const history& h, const std::vector<std::siz
   std::vector<std::size_t> seen;
   for (const auto index : subset) {
     const auto& o = h[index];
-    const bool answered = o.ended < until;
+    const bool completed = o.ended < until;
     const bool changes = o.f != "read" && o.f != "get" && o.outcome != operation_outcome::failed;
-    if (o.begun < until && (answered || changes)) seen.push_back(index);
+    if (o.begun < until && (completed || changes)) seen.push_back(index);
   }
   return seen;
 }

@@ -21,7 +21,7 @@ std::string address_record(const std::string& name, std::uint32_t ttl, const std
 
 }  // namespace
 
-const answer_table::answers* answer_table::name::find(record_type type) const {
+const answer_table::answer_set* answer_table::name::find(record_type type) const {
   for (const auto& each : types)
     if (each.type == type) return &each;
   return nullptr;
@@ -147,7 +147,7 @@ void table_maker::add_addresses(const std::string& service, const group& members
   if (std::none_of(members.begin(), members.end(), is_of_type)) return;
   auto found = choose(members);
   std::erase_if(found.members, [&](std::size_t i) { return !is_of_type(i); });
-  answer_table::answers made{type, found.failing, {}};
+  answer_table::answer_set made{type, found.failing, {}};
   std::vector<std::uint16_t> weights;
   for (auto i : found.members) weights.push_back(zone_.backends[i].weight);
   for (const auto& order : rotations(weights, zone_.answers_max)) {
@@ -162,7 +162,7 @@ void table_maker::add_addresses(const std::string& service, const group& members
 
 void table_maker::add_srv(const std::string& name, const group& members) {
   const auto found = choose(members);
-  answer_table::answers made{record_type::srv, found.failing, {}};
+  answer_table::answer_set made{record_type::srv, found.failing, {}};
   std::vector<std::uint16_t> weights;
   for (auto i : found.members) weights.push_back(zone_.backends[i].weight);
   for (const auto& order : rotations(weights, zone_.answers_max)) {

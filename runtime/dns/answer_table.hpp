@@ -29,15 +29,15 @@ enum class record_type : std::uint16_t {
 class answer_table {
  public:
   /// The answers to one type of question for a name: one after another, in rotation.
-  struct answers {
+  struct answer_set {
     record_type type;
     bool failing = false;  ///< SERVFAIL: all are down
     std::vector<encoded> orders;
   };
   struct name {
-    std::vector<answers> types;
+    std::vector<answer_set> types;
 
-    const answers* find(record_type type) const;
+    const answer_set* find(record_type type) const;
   };
 
   /// `living[i]` belongs to z.backends[i]. `serial` is that of the SOA record.
@@ -69,7 +69,7 @@ class answer_table {
 };
 
 /// Where the current table is found. Thread-safe; empty before the first table.
-class current_answers {
+class answer_table_holder {
  public:
   std::shared_ptr<const answer_table> get() const { return table_.load(); }
   void set(std::shared_ptr<const answer_table> next) { table_.store(std::move(next)); }

@@ -163,18 +163,18 @@ response respond(const answer_table* table, packet_bytes packet, transport via, 
   if (auto read = read_query(packet, q); read != verdict::good)
     return header_alone(read, packet, into);
   const auto what = look_up(table, q, rotation);
-  writer answer{packet, into};
-  answer.question(q);
-  return answer.end(q, what.code, what.records, limit_of(q, via, into.size()), what.authoritative);
+  writer writer{packet, into};
+  writer.question(q);
+  return writer.end(q, what.code, what.records, limit_of(q, via, into.size()), what.authoritative);
 }
 
 response respond_truncated(packet_bytes packet, std::span<std::uint8_t> into) {
   query q;
   if (read_query(packet, q) != verdict::good) return {};
-  writer answer{packet, into};
-  answer.question(q);
+  writer writer{packet, into};
+  writer.question(q);
   static const encoded never_fits;
-  return answer.end(q, rcode::no_error, &never_fits, 0, true);
+  return writer.end(q, rcode::no_error, &never_fits, 0, true);
 }
 
 }  // namespace us::dns

@@ -68,14 +68,14 @@ struct job_queue {
 };
 
 /// What the job has is given back to the caller's thread, which may own the last of it.
-void answer(queued_job done) {
+void post_completion(queued_job done) {
   done.job = nullptr;
   if (done.receiver) post(done.receiver, std::move(done.then));
 }
 
-void run_and_answer(queued_job next) {
+void run_and_complete(queued_job next) {
   next.job();
-  answer(std::move(next));
+  post_completion(std::move(next));
 }
 
 /// In a thread of its own, which is idle only while it works: a process that is killed lives on,
@@ -117,7 +117,7 @@ void work_off(const std::shared_ptr<job_queue>& queue, lane where) {
     queued_job next;
     if (!queue->pop(next)) return;
     where == lane::idle ? run_in_idle_time(next.job) : next.job();
-    answer(std::move(next));
+    post_completion(std::move(next));
   }
 }
 
@@ -174,7 +174,7 @@ void live_executor::run_steps(std::function<bool()> step, caf::actor receiver, t
   auto job = [step = std::move(step), all = std::move(all), starvation_timeout = starvation_timeout_,
               hurried = hurried_] {
     if (!work_in_idle_time(step, starvation_timeout)) return hurried->push(all);
-    run_and_answer({[] {}, all.receiver, all.then});
+    run_and_complete({[] {}, all.receiver, all.then});
   };
   run(lane::idle, std::move(job), {}, {});
 }
@@ -191,7 +191,7 @@ void live_executor::run_brief(lane where, std::function<void()> job, caf::actor 
   if (busy() || begun.time_since_epoch().count() < distrusted_until_.load())
     return run(where, std::move(job), std::move(receiver), std::move(then));
   runs_brief_.store(true, std::memory_order_relaxed);
-  run_and_answer({std::move(job), std::move(receiver), std::move(then)});
+  run_and_complete({std::move(job), std::move(receiver), std::move(then)});
   runs_brief_.store(false, std::memory_order_relaxed);
   const auto ended = std::chrono::steady_clock::now();
   if (ended - begun > brief_max) distrusted_until_ = (ended + distrust_).time_since_epoch().count();

@@ -22,7 +22,7 @@ auto retry_interrupted(F f) -> decltype(f());
 template <class F>
 auto us::retry_interrupted(F f) -> decltype(f()) {
   for (;;) {
-    auto answer = f();
-    if (answer != -1 || errno != EINTR) return answer;
+    auto outcome = f();
+    if (outcome != -1 || errno != EINTR) return outcome;
   }
 }

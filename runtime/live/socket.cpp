@@ -61,11 +61,11 @@ result<owned_socket> bind_to(const endpoint& where, const std::string& what, int
   hints.ai_socktype = type;
   hints.ai_flags = AI_PASSIVE;
   addrinfo* found = nullptr;
-  auto answer =
+  auto error =
       ::getaddrinfo(where.host.c_str(), std::to_string(where.port).c_str(), &hints, &found);
-  if (answer != 0)
+  if (error != 0)
     return failure{errc::invalid_config, what + " " + to_string(where) +
-                                             " cannot be resolved: " + ::gai_strerror(answer)};
+                                             " cannot be resolved: " + ::gai_strerror(error)};
   std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> addresses{found, ::freeaddrinfo};
   auto s = bound(*addresses);
   if (!s) return cannot_listen(where, what, errno);

@@ -40,25 +40,25 @@ struct address_event {
 
 class vip_manager {
  public:
-  using answer = std::function<void(const status&)>;
+  using status_callback = std::function<void(const status&)>;
   using watch_function = std::function<void(const address_event&)>;
-  using probe_answer = std::function<void(const std::vector<hardware_address>&)>;
+  using probe_callback = std::function<void(const std::vector<hardware_address>&)>;
 
   virtual ~vip_manager() = default;
 
   /// Tells one watcher what happens unasked; replaces the former one.
   virtual void watch(caf::actor watcher, watch_function f) = 0;
   /// Adds the addresses and announces them once. On failure none is held.
-  virtual void assume(time_point until, caf::actor receiver, answer then) = 0;
+  virtual void assume(time_point until, caf::actor receiver, status_callback then) = 0;
   /// Held until then at the latest; may only be moved on. No effect when they are not held.
   virtual void hold_until(time_point until) = 0;
-  virtual void release(caf::actor receiver, answer then) = 0;
+  virtual void release(caf::actor receiver, status_callback then) = 0;
   /// Tells the neighbours where the addresses are: gratuitous ARP, unsolicited neighbour
   /// advertisements. No effect when they are not held.
   virtual void announce() = 0;
   /// Asks the network who has the addresses; answers after `wait` with those that said so, and with
   /// hardware() when somebody else has set one on this interface. Only while they are not held.
-  virtual void probe(duration wait, caf::actor receiver, probe_answer then) = 0;
+  virtual void probe(duration wait, caf::actor receiver, probe_callback then) = 0;
 
   virtual const std::vector<ip_prefix>& addresses() const = 0;
   virtual hardware_address hardware() const = 0;

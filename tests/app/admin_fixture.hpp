@@ -77,7 +77,7 @@ class fake_replica final : public us::node_actor {
         us::on<us::message::WatchLeader>(
             [this](auto, const us::sender& from) { tell_leader(from, us::node_id_of("b")); }),
         us::on<us::message::TransferRequest>([this](auto request, const us::sender& from) {
-          send_frame<us::message::TransferAnswer>(from.where(), {}, [&](auto answer) {
+          send_frame<us::message::TransferReply>(from.where(), {}, [&](auto answer) {
             answer.setNumber(request.getNumber());
             answer.setBegun(says_->transfer_refused.empty());
             answer.setWhy(says_->transfer_refused);
@@ -206,7 +206,7 @@ struct AdminApi : testing::Test {
     server = std::move(*bound);
     where.port = server->port();
     server->serve([&with](us::http_request request, const us::http_reply& reply) {
-      with.answer(std::move(request), reply);
+      with.handle(std::move(request), reply);
     });
   }
 

@@ -36,9 +36,9 @@ class two_nodes final : public access {
   std::size_t nodes() const override { return 2; }
   std::optional<std::size_t> holder(std::uint32_t) const override { return std::nullopt; }
   void ask(std::uint32_t, std::size_t node, std::shared_ptr<const marked_request>,
-           std::function<void(const node_answer&)> then) override {
+           std::function<void(const node_reply&)> then) override {
     if (node == 1 || first_answers_(asked_++))
-      after(1ms, [then = std::move(then)] { then({node_answer::kind::done}); });
+      after(1ms, [then = std::move(then)] { then({node_reply::kind::done}); });
   }
 
  private:

@@ -11,19 +11,19 @@
 namespace us::compare {
 namespace {
 
-using answer = node_answer::kind;
+using answer = node_reply::kind;
 
 const combination& named(const std::string& name) {
   return std::ranges::find(peers(), name, [](const peer& each) { return each.how.records.name; })
       ->how;
 }
 
-node_answer redis_says(const std::string& bytes, const char* which = "Redis") {
-  return make_redis("redis-server", named(which), true)->read_answer(bytes);
+node_reply redis_says(const std::string& bytes, const char* which = "Redis") {
+  return make_redis("redis-server", named(which), true)->decode_reply(bytes);
 }
-node_answer etcd_says(const std::string& status, const std::string& body) {
+node_reply etcd_says(const std::string& status, const std::string& body) {
   return make_etcd("etcd", named("etcd"), true)
-      ->read_answer("HTTP/1.0 " + status + "\r\n\r\n" + body);
+      ->decode_reply("HTTP/1.0 " + status + "\r\n\r\n" + body);
 }
 
 const std::string begun = "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n";
@@ -90,9 +90,9 @@ TEST(Etcd, MayHaveExecutedWhatItGivesUp) {
 }
 
 TEST(Peers, AreNotReachedWhenNoConnectionIsMade) {
-  const exchange_loop::answer refused = failure{errc::unreachable, "Connection refused"};
+  const exchange_loop::tcp_response refused = failure{errc::unreachable, "Connection refused"};
   for (const auto& each : peers())
-    EXPECT_EQ(each.make(each.program, each.how, true)->read_answer(refused).what, answer::rejected);
+    EXPECT_EQ(each.make(each.program, each.how, true)->decode_reply(refused).what, answer::rejected);
 }
 
 TEST(Leadership, IsWhatTheNewestEpochSays) {

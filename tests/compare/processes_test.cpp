@@ -26,7 +26,7 @@ class script final : public system_under_test {
     return {{"/bin/sh", {"sh", "-c", "cd " + data_ + "; " + text_}}};
   }
   question ask(std::size_t, const marked_request&) const override { return {}; }
-  node_answer read_answer(const exchange_loop::answer&) const override { return {}; }
+  node_reply decode_reply(const exchange_loop::tcp_response&) const override { return {}; }
   question ask_standing(std::size_t) const override { return {}; }
   std::optional<node_standing> read_standing(std::size_t, const std::string&) const override {
     return std::nullopt;

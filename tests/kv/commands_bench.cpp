@@ -74,7 +74,7 @@ void connection_set(benchmark::State& state) {
   server_info server;
   const auto bytes = in_process_kv::as_resp({"SET", "key:123456", std::string(128, 'v')});
   capnp::MallocMessageBuilder ok;
-  ok.initRoot<Answer>().setOk();
+  ok.initRoot<Reply>().setOk();
   for (auto _ : state) {
     protocol.receive(bytes);
     std::uint32_t taken = 0;
@@ -83,7 +83,7 @@ void connection_set(benchmark::State& state) {
       return nullptr;
     });
     protocol.release_input();
-    protocol.complete(taken, ok.getRoot<Answer>().asReader());
+    protocol.complete(taken, ok.getRoot<Reply>().asReader());
     protocol.replies().output().clear();
   }
 }

@@ -235,7 +235,7 @@ TEST(Service, RefusesWhatTheEdgeWouldHaveAnswered) {
     capnp::MallocMessageBuilder reply;
     service.find(capnp::typeId<Command>())
         ->run(view, request.getRoot<capnp::AnyPointer>().asReader(), reply);
-    EXPECT_TRUE(reply.getRoot<Answer>().isError());
+    EXPECT_TRUE(reply.getRoot<Reply>().isError());
   }
 }
 

@@ -35,8 +35,8 @@ class conversation {
   }
   void answer(std::uint32_t i, std::int64_t number) {
     capnp::MallocMessageBuilder message;
-    message.initRoot<Answer>().setInteger(number);
-    protocol.complete(i, message.getRoot<Answer>().asReader());
+    message.initRoot<Reply>().setInteger(number);
+    protocol.complete(i, message.getRoot<Reply>().asReader());
   }
   std::string said() { return std::exchange(protocol.replies().output(), {}); }
 
@@ -80,8 +80,8 @@ TEST(Connection, AnswersInTheVersionThatWasInForceWhenTheCommandCame) {
   c.hear("GET a\r\nHELLO 3\r\nGET b\r\n");
   c.advance();
   capnp::MallocMessageBuilder nil;
-  nil.initRoot<Answer>().setNil();
-  for (auto i : c.indexes) c.protocol.complete(i, nil.getRoot<Answer>().asReader());
+  nil.initRoot<Reply>().setNil();
+  for (auto i : c.indexes) c.protocol.complete(i, nil.getRoot<Reply>().asReader());
   const auto said = c.said();
   EXPECT_TRUE(said.starts_with("$-1\r\n%7\r\n")) << said;
   EXPECT_TRUE(said.ends_with("_\r\n")) << said;

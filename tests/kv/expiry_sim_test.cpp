@@ -18,12 +18,12 @@ namespace {
 using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 using words = std::vector<std::string>;
-using answer = us::simulated_call<Answer>;
+using answer = us::simulated_call<Reply>;
 
 answer send(us::simulated_cluster& cluster, std::string_view at, const words& arguments,
             unsigned client = 0, const us::submit_options& what = {}) {
   return cluster.client_at(at, client)
-      .call<Command, Answer>(
+      .call<Command, Reply>(
           [&](Command::Builder command) {
             auto list = command.initArguments(static_cast<unsigned>(arguments.size()));
             for (unsigned i = 0; i < list.size(); ++i)

@@ -80,7 +80,7 @@ TEST_F(Gateway, MakesManyRequestsOfACommandAboutAllKeys) {
   const auto outcome = ask({"KEYS", "*"});
   ASSERT_EQ(outcome.kind, us::outcome_kind::done) << outcome.text;
   capnp::FlatArrayMessageReader reply{us::as_words(outcome.reply), us::record_reader_options()};
-  EXPECT_EQ(reply.getRoot<Answer>().getArray().size(), count);
+  EXPECT_EQ(reply.getRoot<Reply>().getArray().size(), count);
   EXPECT_GE(script_->batches().size() - before, count / us::walk_budget::default_steps);
 }
 

@@ -40,7 +40,7 @@ class in_process_kv {
       protocol.release_input();
       for (const auto& [i, reply] : batch) {
         capnp::FlatArrayMessageReader reader{us::as_words(reply), us::record_reader_options()};
-        protocol.complete(i, reader.getRoot<Answer>());
+        protocol.complete(i, reader.getRoot<Reply>());
       }
     } while (protocol.has_input());
     return std::exchange(protocol.replies().output(), {});

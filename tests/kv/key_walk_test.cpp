@@ -48,14 +48,14 @@ class KeyWalk : public testing::TestWithParam<std::uint32_t> {
         const auto answer = part.answer(scan);
         EXPECT_LE(part.view.walked - before, shown_max);
         capnp::FlatArrayMessageReader reader{us::as_words(answer)};
-        tested.take(reader.getRoot<Answer>());
+        tested.take(reader.getRoot<Reply>());
         ++scans;
       }
     }
     std::string whole;
     capnp::MallocMessageBuilder answer;
-    tested.write(answer.initRoot<Answer>());
-    resp_writer{whole, false}.answer(answer.getRoot<Answer>());
+    tested.write(answer.initRoot<Reply>());
+    resp_writer{whole, false}.write_reply(answer.getRoot<Reply>());
     std::string out;
     resp_writer writer{out, false};
     while (tested.write_part(writer)) {

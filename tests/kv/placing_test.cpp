@@ -67,7 +67,7 @@ class partitioned_kv {
     const auto merged = place(command).everywhere({replies.begin(), replies.end()});
     capnp::FlatArrayMessageReader reader{us::as_words(merged)};
     std::string out;
-    resp_writer{out, false}.answer(reader.getRoot<Answer>());
+    resp_writer{out, false}.write_reply(reader.getRoot<Reply>());
     return out;
   }
 
@@ -105,7 +105,7 @@ TEST(AllPartitions, AreWalkedThroughByScanOneAfterAnother) {
     const std::vector<std::string> scan{"SCAN", cursor, "COUNT", "50"};
     const auto reply = kv.of(scan).answer(scan);
     capnp::FlatArrayMessageReader reader{us::as_words(reply)};
-    const auto parts = reader.getRoot<Answer>().getArray();
+    const auto parts = reader.getRoot<Reply>().getArray();
     cursor.assign(parts[0].getBulk().asChars().begin(), parts[0].getBulk().size());
     for (auto key : parts[1].getArray())
       EXPECT_TRUE(found.emplace(key.getBulk().asChars().begin(), key.getBulk().size()).second);

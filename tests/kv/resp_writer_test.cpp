@@ -15,10 +15,10 @@ std::string written(bool resp3, const std::function<void(resp_writer&)>& write) 
   return out;
 }
 
-std::string answered(bool resp3, const std::function<void(Answer::Builder)>& fill) {
+std::string answered(bool resp3, const std::function<void(Reply::Builder)>& fill) {
   capnp::MallocMessageBuilder message;
-  fill(message.initRoot<Answer>());
-  return written(resp3, [&](resp_writer& w) { w.answer(message.getRoot<Answer>().asReader()); });
+  fill(message.initRoot<Reply>());
+  return written(resp3, [&](resp_writer& w) { w.write_reply(message.getRoot<Reply>().asReader()); });
 }
 
 TEST(RespWriter, WritesEveryKindOfAnswer) {

@@ -45,7 +45,7 @@ struct Scripts : testing::Test {
     words.insert(words.end(), values.begin(), values.end());
     const auto reply = server.answer(words);
     capnp::FlatArrayMessageReader reader{us::as_words(reply), us::record_reader_options()};
-    const auto answer = reader.getRoot<Answer>();
+    const auto answer = reader.getRoot<Reply>();
     return answer.isInteger() ? answer.getInteger() : -1;
   }
   std::string left(const std::string& key) { return server.command({"PTTL", key}); }

@@ -13,12 +13,12 @@ namespace {
 
 using namespace std::chrono_literals;
 using words = std::vector<std::string>;
-using reply = us::simulated_call<Answer>;
+using reply = us::simulated_call<Reply>;
 
 constexpr int lasting = 6000;
 
 reply ask(us::simulated_cluster& cluster, const std::string& at, const words& command) {
-  return cluster.client_at(at).call<Command, Answer>([&](Command::Builder to) {
+  return cluster.client_at(at).call<Command, Reply>([&](Command::Builder to) {
     auto into = to.initArguments(static_cast<unsigned>(command.size()));
     for (unsigned i = 0; i < command.size(); ++i) into.set(i, as_data(command[i]));
   });

@@ -69,7 +69,7 @@ class Execution : public ::testing::Test {
     auto request = make_frame<message::OpenSession>({}, [](auto b) { b.setNonce(7); });
     opened_frame opened{request};
     auto gated = now->open_session(opened.body<message::OpenSession>(), from, {1}, next());
-    opened_frame answer{gated.answer.at(0)};
+    opened_frame answer{gated.frames.at(0)};
     return {answer.body<message::SessionOpened>().getSession()};
   }
 
@@ -129,7 +129,7 @@ class Execution : public ::testing::Test {
 
   /// The only reply of an answer, as "done 5", "rejected <reason number>" or "nothing".
   static std::string text(const gated_reply& gated) {
-    opened_frame opened{gated.answer.at(0)};
+    opened_frame opened{gated.frames.at(0)};
     auto replies = opened.body<message::ReplyBatch>().getReplies();
     if (replies.size() == 0) return "nothing";
     auto reply = replies[0];

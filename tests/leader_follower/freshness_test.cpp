@@ -48,14 +48,14 @@ TEST(Freshness, ComesForwardWhileItLagsBehind) {
 }
 
 TEST(Freshness, AReadIsAnsweredByItsPolicy) {
-  EXPECT_TRUE(may_answer({.who = kind::local}, at(5s), {}, {}));
-  EXPECT_FALSE(may_answer(within(1s), at(5s), {7}, {})) << "nothing is known";
-  EXPECT_FALSE(may_answer(within(1s), at(5s), {7}, at(3999ms)));
-  EXPECT_TRUE(may_answer(within(1s), at(5s), {7}, at(4s)));
-  EXPECT_FALSE(may_answer(within(0s), at(5s), {7}, at(4999ms)));
-  EXPECT_TRUE(may_answer(within(0s), at(5s), {7}, at(5s)));
-  EXPECT_FALSE(may_answer({.who = kind::local, .after = {8}}, at(5s), {7}, at(5s)));
-  EXPECT_TRUE(may_answer({.who = kind::local, .after = {8}}, at(5s), {8}, {}));
+  EXPECT_TRUE(can_serve_read({.who = kind::local}, at(5s), {}, {}));
+  EXPECT_FALSE(can_serve_read(within(1s), at(5s), {7}, {})) << "nothing is known";
+  EXPECT_FALSE(can_serve_read(within(1s), at(5s), {7}, at(3999ms)));
+  EXPECT_TRUE(can_serve_read(within(1s), at(5s), {7}, at(4s)));
+  EXPECT_FALSE(can_serve_read(within(0s), at(5s), {7}, at(4999ms)));
+  EXPECT_TRUE(can_serve_read(within(0s), at(5s), {7}, at(5s)));
+  EXPECT_FALSE(can_serve_read({.who = kind::local, .after = {8}}, at(5s), {7}, at(5s)));
+  EXPECT_TRUE(can_serve_read({.who = kind::local, .after = {8}}, at(5s), {8}, {}));
 }
 
 TEST(ReadPolicy, IsReadAsPeopleWriteIt) {

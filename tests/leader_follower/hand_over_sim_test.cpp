@@ -32,7 +32,7 @@ TEST(HandOver, LosesNothingThatWasAnsweredEarly) {
     run.sim().run_for(500ms);
     run.finish();
     EXPECT_EQ(run.cuts().cut(), 0u) << "seed " << seed;
-    EXPECT_GT(run.sim().probes().of(rare::answered_early), 0u);
+    EXPECT_GT(run.sim().probes().of(rare::replied_before_commit), 0u);
   }
 }
 

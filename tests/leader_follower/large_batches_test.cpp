@@ -1,5 +1,5 @@
 // A batch that changes or answers more than fits into an entry, or into a message.
-#include "actors/replica/answers.hpp"
+#include "actors/replica/replies.hpp"
 #include "messages/text.hpp"
 #include "tests/leader_follower/execution_fixture.hpp"
 
@@ -31,7 +31,7 @@ class LargeBatches : public Execution {
   }
   static std::vector<message::Outcome> outcomes(const gated_reply& gated) {
     std::vector<message::Outcome> all;
-    for (const auto& part : gated.answer) {
+    for (const auto& part : gated.frames) {
       opened_frame opened{part};
       for (auto reply : opened.body<message::ReplyBatch>().getReplies())
         all.push_back(reply.getOutcome());
@@ -70,7 +70,7 @@ TEST_F(LargeBatches, AreRefusedWhatGoesBeyondTheRoom) {
 TEST_F(LargeBatches, AreRefusedWhatComesAfterTooLongAnswers) {
   const auto session = open();
   end_turn(true);
-  const auto told = outcomes(writes(session, 10, {.answers_bytes = 40}));
+  const auto told = outcomes(writes(session, 10, {.reply_bytes = 40}));
   EXPECT_EQ(told.front(), message::Outcome::DONE);
   EXPECT_EQ(told.back(), message::Outcome::REJECTED);
 }
@@ -165,9 +165,9 @@ TEST(LargeEntries, StayInTheFrameThatTheyCameIn) {
 }
 
 TEST(Answers, GoIntoSeveralMessagesIfTheyAreLongAndRefusalsIntoTheFirst) {
-  std::vector<request_answer> answers;
+  std::vector<request_reply> answers;
   for (std::uint64_t i = 1; i <= 9; ++i) {
-    request_answer each;
+    request_reply each;
     each.sequence = {i};
     each.outcome = i % 3 == 0 ? message::Outcome::REDIRECTED : message::Outcome::DONE;
     each.body = std::string(i % 3 == 0 ? 0 : 1000, 'b');
@@ -175,7 +175,7 @@ TEST(Answers, GoIntoSeveralMessagesIfTheyAreLongAndRefusalsIntoTheFirst) {
   }
   const sender to{node_id_of("a"), {5}, {1}};
   const auto encode = [&](std::size_t most) {
-    return encode_answers({node_id_of("b"), {9}}, to, {1}, {{7}, {3}, {}}, answers, most);
+    return encode_replies({node_id_of("b"), {9}}, to, {1}, {{7}, {3}, {}}, answers, most);
   };
   EXPECT_EQ(encode(1u << 20).size(), 1u);
   const auto parts = encode(2500);

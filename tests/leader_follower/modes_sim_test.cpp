@@ -83,7 +83,7 @@ TEST_F(Modes, AsyncNotesWhatAnIsolatedLeaderAcknowledged) {
   cluster->sim().run_for(2s);
   const auto lost = noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST);
   EXPECT_GT(lost, 0);
-  EXPECT_GT(reached(rare::answered_early), 0u);
+  EXPECT_GT(reached(rare::replied_before_commit), 0u);
   cluster->finish();
   EXPECT_EQ(noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST), lost);
 }

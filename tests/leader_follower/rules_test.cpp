@@ -1,6 +1,6 @@
 // The rules of leader-follower replication as golden tables. Raft 5.2-5.4, thesis 9.6.
 #include "actors/leader_follower/election/voting_rules.hpp"
-#include "actors/leader_follower/replication/commit_and_answer_rules.hpp"
+#include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/replication/log_matching.hpp"
 #include "actors/leader_follower/replication/progress.hpp"
 #include "actors/leader_follower/roles.hpp"

@@ -43,7 +43,7 @@ class disorder {
     return {"SET", "pad" + std::to_string(random_() % 50), std::string(1000, '.')};
   }
   void run(const std::string& node, const words& what) {
-    calls_.push_back(cluster_.client_at(node).call<kv::Command, kv::Answer>([&](auto to) {
+    calls_.push_back(cluster_.client_at(node).call<kv::Command, kv::Reply>([&](auto to) {
       auto list = to.initArguments(static_cast<unsigned>(what.size()));
       for (unsigned i = 0; i < list.size(); ++i)
         list.set(i, {reinterpret_cast<const kj::byte*>(what[i].data()), what[i].size()});
@@ -52,7 +52,7 @@ class disorder {
 
   simulated_cluster& cluster_;
   std::mt19937_64 random_;
-  std::vector<simulated_call<kv::Answer>> calls_;
+  std::vector<simulated_call<kv::Reply>> calls_;
   bool over_ = false;
 };
 

@@ -16,7 +16,7 @@ class OtherSystems : public testing::Test {
 
   /// As a Redis client would see the answer; "unknown" or "rejected" without one.
   std::string run(const std::string& node, const words& what) {
-    auto call = cluster_.client_at(node).call<kv::Command, kv::Answer>([&](auto to) {
+    auto call = cluster_.client_at(node).call<kv::Command, kv::Reply>([&](auto to) {
       auto list = to.initArguments(static_cast<unsigned>(what.size()));
       for (unsigned i = 0; i < list.size(); ++i)
         list.set(i, {reinterpret_cast<const kj::byte*>(what[i].data()), what[i].size()});

@@ -26,7 +26,7 @@ class Copies : public testing::Test {
   /// The entry of that request is applied here.
   void executed(std::uint64_t sequence) {
     multi_writer::request_notes made{session, {sequence}};
-    made.answered = multi_writer::request_notes::answer{};
+    made.reply = multi_writer::request_notes::reply_info{};
     versions::entry entry;
     entry.id = {{5}, sequence};
     entry.stamp = {sequence};

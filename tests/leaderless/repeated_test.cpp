@@ -43,7 +43,7 @@ TEST(LeaderlessRepeated, AReadDoesNotShowALaterWriteOfItsPipeline) {
   ASSERT_TRUE(owners_begin(cluster));
   ASSERT_EQ(run_command(cluster, "d", {"SET", "k", "old"}), "OK");
   cluster.advance(500ms);
-  const auto calls = asked_again<kv::Answer>(
+  const auto calls = asked_again<kv::Reply>(
       cluster, {command_of({"GET", "k"}, true), command_of({"SET", "k", "new"})});
   EXPECT_EQ(reply_of(calls[0]), "old");
   EXPECT_EQ(reply_of(calls[1]), "OK");

@@ -47,13 +47,13 @@ TEST(LeaderlessSweep, AlsoWhenDisksAreLostOrGoBack) {
 /// get it when another one has executed some or all of it.
 void expect_pipelines_in_order(const cluster_options& how) {
   simulated_cluster cluster{how, kv::make_service};
-  std::map<std::string, std::vector<simulated_call<kv::Answer>>> sent;
+  std::map<std::string, std::vector<simulated_call<kv::Reply>>> sent;
   bool over = false;
   cluster.every(20ms, [&] {
     for (const auto& node : cluster.nodes()) {
       const auto key = std::to_string(sent.size());
       if (!over && cluster.node(node).running())
-        sent[key] = cluster.client_at(node).pipeline<kv::Answer>({command_of({"DEL", key}),
+        sent[key] = cluster.client_at(node).pipeline<kv::Reply>({command_of({"DEL", key}),
                                                                   command_of({"EXISTS", key}, true),
                                                                   command_of({"SET", key, "1"})});
     }

@@ -79,7 +79,7 @@ class DnsTcp : public testing::Test {
   std::uint16_t port() const { return server_->port(); }
 
   const bytes query_ = framed(dns::test::make_query("www.example.test", LDNS_RR_TYPE_A));
-  std::shared_ptr<dns::current_answers> answers_ = std::make_shared<dns::current_answers>();
+  std::shared_ptr<dns::answer_table_holder> answers_ = std::make_shared<dns::answer_table_holder>();
   std::unique_ptr<dns_tcp> server_;
 };
 

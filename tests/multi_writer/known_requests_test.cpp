@@ -29,7 +29,7 @@ void note(known_requests& all, const executed& what, versions::stamp at = now) {
   all.note(
       {.id = {{1}, ++number}, .stamp = at, .node = "a", .seen = {}, .changes = {}, .notes = {}},
       {what.session, what.sequence, 7, "body",
-       request_notes::answer{what.first_open, what.reply, false, what.name, what.mark}});
+       request_notes::reply_info{what.first_open, what.reply, false, what.name, what.mark}});
 }
 
 TEST(RequestNotes, WithoutAReplyAreRead) {
@@ -40,21 +40,21 @@ TEST(RequestNotes, WithoutAReplyAreRead) {
   EXPECT_EQ(read->sequence, request_sequence{3});
   EXPECT_EQ(read->type, 7u);
   EXPECT_EQ(read->body, "body");
-  EXPECT_FALSE(read->answered);
+  EXPECT_FALSE(read->reply);
   EXPECT_FALSE(read_notes("")) << "an upkeep notes nothing";
   EXPECT_FALSE(read_notes(std::string_view{notes}.substr(0, 12)));
 }
 
 TEST(RequestNotes, SayHowTheRequestWasAnswered) {
   const auto notes =
-      encode({here, {300}, 7, "", request_notes::answer{{298}, "reply", true, 5, 6}});
+      encode({here, {300}, 7, "", request_notes::reply_info{{298}, "reply", true, 5, 6}});
   const auto read = read_notes(notes);
-  ASSERT_TRUE(read && read->answered);
-  EXPECT_EQ(read->answered->first_open, request_sequence{298});
-  EXPECT_EQ(read->answered->reply, "reply");
-  EXPECT_TRUE(read->answered->alone);
-  EXPECT_EQ(read->answered->name, 5u);
-  EXPECT_EQ(read->answered->mark, 6u);
+  ASSERT_TRUE(read && read->reply);
+  EXPECT_EQ(read->reply->first_open, request_sequence{298});
+  EXPECT_EQ(read->reply->reply, "reply");
+  EXPECT_TRUE(read->reply->alone);
+  EXPECT_EQ(read->reply->name, 5u);
+  EXPECT_EQ(read->reply->mark, 6u);
 }
 
 // SET k VALUE: its entry has the value once. Who does not know that finds no request in the notes.
@@ -62,20 +62,20 @@ TEST(RequestNotes, LeaveOutWhatTheRecordHas) {
   const std::string value(104, 'v');
   const std::string body = "SET k " + value;
   const std::string record = "expires " + value;
-  const auto notes = encode({here, {3}, 7, body, request_notes::answer{{1}, "OK"}});
+  const auto notes = encode({here, {3}, 7, body, request_notes::reply_info{{1}, "OK"}});
   const std::vector<versions::change> made{{versions::change_kind::put, "k", record, {}}};
   std::string memory;
   versions::entry entry;
   entry.changes = made;
-  encode({here, {3}, 7, body, request_notes::answer{{1}, "OK"}}, made, memory);
+  encode({here, {3}, 7, body, request_notes::reply_info{{1}, "OK"}}, made, memory);
   entry.notes = memory;
   EXPECT_LT(entry.notes.size(), notes.size() - 70);
   EXPECT_EQ(whole_notes(entry), notes);
   const auto read = read_notes(entry.notes);
-  ASSERT_TRUE(read && read->answered);
-  EXPECT_EQ(read->answered->reply, "OK");
+  ASSERT_TRUE(read && read->reply);
+  EXPECT_EQ(read->reply->reply, "OK");
   EXPECT_EQ(read->type, 0u);
-  encode({here, {3}, 7, body, request_notes::answer{{1}, "OK"}}, {}, memory);
+  encode({here, {3}, 7, body, request_notes::reply_info{{1}, "OK"}}, {}, memory);
   EXPECT_EQ(memory, notes) << "it wrote nothing";
 }
 
@@ -95,8 +95,8 @@ TEST(KnownRequests, AreAnsweredAgainUntilTheirClientHasTheAnswer) {
 // A refusal is known at one replica only. Another one may have executed the request.
 TEST(KnownRequests, WhatWasExecutedCountsMoreThanARefusal) {
   known_requests all;
-  const answer_table::answer no{message::Outcome::REJECTED, message::Reason::FAILED, "no", {}};
-  all.keep(here, {1}, {std::make_shared<const answer_table::answer>(no)}, now);
+  const reply_cache::cached_reply no{message::Outcome::REJECTED, message::Reason::FAILED, "no", {}};
+  all.keep(here, {1}, {std::make_shared<const reply_cache::cached_reply>(no)}, now);
   EXPECT_EQ(all.find(here, {1})->what->outcome, message::Outcome::REJECTED);
   note(all, {here, {1}, "yes"});
   EXPECT_EQ(all.find(here, {1})->what->reply, "yes");
@@ -122,8 +122,8 @@ TEST(KnownRequests, OfABatchCostAsMuchAsOneAndKeepTheirOwnEntries) {
 
 // Beside a map that keeps each request by itself: gaps, refusals, late entries, other sessions.
 TEST(KnownRequests, AreKnownAsIfEachWereKeptByItself) {
-  const auto no = std::make_shared<const answer_table::answer>(
-      answer_table::answer{message::Outcome::REJECTED, message::Reason::FAILED, "no", {}});
+  const auto no = std::make_shared<const reply_cache::cached_reply>(
+      reply_cache::cached_reply{message::Outcome::REJECTED, message::Reason::FAILED, "no", {}});
   for (unsigned seed = 1; seed <= 200; ++seed) {
     std::minstd_rand chance{seed};
     known_requests all;
@@ -139,7 +139,7 @@ TEST(KnownRequests, AreKnownAsIfEachWereKeptByItself) {
         all.keep(here, {sequence}, {no}, now);
       else
         all.note({{{1}, entries}, now, "a", {}, {}, {}},
-                 {here, {sequence}, 7, "", request_notes::answer{{1}, reply}});
+                 {here, {sequence}, 7, "", request_notes::reply_info{{1}, reply}});
       if (each[sequence].second == 0)
         each[sequence] = {refused ? "" : reply, refused ? 0 : entries};
       if (chance() % 10 == 0) all.advance(here, {first_open += chance() % 12});

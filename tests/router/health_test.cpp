@@ -20,7 +20,7 @@ TEST(Health, IsDownAfterChecksWithoutAnAnswer) {
   EXPECT_TRUE(health.check_sent()) << "the third is due and the first two are not answered";
   EXPECT_TRUE(health.down());
   EXPECT_FALSE(health.check_sent()) << "it was down before";
-  health.check_answered(start);
+  health.on_check_reply(start);
   EXPECT_FALSE(health.down());
 }
 
@@ -30,7 +30,7 @@ TEST(Health, BelievesTheMonitorUntilACheckIsAnswered) {
   EXPECT_TRUE(health.suspect());
   EXPECT_FALSE(health.suspect());
   EXPECT_TRUE(health.down());
-  health.check_answered(start);
+  health.on_check_reply(start);
   EXPECT_FALSE(health.down());
 }
 
@@ -94,10 +94,10 @@ TEST(SlowStart, GivesBackTheShareStepByStep) {
 TEST(SlowStart, FollowsDownAndEjectionButNotTheFirstStart) {
   const health_rules rules{.eject_base = 1s, .slow_start = 1s};
   target_health health{rules};
-  health.check_answered(start);
+  health.on_check_reply(start);
   EXPECT_DOUBLE_EQ(health.weight(start), 1);
   health.suspect();
-  health.check_answered(start);
+  health.on_check_reply(start);
   EXPECT_DOUBLE_EQ(health.weight(start + 500ms), 0.5);
   health.eject(start + 5s);
   EXPECT_DOUBLE_EQ(health.weight(start + 6s), 0.1);

@@ -23,13 +23,13 @@ inline simulated_client::fill command_of(std::vector<std::string> words, bool re
   };
 }
 
-inline simulated_call<kv::Answer> begin_command(simulated_cluster& cluster, const std::string& node,
+inline simulated_call<kv::Reply> begin_command(simulated_cluster& cluster, const std::string& node,
                                                 const std::vector<std::string>& words) {
-  return cluster.client_at(node).call_any<kv::Answer>(command_of(words));
+  return cluster.client_at(node).call_any<kv::Reply>(command_of(words));
 }
 
 /// The reply; or why there is none.
-inline std::string reply_of(const simulated_call<kv::Answer>& call) {
+inline std::string reply_of(const simulated_call<kv::Reply>& call) {
   if (!call.done()) return call.text();
   const auto reply = call.reply();
   if (reply.isOk()) return "OK";

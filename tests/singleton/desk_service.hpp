@@ -13,7 +13,7 @@ struct desk_numbers {
 
 inline caf::behavior desk(singleton_actor<desk_numbers>* self) {
   return self->serve_requests(
-      {answers<Take, Ticket>([self](Take::Reader take, Ticket::Builder ticket) {
+      {on_request<Take, Ticket>([self](Take::Reader take, Ticket::Builder ticket) {
         ticket.setRequest(take.getRequest());
         ticket.setNumber(++self->state.last);
         ticket.setNode(self->node().name);

@@ -83,9 +83,9 @@ TEST(RequestBook, ARequestWaitsIsSentAndEndsWithItsAnswer) {
   EXPECT_THAT(book.waiting(), ElementsAre(number(1), number(2)));
   book.sent({1}, on_a, at(0ms));
   EXPECT_THAT(book.waiting(), ElementsAre(number(2)));
-  EXPECT_EQ(book.answered({1}, on_a.instance, SingletonOutcome::DONE), meaning::final);
+  EXPECT_EQ(book.on_reply({1}, on_a.instance, SingletonOutcome::DONE), meaning::final);
   book.end({1});
-  EXPECT_EQ(book.answered({1}, on_a.instance, SingletonOutcome::DONE), meaning::none) << "twice";
+  EXPECT_EQ(book.on_reply({1}, on_a.instance, SingletonOutcome::DONE), meaning::none) << "twice";
   EXPECT_EQ(book.first_open({3}), number(2));
   book.end({2});
   EXPECT_EQ(book.first_open({3}), number(3));
@@ -94,21 +94,21 @@ TEST(RequestBook, ARequestWaitsIsSentAndEndsWithItsAnswer) {
 TEST(RequestBook, AnAnswerOfAnInstanceItWasNotSentToMeansNothing) {
   request_book book{{}};
   book.add({1}, at(5s));
-  EXPECT_EQ(book.answered({1}, on_a.instance, SingletonOutcome::DONE), meaning::none);
+  EXPECT_EQ(book.on_reply({1}, on_a.instance, SingletonOutcome::DONE), meaning::none);
   book.sent({1}, on_b, at(0ms));
-  EXPECT_EQ(book.answered({1}, on_a.instance, SingletonOutcome::DONE), meaning::none);
-  EXPECT_EQ(book.answered({1}, on_a.instance, SingletonOutcome::NOT_TAKEN), meaning::none);
+  EXPECT_EQ(book.on_reply({1}, on_a.instance, SingletonOutcome::DONE), meaning::none);
+  EXPECT_EQ(book.on_reply({1}, on_a.instance, SingletonOutcome::NOT_TAKEN), meaning::none);
 }
 
 TEST(RequestBook, OnlyWhatWasNotTakenGoesToAnother) {
   request_book book{{}};
   book.add({1}, at(5s));
   book.sent({1}, on_a, at(0ms));
-  EXPECT_EQ(book.answered({1}, on_a.instance, SingletonOutcome::NOT_TAKEN), meaning::again);
+  EXPECT_EQ(book.on_reply({1}, on_a.instance, SingletonOutcome::NOT_TAKEN), meaning::again);
   EXPECT_THAT(book.waiting(), ElementsAre(number(1)));
   book.sent({1}, on_b, at(1ms));
-  EXPECT_EQ(book.answered({1}, on_a.instance, SingletonOutcome::UNKNOWN), meaning::none);
-  EXPECT_EQ(book.answered({1}, on_b.instance, SingletonOutcome::DONE), meaning::final);
+  EXPECT_EQ(book.on_reply({1}, on_a.instance, SingletonOutcome::UNKNOWN), meaning::none);
+  EXPECT_EQ(book.on_reply({1}, on_b.instance, SingletonOutcome::DONE), meaning::final);
 }
 
 TEST(RequestBook, TheDeadlineRejectsWhatNobodyHasAndLeavesTheRestUnknown) {

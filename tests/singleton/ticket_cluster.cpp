@@ -55,7 +55,7 @@ void give_later(desk_actor* self, const std::shared_ptr<desk_log>& log, TakeLate
   ++self->state.held;
   self->after(std::chrono::milliseconds{take.getAfterMillis()}, [self, log, request,
                                                                  number = take.getRequest()] {
-    request.answer<Ticket>([&](Ticket::Builder ticket) { give(self, *log, number, ticket); });
+    request.reply<Ticket>([&](Ticket::Builder ticket) { give(self, *log, number, ticket); });
     if (--self->state.held == 0 && self->state.leaving) self->quit();
   });
 }
@@ -69,14 +69,14 @@ caf::behavior serve_desk(desk_actor* self, const std::shared_ptr<desk_log>& log)
       if (self->state.held == 0) self->quit();
     });
   return self->serve_requests(
-      {answers<Take, Ticket>([self, log](Take::Reader take, Ticket::Builder ticket) {
+      {on_request<Take, Ticket>([self, log](Take::Reader take, Ticket::Builder ticket) {
          give(self, *log, take.getRequest(), ticket);
        }),
        takes<TakeLater>([self, log](TakeLater::Reader take, const asked& request) {
          give_later(self, log, take, request);
        }),
-       answers<Refuse, Ticket>([](auto, auto) { throw rejected{"refused on purpose"}; }),
-       answers<Crash, Ticket>([](auto, auto) { throw std::runtime_error{"crashed on purpose"}; })});
+       on_request<Refuse, Ticket>([](auto, auto) { throw rejected{"refused on purpose"}; }),
+       on_request<Crash, Ticket>([](auto, auto) { throw std::runtime_error{"crashed on purpose"}; })});
 }
 
 singleton_config settings_of(const ticket_options& how) {

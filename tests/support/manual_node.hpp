@@ -61,10 +61,10 @@ class recorded_network final : public network {
  public:
   errc send(node_id to, const frame& f) override {
     sent.emplace_back(to, f);
-    return answer;
+    return send_result;
   }
   std::vector<std::pair<node_id, frame>> sent;
-  errc answer = errc::none;
+  errc send_result = errc::none;
 };
 
 /// Jobs wait until the test lets them run; lanes make no difference.

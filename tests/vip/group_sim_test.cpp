@@ -173,7 +173,7 @@ TEST(ActivePassive, APassiveHasTheFormerActiveFencedBeforeItTakesOver) {
   sim_group group{{.seed = test_seed(),
                    .priorities = a_preferred,
                    .fence = [asked, &well](const auto& request, const caf::actor& receiver,
-                                           active_passive::fence_answer then) {
+                                           active_passive::fence_callback then) {
                      asked->push_back(request);
                      caf::anon_send(receiver,
                                     task{[then, &well] { then(well, "no power switch"); }});

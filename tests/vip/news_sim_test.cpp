@@ -119,7 +119,7 @@ TEST(ActivePassiveNews, ThatNobodyListensAtTheActiveIsHeard) {
 // {a, b}: b did not hear a for a while and claims; now it hears a, which hands over to it.
 TEST(ActivePassiveNews, AHandOverToOneThatGivesUpItsClaimIsTaken) {
   auto how = two();
-  how.fence = [](const auto&, const caf::actor&, const fence_answer&) {};  // takes for ever
+  how.fence = [](const auto&, const caf::actor&, const fence_callback&) {};  // takes for ever
   at_each_step(how, [](sim_group& group, int step) {
     const auto hand_over = [&group] {
       group.tell_now("b", make_frame<message::HandOver>(

@@ -61,8 +61,8 @@ TEST_P(PromiseFile, OfAnOlderCopyNamesNoHolder) {
   EXPECT_EQ(kept.promise, (rules::promise{{2}, {}}));
   const time_point start{1h};
   rules::lease_book book{kept.promise, start, 100ms};
-  EXPECT_EQ(book.judge({{4}, first}, start + 1ms), rules::answer::rejected);
-  EXPECT_NE(book.judge({{4}, first}, start + 101ms), rules::answer::rejected);
+  EXPECT_EQ(book.judge({{4}, first}, start + 1ms), rules::grant_decision::rejected);
+  EXPECT_NE(book.judge({{4}, first}, start + 101ms), rules::grant_decision::rejected);
 }
 
 TEST_P(PromiseFile, IsNoCopyOnceItWasWrittenAnew) {

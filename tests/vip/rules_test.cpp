@@ -83,48 +83,48 @@ constexpr promise for_b{{2}, b};
 lease_book granted_to_a() {
   lease_book book{{}, at(0s), 100ms};
   book.promised(for_a);
-  EXPECT_EQ(book.judge(for_a, at(1s)), answer::granted);
+  EXPECT_EQ(book.judge(for_a, at(1s)), grant_decision::granted);
   return book;
 }
 
 TEST(LeaseBook, PromisesBeforeItGrants) {
   lease_book book{{}, at(0s), 100ms};
-  EXPECT_EQ(book.judge(for_a, at(1s)), answer::promise_first);
+  EXPECT_EQ(book.judge(for_a, at(1s)), grant_decision::promise_first);
   book.promised(for_a);
-  EXPECT_EQ(book.judge(for_a, at(1s)), answer::granted);
+  EXPECT_EQ(book.judge(for_a, at(1s)), grant_decision::granted);
   EXPECT_EQ(book.holder(at(1099ms)), a);
   EXPECT_EQ(book.holder(at(1100ms)), node_id{});
 }
 
 TEST(LeaseBook, GrantsToNobodyElseUntilTheGrantIsOver) {
   auto book = granted_to_a();
-  EXPECT_EQ(book.judge(for_b, at(1099ms)), answer::rejected);
-  EXPECT_EQ(book.judge(for_a, at(1050ms)), answer::granted) << "a renewal begins anew";
-  EXPECT_EQ(book.judge(for_b, at(1149ms)), answer::rejected);
-  EXPECT_EQ(book.judge(for_b, at(1150ms)), answer::promise_first);
+  EXPECT_EQ(book.judge(for_b, at(1099ms)), grant_decision::rejected);
+  EXPECT_EQ(book.judge(for_a, at(1050ms)), grant_decision::granted) << "a renewal begins anew";
+  EXPECT_EQ(book.judge(for_b, at(1149ms)), grant_decision::rejected);
+  EXPECT_EQ(book.judge(for_b, at(1150ms)), grant_decision::promise_first);
 }
 
 TEST(LeaseBook, GrantsAtOnceWhenTheHolderReleased) {
   auto book = granted_to_a();
   book.released({{9}, a});
-  EXPECT_EQ(book.judge(for_b, at(1001ms)), answer::rejected) << "that was another term";
+  EXPECT_EQ(book.judge(for_b, at(1001ms)), grant_decision::rejected) << "that was another term";
   book.released(for_a);
-  EXPECT_EQ(book.judge(for_b, at(1001ms)), answer::promise_first);
+  EXPECT_EQ(book.judge(for_b, at(1001ms)), grant_decision::promise_first);
 }
 
 TEST(LeaseBook, RefusesOlderEpochsAndASecondHolderOfTheSame) {
   auto book = granted_to_a();
   book.promised(for_b);
-  EXPECT_EQ(book.judge(for_a, at(9s)), answer::rejected);
-  EXPECT_EQ(book.judge({{2}, c}, at(9s)), answer::rejected);
+  EXPECT_EQ(book.judge(for_a, at(9s)), grant_decision::rejected);
+  EXPECT_EQ(book.judge({{2}, c}, at(9s)), grant_decision::rejected);
 }
 
 TEST(LeaseBook, AfterAStartWaitsALeaseForAllButTheLastHolder) {
   lease_book book{for_a, at(0s), 100ms};
-  EXPECT_EQ(book.judge(for_b, at(99ms)), answer::rejected);
-  EXPECT_EQ(book.judge(for_a, at(99ms)), answer::granted);
+  EXPECT_EQ(book.judge(for_b, at(99ms)), grant_decision::rejected);
+  EXPECT_EQ(book.judge(for_a, at(99ms)), grant_decision::granted);
   lease_book other{for_a, at(0s), 100ms};
-  EXPECT_EQ(other.judge(for_b, at(100ms)), answer::promise_first);
+  EXPECT_EQ(other.judge(for_b, at(100ms)), grant_decision::promise_first);
 }
 
 TEST(LeaseTally, CountsFromTheRequestAndEachNodeOnce) {

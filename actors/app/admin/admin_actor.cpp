@@ -34,7 +34,7 @@ class admin_actor final : public node_actor {
     changes_ = members_client::make(shared_node(), handle(), admin_key());
     dispatch_table table{
         {on_frame<message::ServiceStatus>(std::bind_front(&admin_actor::take, this)),
-         on<message::TransferAnswer>(std::bind_front(&admin_actor::take_transfer, this)),
+         on<message::TransferReply>(std::bind_front(&admin_actor::take_transfer, this)),
          on<message::LeaderChanged>([this](auto changed, const us::sender& from) {
            take_leader({changed.getLeader()}, from);
          }),
@@ -64,16 +64,16 @@ class admin_actor final : public node_actor {
   void ask(const collect_view& query) {
     waiting_.push_back(query.into);
     if (waiting_.size() > 1) return;
-    answers_.clear();
+    statuses_.clear();
     unqueried_replicas_.clear();
     for (const auto& service : services_)
       for (std::uint32_t i = 0; i < service.partitions; ++i)
         unqueried_replicas_.push_back(replica_key(service.name, {i, service.partitions}));
     missing_ = unqueried_replicas_.size();
-    if (missing_ == 0) return answer();
+    if (missing_ == 0) return publish_view();
     send_status_requests();
     after(replica_reply_timeout, [this, round = round_] {
-      if (round == round_) answer();
+      if (round == round_) publish_view();
     });
   }
 
@@ -94,14 +94,14 @@ class admin_actor final : public node_actor {
     const std::string name = status.getName();
     const auto at = std::ranges::find(services_, name, &shown_service::name);
     if (at == services_.end() || status.getPartition() >= at->partitions) return;
-    if (!answers_[name].insert_or_assign(status.getPartition(), f).second) return;
-    if (--missing_ == 0) answer();
+    if (!statuses_[name].insert_or_assign(status.getPartition(), f).second) return;
+    if (--missing_ == 0) publish_view();
   }
 
-  void answer() {
+  void publish_view() {
     ++round_;
     const auto view = std::make_shared<const node_view>(
-        node_view{members_->snapshot(), std::exchange(answers_, {}), now(), now() - started_});
+        node_view{members_->snapshot(), std::exchange(statuses_, {}), now(), now() - started_});
     for (const auto& into : std::exchange(waiting_, {})) into(view);
   }
 
@@ -132,10 +132,10 @@ class admin_actor final : public node_actor {
     });
   }
 
-  void take_transfer(message::TransferAnswer::Reader answer, const us::sender& from) {
-    const auto at = asked_.find(answer.getNumber());
+  void take_transfer(message::TransferReply::Reader reply, const us::sender& from) {
+    const auto at = asked_.find(reply.getNumber());
     if (from.node != node().id || at == asked_.end()) return;
-    if (!answer.getBegun()) return finish(at, change_outcome::kind::rejected, answer.getWhy());
+    if (!reply.getBegun()) return finish(at, change_outcome::kind::rejected, reply.getWhy());
     auto& s = at->second;
     s.begun = true;
     if (s.leader == s.what.to.id)  // it did so before
@@ -176,7 +176,7 @@ class admin_actor final : public node_actor {
   std::shared_ptr<const member_table> members_;
   time_point started_;
   std::uint64_t round_ = 1;
-  std::map<std::string, service_view> answers_;
+  std::map<std::string, service_view> statuses_;
   std::vector<actor_key> unqueried_replicas_;  ///< to be asked
   std::size_t missing_ = 0;       ///< that have not answered yet
   std::vector<decltype(collect_view::into)> waiting_;

@@ -2,7 +2,7 @@
 
 #include "actors/active_passive/roles.hpp"
 #include "actors/app/admin/admin_actor.hpp"
-#include "actors/app/admin/admin_answers.hpp"
+#include "actors/app/admin/admin_responses.hpp"
 #include "actors/app/admin/gateway.hpp"
 #include "actors/app/admin/json.hpp"
 #include "actors/app/admin/json_mistakes.hpp"
@@ -106,7 +106,7 @@ http_headers headers_of(const call_outcome& outcome) {
   return headers;
 }
 
-http_response answer_of(const call_outcome& outcome, capnp::StructSchema reply) {
+http_response response_of(const call_outcome& outcome, capnp::StructSchema reply) {
   switch (outcome.kind) {
     case outcome_kind::rejected: return rejected_response(outcome.reason, outcome.text);
     case outcome_kind::unknown: return unknown_response(outcome.text);
@@ -139,7 +139,7 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
   for (const auto& each : services_) shown_.push_back({each.name(), partitions_of(each.name())});
 }
 
-void admin_api::answer(http_request request, const http_reply& reply) const {
+void admin_api::handle(http_request request, const http_reply& reply) const {
   if (const auto rejection = why_misdirected(*node_, request)) return reply.give(*rejection);
   if (request.method == "GET" && request.path == "/healthz") return health(reply);
   reply.work([this, request = std::move(request), reply] {
@@ -286,13 +286,13 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
           ? rejected_response(message::Reason::TIMED_OUT,
                               "the node ended or was silent: send it again")
           : unknown_response("the node ended or was silent; it may or may not have happened"));
-  auto answer = [reply, schema = type.reply](call_outcome outcome) {
+  auto on_outcome = [reply, schema = type.reply](call_outcome outcome) {
     reply.work(
-        [reply, schema, outcome = std::move(outcome)] { reply.give(answer_of(outcome, schema)); });
+        [reply, schema, outcome = std::move(outcome)] { reply.give(response_of(outcome, schema)); });
   };
   const auto* how = configured(name);
   const bool chosen = how == nullptr || options.only_reads || options.once != 0;
-  us::post(gateway, execute_request{type.id, std::move(request), std::move(answer), options,
+  us::post(gateway, execute_request{type.id, std::move(request), std::move(on_outcome), options,
                                     chosen ? read_policy{} : how->reads});
 }
 

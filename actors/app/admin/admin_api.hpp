@@ -28,7 +28,7 @@ class admin_api {
             std::vector<service_config> configured = {}, status_extension extension = {});
 
   /// For http_server; this must live as long as the server.
-  void answer(http_request request, const http_reply& reply) const;
+  void handle(http_request request, const http_reply& reply) const;
 
  private:
   using view_ptr = std::shared_ptr<const node_view>;

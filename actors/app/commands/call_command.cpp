@@ -20,10 +20,10 @@ int call_service(const app& application, const cluster_config& config, const cal
   http_request request{"POST", "/api/v1/services/" + service + "/" + choice.type, choice.json};
   if (!choice.acknowledge.empty()) request.query.emplace("acknowledge", choice.acknowledge);
   if (!choice.reads.empty()) request.query.emplace("reads", choice.reads);
-  auto answer = call_first(config, nodes, request, call_timeout(config));
-  if (!answer) return failed(answer.error().text);
-  const auto code = print_answer(*answer);
-  if (const auto age = answer->headers.find("Understudy-Age-Ms"); age != answer->headers.end())
+  auto response = call_first(config, nodes, request, call_timeout(config));
+  if (!response) return failed(response.error().text);
+  const auto code = print_response(*response);
+  if (const auto age = response->headers.find("Understudy-Age-Ms"); age != response->headers.end())
     std::fprintf(stderr, "not older than %s ms\n", age->second.c_str());
   return code;
 }

@@ -49,13 +49,13 @@ result<std::string> hand_over(const cluster_config& config, const lead_choice& c
   http_request request{"POST", "/api/v1/leaders/" + choice.service,
                        "{\"node\":" + to_json(choice.node) + "}"};
   if (choice.partition) request.query.emplace("partition", std::to_string(*choice.partition));
-  auto answer = call_node(config, *leader, request, call_timeout(config));
-  if (!answer) return answer.error();
+  auto response = call_node(config, *leader, request, call_timeout(config));
+  if (!response) return response.error();
   capnp::MallocMessageBuilder memory;
-  auto told = memory.initRoot<message::LeaderAnswer>();
-  const bool read{from_json(answer->body, told)};
-  const auto text = read ? std::string{told.asReader().getText()} : answer->body;
-  if (!read || answer->status != 200)
+  auto told = memory.initRoot<message::LeaderTransferReply>();
+  const bool read{from_json(response->body, told)};
+  const auto text = read ? std::string{told.asReader().getText()} : response->body;
+  if (!read || response->status != 200)
     return failure{errc::invalid_input, from + " answers: " + text};
   return text;
 }

@@ -231,19 +231,19 @@ int run_members_command(const cluster_config& config, const members_choice& choi
   http_request request{"POST", "/api/v1/services/" + service + "/members", body + "}"};
   if (choice.partition) request.query.emplace("partition", std::to_string(*choice.partition));
   // It may be asked for as often as one likes: a node that knows no leader is passed over.
-  result<http_response> answer = failure{errc::unreachable, ""};
+  result<http_response> response = failure{errc::unreachable, ""};
   bool may_be_done = false;
   for (const auto* node : nodes) {
-    answer = call_node(config, *node, request, call_timeout(config));
-    if (answer && answer->status < 500) break;
+    response = call_node(config, *node, request, call_timeout(config));
+    if (response && response->status < 500) break;
     may_be_done =
-        may_be_done || (answer ? answer->status == 504 : answer.error().code != errc::unreachable);
+        may_be_done || (response ? response->status == 504 : response.error().code != errc::unreachable);
   }
-  if (!answer)
+  if (!response)
     return failed(
-        answer.error().text +
+        response.error().text +
         (may_be_done ? "; it may or may not have been done: ask for the same again" : ""));
-  return print_answer(*answer);
+  return print_response(*response);
 }
 
 }  // namespace us

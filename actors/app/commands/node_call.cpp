@@ -1,6 +1,6 @@
 #include "actors/app/commands/node_call.hpp"
 
-#include "actors/app/admin/admin_answers.hpp"
+#include "actors/app/admin/admin_responses.hpp"
 #include "actors/app/commands/commands.hpp"
 #include "runtime/live/probes/http_client.hpp"
 
@@ -20,8 +20,8 @@ endpoint admin_of(const node_config& node) {
 }
 
 /// It starts or stops: the request was certainly not executed.
-bool not_serving(const http_response& answer) {
-  return answer.status == 503 && answer.body.find("\"reason\":\"stopping\"") != std::string::npos;
+bool not_serving(const http_response& response) {
+  return response.status == 503 && response.body.find("\"reason\":\"stopping\"") != std::string::npos;
 }
 
 }  // namespace
@@ -46,32 +46,32 @@ result<http_response> call_node(const cluster_config& config, const node_config&
                                 http_request request, std::chrono::milliseconds timeout) {
   const auto where = admin_of(node);
   request.headers.insert_or_assign(meant_header, config.name + "/" + node.name);
-  auto answer = http_call(where, request, timeout);
-  if (answer && answer->status == misdirected)
+  auto response = http_call(where, request, timeout);
+  if (response && response->status == misdirected)
     return failure{errc::unreachable,
-                   "another node answers at " + to_string(where) + ": " + answer->body};
+                   "another node answers at " + to_string(where) + ": " + response->body};
   // A node answers in JSON, whatever it answers.
-  if (answer && !answer->type.starts_with("application/json"))
+  if (response && !response->type.starts_with("application/json"))
     return failure{errc::unreachable, "another program answers at " + to_string(where)};
-  return answer;
+  return response;
 }
 
 result<http_response> call_first(const cluster_config& config,
                                  const std::vector<const node_config*>& nodes,
                                  const http_request& request, std::chrono::milliseconds timeout) {
-  result<http_response> answer = failure{errc::unreachable, "no node has an admin address"};
+  result<http_response> response = failure{errc::unreachable, "no node has an admin address"};
   for (const auto* node : nodes) {
-    answer = call_node(config, *node, request, timeout);
-    const bool reached = answer || answer.error().code != errc::unreachable;
-    if (reached && !(answer && not_serving(*answer))) return answer;
+    response = call_node(config, *node, request, timeout);
+    const bool reached = response || response.error().code != errc::unreachable;
+    if (reached && !(response && not_serving(*response))) return response;
   }
-  return answer;
+  return response;
 }
 
-int print_answer(const http_response& answer) {
-  std::fprintf(answer.status == 200 ? stdout : stderr, "%s\n", answer.body.c_str());
-  if (answer.status == 200) return exit_ok;
-  return answer.status == 400 || answer.status == 404 ? exit_usage : exit_failed;
+int print_response(const http_response& response) {
+  std::fprintf(response.status == 200 ? stdout : stderr, "%s\n", response.body.c_str());
+  if (response.status == 200) return exit_ok;
+  return response.status == 400 || response.status == 404 ? exit_usage : exit_failed;
 }
 
 std::chrono::milliseconds call_timeout(const cluster_config& config) {

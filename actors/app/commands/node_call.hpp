@@ -32,7 +32,7 @@ result<http_response> call_first(const cluster_config& config,
                                  const http_request& request, std::chrono::milliseconds timeout);
 
 /// Prints what a node has answered, to stderr unless it is well; returns the exit code for it.
-int print_answer(const http_response& answer);
+int print_response(const http_response& response);
 
 /// How long a request to a service may take until its answer comes.
 std::chrono::milliseconds call_timeout(const cluster_config& config);

@@ -1,4 +1,4 @@
-#include "actors/app/admin/admin_answers.hpp"
+#include "actors/app/admin/admin_responses.hpp"
 #include "actors/app/commands/commands.hpp"
 #include "actors/app/commands/loss_list.hpp"
 #include "actors/app/commands/node_call.hpp"
@@ -112,17 +112,17 @@ struct replay_outcome {
   bool changed = false;  ///< refused: a record was written since
 };
 
-replay_outcome outcome_of(const http_response& answer) {
-  if (answer.status == 200) {
-    const auto digest = answer.headers.find(records_are_header);
-    const bool told = digest != answer.headers.end();
+replay_outcome outcome_of(const http_response& response) {
+  if (response.status == 200) {
+    const auto digest = response.headers.find(records_are_header);
+    const bool told = digest != response.headers.end();
     const auto records = told ? std::strtoull(digest->second.c_str(), nullptr, 10) : 0;
-    return {loss_state::REPLAYED, answer.body, records};
+    return {loss_state::REPLAYED, response.body, records};
   }
-  const bool changed = answer.body.find("\"reason\":\"changed\"") != std::string::npos;
-  const bool certainly_not = changed || answer.status == 503 || answer.status == 400 ||
-                             answer.status == 404 || answer.status == 422;
-  return {certainly_not ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING, answer.body, 0, changed};
+  const bool changed = response.body.find("\"reason\":\"changed\"") != std::string::npos;
+  const bool certainly_not = changed || response.status == 503 || response.status == 400 ||
+                             response.status == 404 || response.status == 422;
+  return {certainly_not ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING, response.body, 0, changed};
 }
 
 /// `records_were`: what it may change; 0: whatever is there.
@@ -138,10 +138,10 @@ replay_outcome submit(const listed_loss& one, std::uint64_t records_were,
                   one.what.key.index.value, one.what.key.position,
                   group_name(one.what.service, one.what.partition));
   if (records_were != 0) request.headers[records_were_header] = std::to_string(records_were);
-  auto answer = call_first(config, nodes_to_call(config), request, call_timeout(config));
-  if (answer) return outcome_of(*answer);
-  return {answer.error().code == errc::unreachable ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING,
-          answer.error().text};
+  auto response = call_first(config, nodes_to_call(config), request, call_timeout(config));
+  if (response) return outcome_of(*response);
+  return {response.error().code == errc::unreachable ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING,
+          response.error().text};
 }
 
 void tell(const listed_loss& one, const std::string& state, const std::string& why) {

@@ -94,7 +94,7 @@ void node_host::start(running_node& n) {
   auto api = std::make_shared<admin_api>(n.live->node(), shown(application, config_),
                                          config_.services, application.add_status);
   n.admin->serve([api](http_request request, const http_reply& reply) {
-    api->answer(std::move(request), reply);
+    api->handle(std::move(request), reply);
   });
 }
 

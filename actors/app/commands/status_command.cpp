@@ -232,14 +232,14 @@ int show_status(const cluster_config& config, const status_choice& choice) {
   bool any_reached = false;
   for (auto node : cluster.asReader().getNodes()) any_reached = any_reached || node.getReachable();
   if (!any_reached) return exit_failed;
-  const auto answered = [&](const std::string& name, std::uint32_t partition = 0) {
+  const auto has_leader = [&](const std::string& name, std::uint32_t partition = 0) {
     return leader_of(cluster.asReader(), name, partition).has_value();
   };
   for (const auto& service : config.services)
     for (std::uint32_t i = 0; i < service.partitions; ++i)
-      if (!answered(service.name, i)) return exit_failed;
+      if (!has_leader(service.name, i)) return exit_failed;
   for (const auto& singleton : config.singletons)
-    if (!answered(singleton.name)) return exit_failed;
+    if (!has_leader(singleton.name)) return exit_failed;
   return exit_ok;
 }
 

@@ -18,11 +18,11 @@ constexpr std::chrono::milliseconds node_query_timeout{2500};
 status ask(const cluster_config& config, const node_config& node,
            cluster_status::Node::Builder into) {
   if (node.admin.port == 0) return failure{errc::not_found, "it has no admin address"};
-  auto answer = call_node(config, node, {"GET", "/api/v1/status", "", {{"partitions", "true"}}},
+  auto response = call_node(config, node, {"GET", "/api/v1/status", "", {{"partitions", "true"}}},
                           node_query_timeout);
-  if (!answer) return answer.error();
-  if (answer->status != 200) return failure{errc::unreachable, "it answers " + answer->body};
-  if (auto read = from_json(answer->body, into.initStatus(), unknown_members::skip); !read)
+  if (!response) return response.error();
+  if (response->status != 200) return failure{errc::unreachable, "it answers " + response->body};
+  if (auto read = from_json(response->body, into.initStatus(), unknown_members::skip); !read)
     return read;
   // One of a version before answers also when another is meant.
   const auto told = into.getStatus().asReader();
@@ -34,7 +34,7 @@ status ask(const cluster_config& config, const node_config& node,
 }
 
 /// A replica that answers for the group: that leads it, or follows one that was not asked itself.
-bool answers(cluster_status::Reader cluster, cluster_status::Node::Reader node,
+bool is_authoritative(cluster_status::Reader cluster, cluster_status::Node::Reader node,
              message::ServiceStatus::Reader seen) {
   if (seen.getRole() == "active" || is_led_by(seen, node.getNode())) return true;
   return seen.getLeader().size() > 0 && !was_asked(cluster, seen.getLeader());
@@ -103,7 +103,7 @@ std::optional<message::ServiceStatus::Reader> leader_of(cluster_status::Reader c
   for (auto node : cluster.getNodes())
     for (auto seen : groups_of(node))
       if (std::string_view{seen.getName().cStr()} == service && seen.getPartition() == partition &&
-          answers(cluster, node, seen) && (!newest || newest->getEpoch() < seen.getEpoch()))
+          is_authoritative(cluster, node, seen) && (!newest || newest->getEpoch() < seen.getEpoch()))
         newest = seen;
   return newest;
 }

@@ -1,7 +1,7 @@
 #include "actors/app/status/group_requests.hpp"
 
 #include "actors/app/admin/admin_actor.hpp"
-#include "actors/app/admin/admin_answers.hpp"
+#include "actors/app/admin/admin_responses.hpp"
 #include "actors/app/admin/json.hpp"
 
 #include <algorithm>
@@ -16,7 +16,7 @@ change_outcome silent() {
           "the node ended or was silent; it may or may not have happened"};
 }
 
-http_response answer(change_outcome::kind what, const std::string& text) {
+http_response change_response(change_outcome::kind what, const std::string& text) {
   switch (what) {
     case change_outcome::kind::rejected: return not_done(409, "rejected", "refused", text);
     case change_outcome::kind::unknown: return unknown_response(text);
@@ -27,16 +27,16 @@ http_response answer(change_outcome::kind what, const std::string& text) {
 
 http_response summed_up(const std::string& service, const std::vector<partition_id>& groups,
                         const std::vector<change_outcome>& all) {
-  if (all.size() == 1) return answer(all.front().what, all.front().text);
+  if (all.size() == 1) return change_response(all.front().what, all.front().text);
   const auto worst = std::ranges::max_element(all, {}, &change_outcome::what);
   const auto done = std::ranges::count(all, change_outcome::kind::done, &change_outcome::what);
   const auto share = std::to_string(done) + " of " + std::to_string(all.size()) + " partitions";
   if (worst->what == change_outcome::kind::done)
-    return answer(worst->what, "done in " + share + " of " + service + ": " + worst->text);
+    return change_response(worst->what, "done in " + share + " of " + service + ": " + worst->text);
   const auto& which = groups[static_cast<std::size_t>(worst - all.begin())];
   // Refused is what was certainly done in none.
   const auto what = done > 0 ? change_outcome::kind::unknown : worst->what;
-  return answer(what, group_name(service, which) + ": " + worst->text + "; done in " + share +
+  return change_response(what, group_name(service, which) + ": " + worst->text + "; done in " + share +
                           ": ask for the same again");
 }
 

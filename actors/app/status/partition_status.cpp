@@ -87,8 +87,8 @@ void fill_partitioned(service_status::Builder into, const shown_service& of,
   auto all = each ? into.initEach(static_cast<unsigned>(seen.size()))
                   : capnp::List<service_status>::Builder{};
   unsigned at = 0;
-  for (const auto& [partition, answer] : seen) {
-    opened_frame opened{answer};
+  for (const auto& [partition, status_frame] : seen) {
+    opened_frame opened{status_frame};
     auto one = opened.body<service_status>();
     if (at == 0) begin_like(into, one);
     add(into, one, node);
@@ -115,18 +115,18 @@ std::string unready(const std::string& name, service_status::Reader status) {
   const bool led = status.getLeader().size() > 0;
   if (role == "active" || role == "passive") return {};  // it answers, or stands by, by itself
   if (role == "removed" || role == "refusing" || (!led && !why.empty())) return name + ": " + why;
-  constexpr std::array<std::string_view, 7> answers{"leader", "follower", "witness",  "executing",
+  constexpr std::array<std::string_view, 7> serving_roles{"leader", "follower", "witness",  "executing",
                                                     "owner",  "no owner", "candidate"};
   const bool stands = role == "candidate";  // while somebody else is known to lead
-  if (std::ranges::find(answers, role) == answers.end() || (led && stands))
+  if (std::ranges::find(serving_roles, role) == serving_roles.end() || (led && stands))
     return name + ": this replica is " + role;
   return led ? std::string{} : name + ": no leader is known";
 }
 
 std::vector<std::uint32_t> led_here(const service_view& seen, const std::string& node) {
   std::vector<std::uint32_t> led;
-  for (const auto& [partition, answer] : seen) {
-    opened_frame opened{answer};
+  for (const auto& [partition, status_frame] : seen) {
+    opened_frame opened{status_frame};
     if (is_led_by(opened.body<service_status>(), node)) led.push_back(partition);
   }
   return led;

@@ -16,7 +16,7 @@
 namespace us::compare {
 
 /// What came back from a node.
-struct node_answer {
+struct node_reply {
   enum class kind : std::uint8_t {
     done,
     handler_failed,   ///< the service itself said no
@@ -44,7 +44,7 @@ class access {
   /// `then` is called at most once; never when no answer comes.
   virtual void ask(std::uint32_t client, std::size_t node,
                    std::shared_ptr<const marked_request> what,
-                   std::function<void(const node_answer&)> then) = 0;
+                   std::function<void(const node_reply&)> then) = 0;
 };
 
 }  // namespace us::compare

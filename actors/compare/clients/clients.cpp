@@ -59,17 +59,17 @@ std::shared_ptr<marked_request> clients::make_request(const workload::question& 
   return what;
 }
 
-bool clients::all_answer(duration limit) {
-  const auto answered = std::make_shared<std::set<std::size_t>>();
+bool clients::wait_until_serving(duration limit) {
+  const auto serving = std::make_shared<std::set<std::size_t>>();
   const auto until = through_.now() + limit;
   while (through_.now() < until) {
     for (std::size_t node = 0; node < through_.nodes(); ++node)
-      if (!answered->contains(node))
+      if (!serving->contains(node))
         through_.ask(how_.clients, node, make_request(load_.choose(chance_)),
-                     [answered, node](const node_answer& answer) {
-                       if (answer.what == node_answer::kind::done) answered->insert(node);
+                     [serving, node](const node_reply& reply) {
+                       if (reply.what == node_reply::kind::done) serving->insert(node);
                      });
-    if (through_.run_until([&] { return answered->size() == through_.nodes(); }, 200ms))
+    if (through_.run_until([&] { return serving->size() == through_.nodes(); }, 200ms))
       return true;
   }
   return false;
@@ -107,25 +107,25 @@ void clients::send(std::size_t number) {
   open.maybe = true;
   ++open.attempts;
   through_.ask(request.client, open.sent_to, open.what,
-               [this, number](const node_answer& answer) { answered(number, answer); });
+               [this, number](const node_reply& reply) { on_reply(number, reply); });
   through_.after(how_.silence, [this, number] { leave_if_silent(number); });
 }
 
-void clients::answered(std::size_t number, const node_answer& answer) {
+void clients::on_reply(std::size_t number, const node_reply& reply) {
   const auto open = open_.find(number);
   if (open == open_.end()) return;
   auto& request = requests_[number];
-  using kind = node_answer::kind;
-  if (answer.what == kind::done || answer.what == kind::handler_failed) {
+  using kind = node_reply::kind;
+  if (reply.what == kind::done || reply.what == kind::handler_failed) {
     if (open->second.sent_to == at_[request.client]) heard_[request.client] = through_.now();
-    request.seen = answer.marks;
+    request.seen = reply.marks;
     // A write that found nothing to change leaves no mark, and has nothing to lose.
-    if (request.what == seen_request::kind::write && !answer.changed)
+    if (request.what == seen_request::kind::write && !reply.changed)
       request.what = seen_request::kind::other;
     return ended(number, ending::done);
   }
-  if (answer.what == kind::unknown && !how_.repeat_unknown) return ended(number, ending::unknown);
-  open->second.maybe = answer.what == kind::unknown;
+  if (reply.what == kind::unknown && !how_.repeat_unknown) return ended(number, ending::unknown);
+  open->second.maybe = reply.what == kind::unknown;
   leave_node_of(request.client, open->second.sent_to);
   // All nodes were asked: they need time.
   through_.after(open->second.attempts < through_.nodes() ? 1ms : 20ms, [this, number] {
@@ -180,9 +180,9 @@ std::optional<std::map<std::uint32_t, mark_set>> clients::read_all(duration limi
       ++all->open;
       const auto only_marks = std::make_shared<marked_request>();
       only_marks->key = keys_[key];
-      through_.ask(how_.clients, node, only_marks, [all, key](const node_answer& answer) {
+      through_.ask(how_.clients, node, only_marks, [all, key](const node_reply& reply) {
         --all->open;
-        if (answer.what == node_answer::kind::done) all->found[key] = answer.marks;
+        if (reply.what == node_reply::kind::done) all->found[key] = reply.marks;
       });
     }
     if (!through_.run_until([&] { return all->open == 0; }, limit) || through_.now() > until)

@@ -26,7 +26,7 @@ class clients {
           const workload& load, clients_options how, random_source& chance);
 
   /// Whether every node answers a request of the workload within the limit: a cluster that works.
-  [[nodiscard]] bool all_answer(duration limit);
+  [[nodiscard]] bool wait_until_serving(duration limit);
   /// From now on times are counted.
   void start();
   void stop() { stopped_ = true; }
@@ -53,7 +53,7 @@ class clients {
   void go_on(std::uint32_t client, duration due);
   void ask(std::uint32_t client);
   void send(std::size_t request);
-  void answered(std::size_t request, const node_answer& answer);
+  void on_reply(std::size_t request, const node_reply& reply);
   void ended(std::size_t request, ending how);
   void give_up(std::size_t request);
   void leave_if_silent(std::size_t request);

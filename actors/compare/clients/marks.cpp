@@ -73,10 +73,10 @@ void execute(const us::service& inner, record_view& all, message::Marked::Reader
   const auto* type = inner.find(request.getType());
   if (type == nullptr) throw rejected{"the service has no such request"};
   watched_records own{all};
-  capnp::MallocMessageBuilder answer;
+  capnp::MallocMessageBuilder inner_reply;
   capnp::FlatArrayMessageReader body{as_words(bytes_of(request.getBody()))};
-  type->run(own, body.getRoot<capnp::AnyPointer>(), answer);
-  const auto bytes = capnp::messageToFlatArray(answer);
+  type->run(own, body.getRoot<capnp::AnyPointer>(), inner_reply);
+  const auto bytes = capnp::messageToFlatArray(inner_reply);
   reply.setBody(bytes.asBytes());
   reply.setChanged(own.changed());
   if (!own.changed() || request.getMark() == 0) return;

@@ -34,11 +34,11 @@ class real_access final : public access {
     return leaders_.told_beside(client % nodes());
   }
   void ask(std::uint32_t client, std::size_t node, std::shared_ptr<const marked_request> what,
-           std::function<void(const node_answer&)> then) override;
+           std::function<void(const node_reply&)> then) override;
 
   /// Asks a node from its own host.
   void ask_node(std::size_t node, const question& what,
-                std::function<void(const exchange_loop::answer&)> then);
+                std::function<void(const exchange_loop::tcp_response&)> then);
   leadership& leaders() { return leaders_; }
 
  private:

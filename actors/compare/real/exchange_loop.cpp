@@ -42,7 +42,7 @@ duration exchange_loop::now() const {
 }
 
 void exchange_loop::call(const question& what, duration limit,
-                         std::function<void(const answer&)> then) {
+                         std::function<void(const tcp_response&)> then) {
   owned_socket s{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   const auto at = address_of(what.where);
   if (!s || (::connect(s.get(), reinterpret_cast<const sockaddr*>(&at), sizeof at) != 0 &&
@@ -90,11 +90,11 @@ void exchange_loop::wait(duration until) {
     if (ready > 0 && watched[i].revents != 0)
       go_on(of[i]);
     else if (of[i]->until <= due)
-      end(of[i], of[i]->connected ? answer{failure{errc::io_failed, "no answer in time"}}
-                                  : answer{unreachable("no connection in time")});
+      end(of[i], of[i]->connected ? tcp_response{failure{errc::io_failed, "no answer in time"}}
+                                  : tcp_response{unreachable("no connection in time")});
 }
 
-void exchange_loop::end(std::list<exchange>::iterator which, const answer& how) {
+void exchange_loop::end(std::list<exchange>::iterator which, const tcp_response& how) {
   const auto then = std::move(which->then);
   open_.erase(which);
   then(how);

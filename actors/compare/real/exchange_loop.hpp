@@ -29,7 +29,7 @@ struct question {
 class exchange_loop {
  public:
   /// What came until the connection ended; the server may have died in the middle of it.
-  using answer = result<std::string>;
+  using tcp_response = result<std::string>;
 
   duration now() const;
   void after(duration delay, std::function<void()> f) {
@@ -40,7 +40,7 @@ class exchange_loop {
 
   /// unreachable: the request was certainly not sent; io_failed: there is no answer within `limit`.
   /// The socket is made now, in the network namespace of this thread.
-  void call(const question& what, duration limit, std::function<void(const answer&)> then);
+  void call(const question& what, duration limit, std::function<void(const tcp_response&)> then);
 
  private:
   struct exchange {
@@ -50,11 +50,11 @@ class exchange_loop {
     bool says_end;
     duration until;
     bool connected = false;
-    std::function<void(const answer&)> then;
+    std::function<void(const tcp_response&)> then;
   };
 
   void wait(duration until);
-  void end(std::list<exchange>::iterator which, const answer& how);
+  void end(std::list<exchange>::iterator which, const tcp_response& how);
   /// Does what the socket is ready for.
   void go_on(std::list<exchange>::iterator which);
   void send(std::list<exchange>::iterator which);

@@ -64,7 +64,7 @@ real_laboratory::real_laboratory(const experiment& what, const combination& unde
       roles_(nodes_, through_, *system_) {
   for (std::size_t i = 0; i < nodes_.size(); ++i) start(i);
   if (!through_.run_until([this] { return through_.leaders().complete(); }, 40s) ||
-      !clients_.all_answer(20s))
+      !clients_.wait_until_serving(20s))
     throw does_not_work{"the nodes do not begin to work:\n" + nodes_.last_words()};
   advance(1s);
 }
@@ -117,7 +117,7 @@ real_laboratory::traffic real_laboratory::counted() {
   if (!names.syncs.empty()) sum.syncs = 0;
   std::size_t open = nodes_.size();
   for (std::size_t i = 0; i < nodes_.size(); ++i)
-    through_.ask_node(i, system_->ask_counters(i), [&](const exchange_loop::answer& came) {
+    through_.ask_node(i, system_->ask_counters(i), [&](const exchange_loop::tcp_response& came) {
       --open;
       if (!came) return;
       sum.sent += sum_of(*came, names.sent);

@@ -106,8 +106,8 @@ question own_system::ask(std::size_t node, const marked_request& what) const {
   return {where, http_text(request_of(what), to_string(where))};
 }
 
-node_answer own_system::read_answer(const exchange_loop::answer& came) const {
-  using kind = node_answer::kind;
+node_reply own_system::decode_reply(const exchange_loop::tcp_response& came) const {
+  using kind = node_reply::kind;
   if (!came) return {came.error().code == errc::unreachable ? kind::rejected : kind::unknown};
   const auto response = read_response(*came);
   if (!response) return {kind::unknown};

@@ -18,7 +18,7 @@ class own_system final : public system_under_test {
   void configure(const std::string& directory, const std::vector<node_place>& nodes) override;
   std::vector<program> programs(std::size_t node) const override;
   question ask(std::size_t node, const marked_request& what) const override;
-  node_answer read_answer(const exchange_loop::answer& came) const override;
+  node_reply decode_reply(const exchange_loop::tcp_response& came) const override;
   question ask_standing(std::size_t node) const override { return get(node, "/api/v1/status"); }
   std::optional<node_standing> read_standing(std::size_t node,
                                              const std::string& came) const override;

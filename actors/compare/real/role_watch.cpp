@@ -21,7 +21,7 @@ void role_watch::look() {
     const bool runs = nodes_.running(i);
     if (runs && !nodes_.paused(i)) {
       through_.ask_node(i, what_.ask_standing(i),
-                        [this, i](const exchange_loop::answer& came) { hear(i, came); });
+                        [this, i](const exchange_loop::tcp_response& came) { hear(i, came); });
       continue;
     }
     note(i, runs ? "hung" : nodes_.dying(i) ? dying_role : "down");
@@ -30,7 +30,7 @@ void role_watch::look() {
   through_.after(50ms, [this] { look(); });
 }
 
-void role_watch::hear(std::size_t node, const exchange_loop::answer& came) {
+void role_watch::hear(std::size_t node, const exchange_loop::tcp_response& came) {
   // It may have died since it was asked.
   if (!came || !nodes_.running(node) || nodes_.paused(node)) return;
   const auto said = what_.read_standing(node, *came);

@@ -20,7 +20,7 @@ class role_watch {
 
  private:
   void look();
-  void hear(std::size_t node, const exchange_loop::answer& came);
+  void hear(std::size_t node, const exchange_loop::tcp_response& came);
   void note(std::size_t node, std::string what);
 
   processes& nodes_;

@@ -59,7 +59,7 @@ class system_under_test {
 
   // -- its clients
   virtual question ask(std::size_t node, const marked_request& what) const = 0;
-  virtual node_answer read_answer(const exchange_loop::answer& came) const = 0;
+  virtual node_reply decode_reply(const exchange_loop::tcp_response& came) const = 0;
 
   // -- what its nodes tell
   virtual question ask_standing(std::size_t node) const = 0;

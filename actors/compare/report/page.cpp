@@ -78,7 +78,7 @@ std::vector<step> steps_of(const run_record& run, duration bound) {
     if (each.asked < duration{0} || each.asked >= run.length) continue;
     const auto at = each.asked.count() * static_cast<std::int64_t>(steps) / run.length.count();
     auto& into = all[static_cast<std::size_t>(at)];
-    if (!each.answered()) {
+    if (!each.is_answered()) {
       ++(each.how == ending::rejected ? into.rejected : into.unknown);
       continue;
     }

@@ -43,8 +43,8 @@ simulated_client& simulated_access::connection(std::size_t node, std::uint32_t c
   return *found;
 }
 
-node_answer simulated_access::answer_of(const call& ended) const {
-  using kind = node_answer::kind;
+node_reply simulated_access::to_reply(const call& ended) const {
+  using kind = node_reply::kind;
   if (ended.handler_failed()) return {kind::handler_failed};
   if (!ended.done())
     return {ended.outcome() == outcome_kind::rejected ? kind::rejected : kind::unknown};
@@ -71,11 +71,11 @@ void simulated_access::submit(std::uint32_t client, std::size_t node,
       submit(client, node, what, then);
     });
   const auto come_back = [this, client, node, &at,
-                          then = std::move(then)](const node_answer& answer) {
+                          then = std::move(then)](const node_reply& reply) {
     if (at.powerless() || !connected(node, beside(client))) return;
-    after(way, [then, answer] { then(answer); });
+    after(way, [then, reply] { then(reply); });
   };
-  if (!listens(node)) return come_back({node_answer::kind::rejected});
+  if (!listens(node)) return come_back({node_reply::kind::rejected});
   auto asked = connection(node, client).call_any([&](us::message::Request::Builder to) {
     if (marks_) {
       to.setType(capnp::typeId<message::Marked>());
@@ -85,7 +85,7 @@ void simulated_access::submit(std::uint32_t client, std::size_t node,
     to.setType(what->type);
     to.getBody().set(body.getRoot<capnp::AnyPointer>());
   });
-  asked.then([this, come_back](const call& ended) { come_back(answer_of(ended)); });
+  asked.then([this, come_back](const call& ended) { come_back(to_reply(ended)); });
 }
 
 void simulated_access::hold(std::size_t node, std::function<void()> request) {

@@ -42,11 +42,11 @@ class simulated_access final : public access {
   std::size_t nodes() const override { return cluster_.nodes().size(); }
   std::optional<std::size_t> holder(std::uint32_t client) const override;
   void ask(std::uint32_t client, std::size_t node, std::shared_ptr<const marked_request> what,
-           std::function<void(const node_answer&)> then) override;
+           std::function<void(const node_reply&)> then) override;
 
  private:
   using call = simulated_call<capnp::AnyPointer>;
-  using taker = std::function<void(const node_answer&)>;
+  using taker = std::function<void(const node_reply&)>;
 
   /// The request has come to the node.
   void submit(std::uint32_t client, std::size_t node, std::shared_ptr<const marked_request> what,
@@ -61,7 +61,7 @@ class simulated_access final : public access {
   bool connected(std::size_t from, std::size_t to) const;
   std::size_t beside(std::uint32_t client) const { return client % nodes(); }
   simulated_client& connection(std::size_t node, std::uint32_t client);
-  node_answer answer_of(const call& ended) const;
+  node_reply to_reply(const call& ended) const;
 
   simulated_cluster& cluster_;
   const combination& under_;

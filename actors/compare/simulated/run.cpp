@@ -54,7 +54,7 @@ class simulated_laboratory {
         clients_(access_, under, service_, load, what.clients, cluster_.world().random()) {
     addresses_.attach(cluster_.world());
     // A plan begins with a cluster that works.
-    if (!clients_.all_answer(10s)) cluster_.world().fail("the nodes do not begin to answer");
+    if (!clients_.wait_until_serving(10s)) cluster_.world().fail("the nodes do not begin to answer");
     if (under.one_address() &&
         !cluster_.advance_until([&] { return addresses_.holders().size() == 1; }, 10s))
       cluster_.world().fail("nobody took the address");

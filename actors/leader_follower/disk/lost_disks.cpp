@@ -55,9 +55,9 @@ void ask(candidate_actor* self) {
   lost.silent.clear();
   const bool asked_before = std::exchange(lost.asked, true);
   for (const auto voter : self->configuration().voting())
-    if (asked_before && voter != self->node().id && !lost.answered.contains(voter))
+    if (asked_before && voter != self->node().id && !lost.responded.contains(voter))
       lost.silent.insert(voter);
-  lost.answered.clear();
+  lost.responded.clear();
   self->broadcast<message::StandingQuery>(self->configuration().voting(),
                                           [self](message::StandingQuery::Builder query) {
                                             query.setDisk(self->store().standing.disk);
@@ -66,13 +66,13 @@ void ask(candidate_actor* self) {
 
 void take(candidate_actor* self, message::StandingReply::Reader reply, const sender& from) {
   auto& lost = self->state.lost;
-  const auto answer = read_standing(reply);
-  if (!answer || reply.getAsker() != self->store().standing.disk ||
+  const auto peer_state = read_standing(reply);
+  if (!peer_state || reply.getAsker() != self->store().standing.disk ||
       !self->configuration().votes(from.node))
     return;
-  lost.answered.insert(from.node);
+  lost.responded.insert(from.node);
   lost.silent.erase(from.node);
-  if (answer->counts())
+  if (peer_state->counts())
     lost.nodes.erase(from.node);
   else
     lost.nodes.insert(from.node);

@@ -22,7 +22,7 @@ struct leader_state;
 /// What a role knows of it.
 struct lost_disks {
   bool asked = false;               ///< candidate: at least once
-  std::set<node_id> answered;       ///< candidate: voters, since the last time that it asked
+  std::set<node_id> responded;       ///< candidate: voters, since the last time that it asked
   std::set<node_id> silent;         ///< candidate: those that did not the time before
   std::set<node_id> nodes;          ///< voters that do not count
   std::optional<time_point> since;  ///< they are a majority

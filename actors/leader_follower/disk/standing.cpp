@@ -101,7 +101,7 @@ std::optional<standing> read_standing(message::StandingReply::Reader reply) {
   return found;
 }
 
-typed_handler answer_standing(role_base* self) {
+typed_handler recovery_state_handler(role_base* self) {
   return on<message::StandingQuery>([self](auto query, const sender& from) {
     if (self->ending()) return;
     const auto& own = self->store().standing;
@@ -140,23 +140,23 @@ void store_standing_durably(role_base* self, standing next, std::function<void()
 namespace rules {
 
 std::vector<initial_member> find_initial_members(node_id self, const standing& own,
-                                   const std::map<node_id, standing>& answers) {
+                                   const std::map<node_id, standing>& peer_states) {
   const initial_member me{self, own.disk};
-  for (const auto& [node, answer] : answers) {
-    const auto& all = answer.initial_members;
-    if (answer.votes() && std::find(all.begin(), all.end(), me) != all.end()) return all;
+  for (const auto& [node, peer_state] : peer_states) {
+    const auto& all = peer_state.initial_members;
+    if (peer_state.votes() && std::find(all.begin(), all.end(), me) != all.end()) return all;
   }
   return {};
 }
 
 bootstrap_decision decide_bootstrap(node_id self, const standing& own,
-                        const std::map<node_id, standing>& answers, std::size_t members) {
-  if (!find_initial_members(self, own, answers).empty()) return bootstrap_decision::joins;
-  const bool exists = std::any_of(answers.begin(), answers.end(), [](const auto& each) {
+                        const std::map<node_id, standing>& peer_states, std::size_t members) {
+  if (!find_initial_members(self, own, peer_states).empty()) return bootstrap_decision::joins;
+  const bool exists = std::any_of(peer_states.begin(), peer_states.end(), [](const auto& each) {
     return each.second.kind != standing_kind::fresh;
   });
   if (exists) return mutant(bug::votes_after_disk_loss) ? bootstrap_decision::founds : bootstrap_decision::recovers;
-  return answers.size() + 1 >= members ? bootstrap_decision::founds : bootstrap_decision::waits;
+  return peer_states.size() + 1 >= members ? bootstrap_decision::founds : bootstrap_decision::waits;
 }
 
 }  // namespace rules

@@ -87,7 +87,7 @@ class role_base;
 /// the next one would go on with the former standing, whatever the disk says.
 void store_standing_durably(role_base* self, standing next, std::function<void()> then);
 /// Tells a newcomer, or a candidate that nobody elects, what this replica is.
-typed_handler answer_standing(role_base* self);
+typed_handler recovery_state_handler(role_base* self);
 std::optional<standing> read_standing(message::StandingReply::Reader reply);
 
 namespace rules {
@@ -100,11 +100,11 @@ enum class bootstrap_decision : unsigned char {
 };
 /// `answers` of the other members, the newest of each.
 bootstrap_decision decide_bootstrap(node_id self, const standing& own,
-                        const std::map<node_id, standing>& answers, std::size_t members);
+                        const std::map<node_id, standing>& peer_states, std::size_t members);
 
 /// The founders that another one has noted, this very directory among them; empty: none has.
 std::vector<initial_member> find_initial_members(node_id self, const standing& own,
-                                   const std::map<node_id, standing>& answers);
+                                   const std::map<node_id, standing>& peer_states);
 
 /// How many voters that are not recovering, the leader among them, must confirm a leadership so
 /// that no vote which a lost disk has forgotten can have made a newer leader: they and

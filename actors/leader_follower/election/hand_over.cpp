@@ -161,19 +161,19 @@ bool look_after(leader_actor* self) {
 
 namespace us {
 
-void answer_transfer(role_base* self, std::uint64_t number, const std::string& why,
+void send_transfer_reply(role_base* self, std::uint64_t number, const std::string& why,
                      const sender& to) {
-  (void)self->send_frame<message::TransferAnswer>(to.where(), self->epoch(),
-                                                  [&](message::TransferAnswer::Builder answer) {
-                                                    answer.setNumber(number);
-                                                    answer.setBegun(why.empty());
-                                                    answer.setWhy(why);
+  (void)self->send_frame<message::TransferReply>(to.where(), self->epoch(),
+                                                  [&](message::TransferReply::Builder reply) {
+                                                    reply.setNumber(number);
+                                                    reply.setBegun(why.empty());
+                                                    reply.setWhy(why);
                                                   });
 }
 
 typed_handler transfer_rejection_handler(role_base* self) {
   return on<message::TransferRequest>([self](auto request, const sender& from) {
-    answer_transfer(self, request.getNumber(), self->node().name + " does not lead", from);
+    send_transfer_reply(self, request.getNumber(), self->node().name + " does not lead", from);
   });
 }
 

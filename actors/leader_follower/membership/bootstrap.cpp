@@ -20,7 +20,7 @@ constexpr duration complain_after = 3s;
 std::string why_waiting(bootstrap_actor* self) {
   std::vector<std::string> missing;
   for (const auto& member : self->node().members)
-    if (member.id != self->node().id && !self->state.answers.contains(member.id))
+    if (member.id != self->node().id && !self->state.peer_states.contains(member.id))
       missing.push_back(member.name);
   return missing.empty() ? no_data_text(self->group().service.name()) : waits_text(missing);
 }
@@ -49,7 +49,7 @@ void decide(bootstrap_actor* self) {
   if (s.decided || self->ending()) return;
   const auto& own = self->store().standing;
   std::vector<initial_member> initial_members;
-  switch (rules::decide_bootstrap(self->node().id, own, s.answers, self->node().members.size())) {
+  switch (rules::decide_bootstrap(self->node().id, own, s.peer_states, self->node().members.size())) {
     case rules::bootstrap_decision::waits: return;
     case rules::bootstrap_decision::recovers:
       probe(rare::disk_lost);
@@ -63,18 +63,18 @@ void decide(bootstrap_actor* self) {
       if (self->group().existing) return;
       report_bootstrap(self);
       initial_members.push_back({self->node().id, own.disk});
-      for (const auto& [node, answer] : s.answers) initial_members.push_back({node, answer.disk});
+      for (const auto& [node, peer_state] : s.peer_states) initial_members.push_back({node, peer_state.disk});
       return become(self, standing_kind::member, std::move(initial_members));
     case rules::bootstrap_decision::joins:
       report_bootstrap(self);
       return become(self, standing_kind::member,
-                    rules::find_initial_members(self->node().id, own, s.answers));
+                    rules::find_initial_members(self->node().id, own, s.peer_states));
   }
 }
 
 void complain(bootstrap_actor* self) {
   self->state.complained = self->now();
-  const bool every = self->state.answers.size() + 1 >= self->node().members.size();
+  const bool every = self->state.peer_states.size() + 1 >= self->node().members.size();
   self->node().ports.log->write(
       self->group().of_common(),
       self->node().name + ": " + self->state.waits +
@@ -97,8 +97,8 @@ void ask(bootstrap_actor* self) {
 void handle_reply(bootstrap_actor* self, message::StandingReply::Reader reply, const sender& from) {
   if (reply.getAsker() != self->store().standing.disk)
     return;  // sent to a directory that is no more
-  if (auto answer = read_standing(reply)) {
-    self->state.answers[from.node] = std::move(*answer);
+  if (auto peer_state = read_standing(reply)) {
+    self->state.peer_states[from.node] = std::move(*peer_state);
     decide(self);
   }
 }

@@ -15,7 +15,7 @@ struct bootstrap_state {
   static constexpr role is = role::bootstrap;
   void check_invariants(const replica_store& store) const;
 
-  std::map<node_id, standing> answers;
+  std::map<node_id, standing> peer_states;
   bool decided = false;
   time_point complained;
   std::string waits;  ///< for whom or what, as the seat was told

@@ -90,10 +90,10 @@ judged_change judge(leader_actor* self, const asked_change& asked) {
 frame reply(leader_actor* self, const asked_change& asked, const judged_change& judged) {
   return make_frame<message::MembersReply>(
       {0, {self->node().id, self->group().replica}, asked.from.actor, self->epoch()},
-      [&](message::MembersReply::Builder answer) {
-        answer.setNonce(asked.nonce);
-        answer.setOutcome(outcome_of(judged.verdict));
-        answer.setText(judged.text);
+      [&](message::MembersReply::Builder reply) {
+        reply.setNonce(asked.nonce);
+        reply.setOutcome(outcome_of(judged.verdict));
+        reply.setText(judged.text);
       },
       32);
 }
@@ -114,11 +114,11 @@ std::optional<asked_change> take_decided(leader_actor* self) {
   auto& asked = self->state.members.asked;
   if (!asked) return std::nullopt;
   const auto changed = node_id_of(asked->what->name);
-  const auto answered = [&](const progress& f) {
+  const auto has_confirmed = [&](const progress& f) {
     const bool stays = f.node == changed ? asked->what->action == member_action::promote : f.votes;
     return !stays || f.round >= asked->round;
   };
-  if (!std::ranges::all_of(self->state.followers, answered) && self->now() < asked->until)
+  if (!std::ranges::all_of(self->state.followers, has_confirmed) && self->now() < asked->until)
     return std::nullopt;
   return std::exchange(asked, std::nullopt);
 }

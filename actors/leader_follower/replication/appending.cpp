@@ -104,22 +104,22 @@ log_index acknowledged(follower_actor* self) {
 }
 
 void reply(follower_actor* self, node_id to, log_index match, std::uint64_t round) {
-  self->send_to<message::AppendReply>(to, [&](message::AppendReply::Builder answer) {
-    answer.setMatch(match.value);
-    answer.setRound(round);
-    answer.setFull(self->log().full());
-    answer.setQuiet(self->state.rests);
-    fill(self, answer);
+  self->send_to<message::AppendReply>(to, [&](message::AppendReply::Builder body) {
+    body.setMatch(match.value);
+    body.setRound(round);
+    body.setFull(self->log().full());
+    body.setQuiet(self->state.rests);
+    fill(self, body);
   });
 }
 
 void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint64_t round, bool full) {
-  self->send_to<message::AppendReply>(to, [&](message::AppendReply::Builder answer) {
-    answer.setRejected(true);
-    answer.setHint(hint.value);
-    answer.setRound(round);
-    answer.setFull(full);
-    fill(self, answer);
+  self->send_to<message::AppendReply>(to, [&](message::AppendReply::Builder body) {
+    body.setRejected(true);
+    body.setHint(hint.value);
+    body.setRound(round);
+    body.setFull(full);
+    fill(self, body);
   });
 }
 

@@ -80,7 +80,7 @@ bool word_counts(leader_actor* self) {
 }
 
 void send(leader_actor* self, const gated_reply& reply) {
-  for (const auto& part : reply.answer) (void)self->node().send(reply.to.node, part);
+  for (const auto& part : reply.frames) (void)self->node().send(reply.to.node, part);
 }
 
 }  // namespace
@@ -101,14 +101,14 @@ void propose(leader_actor* self, const entry_content& content) {
   append_linger::send_all(self);
 }
 
-void release_answers(leader_actor* self) {
+void release_replies(leader_actor* self) {
   auto& s = self->state;
   if (s.gated.empty()) return;
   const auto commit = self->store().commit;
-  const answer_progress now{self->log().last_index(), self->log().durable_index(), commit,
+  const reply_watermarks now{self->log().last_index(), self->log().durable_index(), commit,
                             in_sync::match(self), s.rounds.confirmed};
   s.gated.release(now, [&](const gated_reply& reply) {
-    if (reply.index > commit) probe(rare::answered_early);
+    if (reply.index > commit) probe(rare::replied_before_commit);
     send(self, reply);
   });
 }
@@ -129,7 +129,7 @@ void advance(leader_actor* self) {
   if (members::settle(self)) leave_when_told(self);
   self->look_after_state();
   s.rounds.confirmed = replication::confirmed_round(self);
-  release_answers(self);
+  release_replies(self);
 }
 
 void schedule_flush(leader_actor* self) {
@@ -153,7 +153,7 @@ void flush_batch(leader_actor* self) {
 
 void gate(leader_actor* self, gated_reply reply) {
   auto& s = self->state;
-  if (reply.answer.empty()) return;
+  if (reply.frames.empty()) return;
   if (reply.index.none()) {
     send(self, reply);
     return;
@@ -189,11 +189,11 @@ batch_limits limits_now(leader_actor* self) {
       .room = room(self),
       .entry_bytes = limits.entry_bytes,
       .request_bytes = limits.request_changes_bytes(),
-      .answers_bytes = 2 * limits.frame_bytes,
+      .reply_bytes = 2 * limits.frame_bytes,
       .disk_full = self->log().full(),
       .reserve_bytes = has_room(2 * reserve) ? reserve : 0,
       .much_reserve = has_room(limits.log.segment_bytes / 2),
-      .stopping = self->state.handing_over.has_value() && !mutant(bug::answers_while_handing_over)};
+      .stopping = self->state.handing_over.has_value() && !mutant(bug::serves_during_transfer)};
 }
 
 }  // namespace us::committing

@@ -12,7 +12,7 @@
 /// after 4 ms. Measured: 8 to 16 % more writes for 11 to 19 % less processor time; the table "What
 /// made writes faster" in docs/internals/measurements.md has it.
 
-#include "actors/leader_follower/replication/commit_and_answer_rules.hpp"
+#include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/requests/request_batch.hpp"
 #include "actors/leader_follower/roles.hpp"
 
@@ -27,12 +27,12 @@ void propose(leader_actor* self, const entry_content& content);
 
 /// Commits what a majority has, and lets go the answers that waited for it.
 void advance(leader_actor* self);
-void release_answers(leader_actor* self);
+void release_replies(leader_actor* self);
 
 void flush_batch(leader_actor* self);
 void schedule_flush(leader_actor* self);
 
-/// Answers once it may; see commit_and_answer_rules.hpp.
+/// Answers once it may; see commit_rules.hpp.
 void gate(leader_actor* self, gated_reply reply);
 
 batch_limits limits_now(leader_actor* self);

@@ -1,6 +1,6 @@
 #include "actors/leader_follower/replication/log_matching.hpp"
 
-#include "actors/leader_follower/replication/commit_and_answer_rules.hpp"
+#include "actors/leader_follower/replication/commit_rules.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/probe.hpp"
 

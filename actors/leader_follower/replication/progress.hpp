@@ -26,7 +26,7 @@ struct progress {
   log_index next{1};        ///< what to send next
   std::uint64_t round = 0;  ///< newest confirmed
   time_point heard;         ///< its last answer in this epoch
-  time_point answered;      ///< when the newest round was sent that it has answered
+  time_point acked_round_sent_at;      ///< when the newest round was sent that it has answered
   time_point promised;      ///< it votes for nobody else until then, by the leader's clock
   time_point since;         ///< it is followed by this leader
   bool probing = true;
@@ -97,7 +97,7 @@ struct progress {
 
   /// For so long the leader heard nobody, whoever spoke.
   void excuse(duration away, time_point now) {
-    for (auto* silent_since : {&heard, &answered, &since})
+    for (auto* silent_since : {&heard, &acked_round_sent_at, &since})
       *silent_since = std::min(now, *silent_since + away);
     sync.excuse(away, now);
   }

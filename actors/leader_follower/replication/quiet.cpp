@@ -68,7 +68,7 @@ bool rests(leader_actor* self) {
   return false;
 }
 
-void note_answer(leader_actor* self, node_id from, bool quiet, std::uint64_t round) {
+void on_append_reply(leader_actor* self, node_id from, bool quiet, std::uint64_t round) {
   const auto& q = self->state.quiet;
   if (auto* f = self->state.find(from)) f->quiet_round = quiet ? round : 0;
   if (q.rests && !quiet && round >= q.asked_since) wake(self);
@@ -84,7 +84,7 @@ void wake(leader_actor* self) {
   // Nobody could be heard meanwhile. Whose node is suspected gets no time for it.
   for (auto& f : s.followers) {
     if (f.suspected) continue;
-    f.heard = f.answered = self->now();
+    f.heard = f.acked_round_sent_at = self->now();
     if (mutant(bug::lease_renewed_by_rest)) f.promised = self->now() + self->promise();
     in_sync::look(self, f);
   }

@@ -43,7 +43,7 @@ void watch(leader_actor* self);
 bool rests(leader_actor* self);
 
 /// A follower has answered.
-void note_answer(leader_actor* self, node_id from, bool quiet, std::uint64_t round);
+void on_append_reply(leader_actor* self, node_id from, bool quiet, std::uint64_t round);
 
 /// Something is to be done: beats go on, at once if there were none.
 void wake(leader_actor* self);

@@ -1,7 +1,7 @@
 #include "actors/leader_follower/replication/replication.hpp"
 
 #include "actors/leader_follower/disk/disk_marks.hpp"
-#include "actors/leader_follower/replication/commit_and_answer_rules.hpp"
+#include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
 #include "messages/text.hpp"
@@ -232,7 +232,7 @@ void note_round(leader_actor* self, progress& follower, message::AppendReply::Re
   follower.round = std::max(follower.round, reply.getRound());
   const auto sent = self->state.rounds.times.of(reply.getRound());
   if (!sent) return;
-  follower.answered = std::max(follower.answered, *sent);
+  follower.acked_round_sent_at = std::max(follower.acked_round_sent_at, *sent);
   if (reply.getPromiseMicros() == 0) return;
   const duration promise = std::chrono::microseconds{reply.getPromiseMicros()};
   const auto lasts = mutant(bug::lease_outlives_promise)
@@ -345,7 +345,7 @@ bool hears_majority(leader_actor* self, duration within) {
   std::size_t heard = self->configuration().votes(self->node().id) ? 1 : 0;
   for (const auto& f : self->state.followers) {
     const auto at_work = self->node().ports.busy_heartbeat->at_work(f.node);
-    if (f.votes && now - std::max({f.answered, f.since, at_work}) <= within) ++heard;
+    if (f.votes && now - std::max({f.acked_round_sent_at, f.since, at_work}) <= within) ++heard;
   }
   return heard >= rules::majority(self->configuration().voters());
 }

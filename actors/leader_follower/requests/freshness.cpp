@@ -33,7 +33,7 @@ std::optional<time_point> wanted_as_of(const read_policy& how, time_point arrive
   return arrived - how.staleness;
 }
 
-bool may_answer(const read_policy& how, time_point arrived, log_index applied,
+bool can_serve_read(const read_policy& how, time_point arrived, log_index applied,
                 std::optional<time_point> as_of) {
   if (applied < how.after && !mutant(bug::read_before_after)) return false;
   const auto wanted = wanted_as_of(how, arrived);

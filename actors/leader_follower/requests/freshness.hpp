@@ -48,7 +48,7 @@ class freshness {
 std::optional<time_point> wanted_as_of(const read_policy& how, time_point arrived);
 
 /// `applied`: what the state has, if it is exact (else none).
-bool may_answer(const read_policy& how, time_point arrived, log_index applied,
+bool can_serve_read(const read_policy& how, time_point arrived, log_index applied,
                 std::optional<time_point> as_of);
 
 }  // namespace us

@@ -49,16 +49,16 @@ read_policy policy_of(message::SubmitBatch::Reader batch) {
           .after = {batch.getAfter()}};
 }
 
-request_answer rejected_read(request_sequence sequence, message::Reason reason, std::string text) {
+request_reply rejected_read(request_sequence sequence, message::Reason reason, std::string text) {
   return {sequence, message::Outcome::REJECTED, reason, std::move(text), {}};
 }
 
-request_answer rejected_read(request_sequence sequence, rejection why) {
+request_reply rejected_read(request_sequence sequence, rejection why) {
   return rejected_read(sequence, why.reason, std::move(why.text));
 }
 
 template <class Base>
-request_answer execute(role_base* self, const Base& base, message::Request::Reader request,
+request_reply execute(role_base* self, const Base& base, message::Request::Reader request,
                        std::int64_t now_ms) {
   const request_sequence sequence{request.getSequence()};
   const auto& group = self->group();
@@ -73,18 +73,18 @@ request_answer execute(role_base* self, const Base& base, message::Request::Read
 template <class Base>
 std::vector<frame> execute_all(role_base* self, const Base& base,
                                message::SubmitBatch::Reader batch, const sender& from,
-                               const answered_batch& known, std::int64_t now_ms) {
-  std::vector<request_answer> answers;
-  answers.reserve(batch.getRequests().size());
+                               const reply_batch_header& known, std::int64_t now_ms) {
+  std::vector<request_reply> replies;
+  replies.reserve(batch.getRequests().size());
   const auto most = 2 * self->group().limits.frame_bytes;
   std::size_t bytes = 0;
   for (auto request : batch.getRequests()) {
-    answers.push_back(bytes < most ? execute(self, base, request, now_ms)
+    replies.push_back(bytes < most ? execute(self, base, request, now_ms)
                                    : rejected_read({request.getSequence()}, message::Reason::OVERLOADED,
-                                             answers_too_long));
-    bytes += answers.back().body.size();
+                                             replies_too_large_text));
+    bytes += replies.back().body.size();
   }
-  return encode_answers({self->node().id, self->group().replica}, from, self->epoch(), known, answers,
+  return encode_replies({self->node().id, self->group().replica}, from, self->epoch(), known, replies,
                         self->group().limits.entry_bytes);
 }
 
@@ -95,12 +95,12 @@ log_index applied(role_base* self) {
 }
 
 /// A replica that lost its disk has nothing to show until it knows how new that is.
-bool may_answer(role_base* self, const waiting_reads::waiting& read) {
+bool is_ready(role_base* self, const waiting_reads::waiting& read) {
   const auto& store = self->store();
   const auto has = applied(self);
   const auto as_of = store.fresh.as_of();
   const bool exact = has >= store.complete && (store.standing.counts() || as_of);
-  return exact && us::may_answer(read.how, read.arrived, has, as_of);
+  return exact && us::can_serve_read(read.how, read.arrived, has, as_of);
 }
 
 void send(role_base* self, const sender& to, const std::vector<frame>& parts) {
@@ -116,12 +116,12 @@ std::int64_t time_of(role_base* self, const waiting_reads::waiting& read) {
   return told != 0 ? told : self->group_ms();
 }
 
-void answer_one(role_base* self, const waiting_reads::waiting& read) {
+void serve_read(role_base* self, const waiting_reads::waiting& read) {
   opened_frame opened{read.batch};
   const auto as_of = self->store().fresh.as_of();
   const auto age = as_of ? std::optional{read.arrived - *as_of} : std::nullopt;
   auto batch = opened.body<message::SubmitBatch>();
-  send(self, read.from, reading::answer(self, batch, read.from, age, time_of(self, read)));
+  send(self, read.from, reading::execute_reads(self, batch, read.from, age, time_of(self, read)));
 }
 
 /// What it has waited for in vain.
@@ -184,9 +184,9 @@ void redirect(role_base& self, const frame& f, const sender& from, node_id leade
   auto requests = batch.getRequests();
   (void)self.send_frame<message::ReplyBatch>(
       from.where(), self.epoch(),
-      [&](message::ReplyBatch::Builder answer) {
-        answer.setSession(batch.getSession());
-        auto replies = answer.initReplies(requests.size());
+      [&](message::ReplyBatch::Builder body) {
+        body.setSession(batch.getSession());
+        auto replies = body.initReplies(requests.size());
         for (unsigned i = 0; i < requests.size(); ++i) {
           replies[i].setSequence(requests[i].getSequence());
           replies[i].setOutcome(message::Outcome::REDIRECTED);
@@ -208,12 +208,12 @@ void reject(role_base* self, const frame& batch, const sender& from, message::Re
             const std::string& text) {
   opened_frame opened{batch};
   const auto asked = opened.body<message::SubmitBatch>();
-  std::vector<request_answer> answers;
+  std::vector<request_reply> replies;
   for (auto request : asked.getRequests())
-    answers.push_back(rejected_read({request.getSequence()}, reason, text));
+    replies.push_back(rejected_read({request.getSequence()}, reason, text));
   send(self, from,
-       encode_answers({self->node().id, self->group().replica}, from, self->epoch(),
-                      {{asked.getSession()}, {}, {}}, answers, self->group().limits.entry_bytes));
+       encode_replies({self->node().id, self->group().replica}, from, self->epoch(),
+                      {{asked.getSession()}, {}, {}}, replies, self->group().limits.entry_bytes));
 }
 
 bool take(role_base* self, waiting_reads& reads, const frame& f, const sender& from) {
@@ -239,8 +239,8 @@ void look(role_base* self, waiting_reads& reads) {
   if (reads.batches.empty()) return;
   self->store().fresh.reach(applied(self));
   std::erase_if(reads.batches, [&](const waiting_reads::waiting& read) {
-    if (!may_answer(self, read)) return false;
-    answer_one(self, read);
+    if (!is_ready(self, read)) return false;
+    serve_read(self, read);
     return true;
   });
   if (reads.batches.empty()) return;
@@ -255,14 +255,14 @@ void learn(role_base* self, waiting_reads& reads, message::ReadPointReply::Reade
   look(self, reads);
 }
 
-std::vector<frame> answer(role_base* self, message::SubmitBatch::Reader batch, const sender& from,
+std::vector<frame> execute_reads(role_base* self, message::SubmitBatch::Reader batch, const sender& from,
                           std::optional<duration> age, std::int64_t now_ms) {
   const auto has = mutant(bug::stale_index_dropped) ? log_index{} : self->store().applied;
   return execute_all(self, *self->store().state, batch, from, {{batch.getSession()}, has, age},
                      now_ms);
 }
 
-std::vector<frame> answer(role_base* self, const speculation& ahead,
+std::vector<frame> execute_reads(role_base* self, const speculation& ahead,
                           message::SubmitBatch::Reader batch, const sender& from, log_index index) {
   return execute_all(self, ahead, batch, from, {{batch.getSession()}, index, duration{0}},
                      self->group_ms());

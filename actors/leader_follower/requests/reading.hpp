@@ -9,7 +9,7 @@
 #include "actors/leader_follower/requests/freshness.hpp"
 #include "actors/leader_follower/requests/speculation.hpp"
 #include "actors/leader_follower/role_actor.hpp"
-#include "actors/replica/answers.hpp"
+#include "actors/replica/replies.hpp"
 
 #include <deque>
 #include <vector>
@@ -54,10 +54,10 @@ void look(role_base* self, waiting_reads& reads);
 void learn(role_base* self, waiting_reads& reads, message::ReadPointReply::Reader reply);
 
 /// The answers of a batch of reads, by what is committed here, at `now_ms` by the group's time.
-std::vector<frame> answer(role_base* self, message::SubmitBatch::Reader batch, const sender& from,
+std::vector<frame> execute_reads(role_base* self, message::SubmitBatch::Reader batch, const sender& from,
                           std::optional<duration> age, std::int64_t now_ms);
 /// The same by what a leader has executed, for an answer that waits for `index` to be committed.
-std::vector<frame> answer(role_base* self, const speculation& ahead,
+std::vector<frame> execute_reads(role_base* self, const speculation& ahead,
                           message::SubmitBatch::Reader batch, const sender& from, log_index index);
 
 }  // namespace reading

@@ -34,50 +34,50 @@ gated_reply request_batch::execute(message::SubmitBatch::Reader batch, const sen
   const session_id session{batch.getSession()};
   const request_sequence first_open{batch.getFirstOpen()};
   auto requests = batch.getRequests();
-  std::vector<answer> answers;
-  answers.reserve(requests.size());
+  std::vector<reply_type> replies;
+  replies.reserve(requests.size());
   const auto outcomes_before = outcomes_added_;
   const auto when = when_of(batch, group_.acknowledge.when);
   limits.only_reads = batch.getOnlyReads();
   const bool known = ahead_.knows(session);
-  const auto answered_below = ahead_.first_open(session);
+  const auto replied_below = ahead_.first_open(session);
   for (auto request : requests) {
     const request_sequence sequence{request.getSequence()};
     if (!known)
-      answers.push_back(
+      replies.push_back(
           {sequence, message::Outcome::REJECTED, message::Reason::SESSION_EXPIRED, {}, {}});
-    else if (sequence < answered_below && !mutant(bug::late_request_executed))
+    else if (sequence < replied_below && !mutant(bug::late_request_executed))
       probe(rare::came_late);  // its client has the answer
     else {
       const auto before = bytes_;
-      answers.push_back(execute_one(session, request, next, limits, when));
+      replies.push_back(execute_one(session, request, next, limits, when));
       limits.room -= std::min(limits.room, bytes_ - before);
       limits.reserve_bytes -= std::min(limits.reserve_bytes, bytes_ - before);
-      limits.answers_bytes -= std::min(limits.answers_bytes, answers.back().bytes().size());
+      limits.reply_bytes -= std::min(limits.reply_bytes, replies.back().bytes().size());
       if (bytes_ >= limits.entry_bytes) next = end_entry();
     }
   }
-  if (known && outcomes_added_ > outcomes_before && first_open > answered_below)
+  if (known && outcomes_added_ > outcomes_before && first_open > replied_below)
     ahead_.add(session_mark{session, first_open}, next);
   // What these requests have seen must be committed before they are answered. A refusal depends on
   // no record, unless the handler itself refused.
-  const bool saw = std::any_of(answers.begin(), answers.end(), [](const answer& a) {
+  const bool saw = std::any_of(replies.begin(), replies.end(), [](const reply_type& a) {
     return a.outcome == message::Outcome::DONE || a.reason == message::Reason::FAILED;
   });
-  const auto gate = saw ? gate_of(answers, next) : log_index{};
+  const auto gate = saw ? gate_of(replies, next) : log_index{};
   const bool writes =
-      std::any_of(answers.begin(), answers.end(), [](auto& a) { return a.held != nullptr; });
+      std::any_of(replies.begin(), replies.end(), [](auto& a) { return a.held != nullptr; });
   // What is only read is there for every follower already, or waits for its own write's answer.
   const auto gated = when == acknowledgement::all && !writes ? acknowledgement::quorum : when;
   return {gate, 0, from.where(),
-          encode_answers({node_.id, group_.replica}, from, epoch, {session, gate, {}}, answers,
+          encode_replies({node_.id, group_.replica}, from, epoch, {session, gate, {}}, replies,
                          group_.limits.entry_bytes),
           gated};
 }
 
-log_index request_batch::gate_of(const std::vector<answer>& answers, log_index next) const {
+log_index request_batch::gate_of(const std::vector<reply_type>& replies, log_index next) const {
   auto seen = std::max(ahead_.commit(), log_index{1});  // never nothing: leaders have a first entry
-  for (const auto& a : answers) {
+  for (const auto& a : replies) {
     const bool executed =
         a.outcome == message::Outcome::DONE || a.reason == message::Reason::FAILED;
     if (executed && !a.needs) return empty() ? next.previous() : next;
@@ -86,12 +86,12 @@ log_index request_batch::gate_of(const std::vector<answer>& answers, log_index n
   return seen;
 }
 
-request_batch::answer request_batch::execute_one(session_id session, message::Request::Reader request, log_index next,
+request_batch::reply_type request_batch::execute_one(session_id session, message::Request::Reader request, log_index next,
                                const batch_limits& limits, acknowledgement when) {
   const request_sequence sequence{request.getSequence()};
   const auto* reply = mutant(bug::retry_executed) ? nullptr : ahead_.find(session, sequence);
   if (reply != nullptr)
-    probe(ahead_.committed_reply(session, sequence) ? rare::retry_answered
+    probe(ahead_.committed_reply(session, sequence) ? rare::retry_deduplicated
                                                     : rare::retry_before_commit);
   if (reply != nullptr)
     return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
@@ -107,12 +107,12 @@ request_batch::answer request_batch::execute_one(session_id session, message::Re
     return reject(
         session, sequence,
         {message::Reason::OVERLOADED, "too many requests wait for their commit, try again"});
-  if (limits.answers_bytes == 0)
-    return reject(session, sequence, {message::Reason::OVERLOADED, answers_too_long});
+  if (limits.reply_bytes == 0)
+    return reject(session, sequence, {message::Reason::OVERLOADED, replies_too_large_text});
   return run(session, request, next, limits, when);
 }
 
-std::optional<request_batch::answer> request_batch::executed_before(session_id session,
+std::optional<request_batch::reply_type> request_batch::executed_before(session_id session,
                                                   message::Request::Reader request) {
   const auto name = session_of_name(request.getOnce());
   const auto* reply = ahead_.find(name, reply_of_name);
@@ -120,7 +120,7 @@ std::optional<request_batch::answer> request_batch::executed_before(session_id s
   const request_sequence sequence{request.getSequence()};
   if (ahead_.find(name, place_of_content(request)) == nullptr)
     return reject(session, sequence, {message::Reason::MALFORMED, other_of_that_name});
-  return answer{sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
+  return reply_type{sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
 }
 
 /// As the only outcome of its name's session, which begins with it.
@@ -132,12 +132,12 @@ void request_batch::remember(message::Request::Reader request, const std::string
   bytes_ += reply.size();
 }
 
-request_batch::answer request_batch::reject(session_id session, request_sequence sequence, rejection why) {
+request_batch::reply_type request_batch::reject(session_id session, request_sequence sequence, rejection why) {
   ahead_.rejected().add(session, sequence, why);
   return {sequence, message::Outcome::REJECTED, why.reason, std::move(why.text), {}};
 }
 
-request_batch::answer request_batch::run(session_id session, message::Request::Reader request, log_index next,
+request_batch::reply_type request_batch::run(session_id session, message::Request::Reader request, log_index next,
                        const batch_limits& limits, acknowledgement when) {
   const request_sequence sequence{request.getSequence()};
   transaction view{ahead_, now_ms(), group_.partition};
@@ -213,9 +213,9 @@ gated_reply request_batch::open_session(message::OpenSession::Reader request, co
   if (sessions_opened_ == sessions_per_batch_max) return {};
   const session_id session{(next.value << 16) | ++sessions_opened_};
   ahead_.add(session_mark{session, {1}}, next);
-  auto answer = opened_session({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
+  auto reply_frame = opened_session({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
   // Whatever the mode: a session that were lost would take its requests' identities along.
-  return {next, 0, from.where(), {std::move(answer)}, acknowledgement::quorum};
+  return {next, 0, from.where(), {std::move(reply_frame)}, acknowledgement::quorum};
 }
 
 periodic_task_result request_batch::run_periodic_task(const service::periodic_task& work, log_index next,

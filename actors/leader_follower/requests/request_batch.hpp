@@ -4,9 +4,9 @@
 /// committed. No actor, no I/O.
 
 #include "actors/leader_follower/group.hpp"
-#include "actors/leader_follower/replication/commit_and_answer_rules.hpp"
+#include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/requests/speculation.hpp"
-#include "actors/replica/answers.hpp"
+#include "actors/replica/replies.hpp"
 #include "messages/frame.hpp"
 #include "messages/handlers.hpp"
 #include "runtime/service/execute.hpp"
@@ -27,7 +27,7 @@ struct batch_limits {
   std::size_t room = 64u << 20;
   std::size_t entry_bytes = 16u << 20;     ///< an entry that has so much is ended
   std::size_t request_bytes = 40u << 20;   ///< what one request may change and answer
-  std::size_t answers_bytes = 128u << 20;  ///< a batch with more of them is refused the rest
+  std::size_t reply_bytes = 128u << 20;  ///< a batch with more of them is refused the rest
   bool disk_full = false;                  ///< refuse what changes something,
   std::size_t reserve_bytes = 0;           ///< but for what only deletes, if it has no more,
   bool much_reserve = false;               ///< and for what turns out to change nothing
@@ -59,18 +59,18 @@ class request_batch {
   const entry_content& take();
 
  private:
-  using answer = request_answer;
+  using reply_type = request_reply;
 
   /// What must be committed before these may be told. So a read does not wait for what others write
   /// elsewhere, which may be long when the disk is full.
-  log_index gate_of(const std::vector<answer>& answers, log_index next) const;
-  answer execute_one(session_id session, message::Request::Reader request, log_index next,
+  log_index gate_of(const std::vector<reply_type>& replies, log_index next) const;
+  reply_type execute_one(session_id session, message::Request::Reader request, log_index next,
                      const batch_limits& limits, acknowledgement when);
   /// The answer to a named request that was executed in whatever session; nullopt: it was not.
-  std::optional<answer> executed_before(session_id session, message::Request::Reader request);
+  std::optional<reply_type> executed_before(session_id session, message::Request::Reader request);
   void remember(message::Request::Reader request, const std::string& reply, log_index next);
-  answer reject(session_id session, request_sequence sequence, rejection why);
-  answer run(session_id session, message::Request::Reader request, log_index next,
+  reply_type reject(session_id session, request_sequence sequence, rejection why);
+  reply_type run(session_id session, message::Request::Reader request, log_index next,
              const batch_limits& limits, acknowledgement when);
   /// Which of the entry's changes they are: [first, second).
   std::pair<std::size_t, std::size_t> keep(std::vector<change> changes, log_index next);

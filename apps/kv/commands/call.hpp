@@ -21,7 +21,7 @@ inline constexpr char not_integer[] = "ERR value is not an integer or out of ran
 inline constexpr char not_float[] = "ERR value is not a valid float";
 inline constexpr char no_such_key[] = "ERR no such key";
 inline constexpr char too_long[] = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
-inline constexpr char answer_too_long[] =
+inline constexpr char reply_too_long[] =
     "ERR the reply would exceed 33554432 bytes: ask for fewer keys, or use SCAN or GETRANGE";
 inline constexpr char no_lua[] =
     "ERR kv runs no Lua: it knows the scripts by which client libraries release and extend their "
@@ -53,7 +53,7 @@ constexpr std::size_t words_for(std::size_t bytes) {
 struct call {
   us::records<Value>& records;
   capnp::List<capnp::Data>::Reader arguments;
-  Answer::Builder answer;
+  Reply::Builder reply;
   const command& what;
   std::int64_t now_ms;
   std::uint64_t chance;  ///< differs from call to call
@@ -68,13 +68,13 @@ struct call {
   void put(std::string_view key, std::string_view value, std::int64_t expires_at);
   void erase(std::string_view key) { records[key].erase(); }
 
-  void ok() { answer.setOk(); }
-  void nil() { answer.setNil(); }
-  void integer(std::int64_t value) { answer.setInteger(value); }
-  void integer(std::size_t value) { answer.setInteger(static_cast<std::int64_t>(value)); }
-  void bulk(std::string_view bytes) { answer.setBulk(as_data(bytes)); }
-  void error(const char* text) { answer.setError(text); }
-  void error(const std::string& text) { answer.setError(text.c_str()); }
+  void ok() { reply.setOk(); }
+  void nil() { reply.setNil(); }
+  void integer(std::int64_t value) { reply.setInteger(value); }
+  void integer(std::size_t value) { reply.setInteger(static_cast<std::int64_t>(value)); }
+  void bulk(std::string_view bytes) { reply.setBulk(as_data(bytes)); }
+  void error(const char* text) { reply.setError(text); }
+  void error(const std::string& text) { reply.setError(text.c_str()); }
   /// The i-th argument as an integer; nullopt: answered with an error.
   std::optional<std::int64_t> integer_argument(unsigned i);
   /// The text for an expiry that is out of range.

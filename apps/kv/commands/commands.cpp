@@ -115,52 +115,52 @@ std::vector<std::string_view> words_of(argument_list given) {
 }
 
 // What is to run; null: nothing, and the answer says why.
-const command* understand(argument_list given, Answer::Builder answer) {
+const command* understand(argument_list given, Reply::Builder reply) {
   if (given.size() == 0) {
-    answer.setError("ERR empty command");
+    reply.setError("ERR empty command");
     return nullptr;
   }
   const auto* what = find_command(as_text(given[0]));
   if (what == nullptr || what->run == nullptr) {
-    answer.setError(unknown_command_text(words_of(given)).c_str());
+    reply.setError(unknown_command_text(words_of(given)).c_str());
     return nullptr;
   }
   if (what->takes(given.size())) return what;
-  answer.setError(wrong_arity_text(what->name).c_str());
+  reply.setError(wrong_arity_text(what->name).c_str());
   return nullptr;
 }
 
 void run_command(us::records<Value>& records, const command& what, argument_list given,
-                 Answer::Builder answer) {
-  call c{records, given, answer, what, records.now_ms(), next_chance()};
+                 Reply::Builder reply) {
+  call c{records, given, reply, what, records.now_ms(), next_chance()};
   what.run(c);
 }
 
-void execute(us::records<Value>& records, Command::Reader request, Answer::Builder answer) {
+void execute(us::records<Value>& records, Command::Reader request, Reply::Builder reply) {
   const auto given = request.getArguments();
-  const auto* what = understand(given, answer);
+  const auto* what = understand(given, reply);
   if (what == nullptr || (what->flags & command::readonly) != 0) records.only_reads();
-  if (what != nullptr) run_command(records, *what, given, answer);
+  if (what != nullptr) run_command(records, *what, given, reply);
 }
 
 // A command that fails does not undo those before it, as with Redis; one that nobody understands
 // is found before any is executed.
-void execute_all(us::records<Value>& records, Transaction::Reader request, Answer::Builder answer) {
+void execute_all(us::records<Value>& records, Transaction::Reader request, Reply::Builder reply) {
   std::vector<const command*> all;
   bool reads = true;
   const auto commands = request.getCommands();
   for (auto each : commands) {
-    all.push_back(understand(each.getArguments(), answer));
+    all.push_back(understand(each.getArguments(), reply));
     if (all.back() == nullptr) return records.only_reads();
     if ((all.back()->flags & command::at_once) != 0) {
-      answer.setError("ERR Command not allowed inside a transaction");
+      reply.setError("ERR Command not allowed inside a transaction");
       return records.only_reads();
     }
     reads = reads && (all.back()->flags & command::readonly) != 0;
   }
   if (reads) records.only_reads();
-  if (!unchanged(records, request.getWatched())) return answer.setNilArray();
-  auto replies = answer.initArray(commands.size());
+  if (!unchanged(records, request.getWatched())) return reply.setNilArray();
+  auto replies = reply.initArray(commands.size());
   for (unsigned i = 0; i < replies.size(); ++i) {
     run_command(records, *all[i], commands[i].getArguments(), replies[i]);
     records.close();
@@ -223,16 +223,16 @@ std::string unknown_command_text(std::span<const std::string_view> arguments) {
 us::service make_service() {
   us::service service{"kv"};
   service.placed_by(placed_part);
-  service.on<Command, Answer>([](us::records<Value>& records, Command::Reader request,
-                                 Answer::Builder answer) { execute(records, request, answer); });
+  service.on<Command, Reply>([](us::records<Value>& records, Command::Reader request,
+                                 Reply::Builder reply) { execute(records, request, reply); });
   service.touches<Command>(
       [](Command::Reader request) { return touched_by(words_of(request.getArguments())); });
   service.in_series<Command>([](Command::Reader request, std::uint32_t partitions) {
     return key_series(request, partitions, next_chance() * 0x9e3779b97f4a7c15u);
   });
-  service.on<Transaction, Answer>(
-      [](us::records<Value>& records, Transaction::Reader request, Answer::Builder answer) {
-        execute_all(records, request, answer);
+  service.on<Transaction, Reply>(
+      [](us::records<Value>& records, Transaction::Reader request, Reply::Builder reply) {
+        execute_all(records, request, reply);
       });
   service.touches<Transaction>([](Transaction::Reader request) {
     us::touched all;

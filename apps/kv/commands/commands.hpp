@@ -20,7 +20,7 @@ struct call;
 struct limits {
   static constexpr std::size_t command_bytes = 32u << 20;  ///< one command, or a transaction
   static constexpr std::size_t value_bytes = 16u << 20;    ///< one value, however it grew
-  static constexpr std::size_t answer_bytes = 32u << 20;   ///< all of one reply
+  static constexpr std::size_t reply_bytes = 32u << 20;   ///< all of one reply
 };
 
 struct command {

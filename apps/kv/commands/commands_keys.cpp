@@ -64,7 +64,7 @@ void exists(call& c) {
 }
 
 void type(call& c) {
-  c.answer.setSimple(c.find(c.argument(1)) != nullptr ? "string" : "none");
+  c.reply.setSimple(c.find(c.argument(1)) != nullptr ? "string" : "none");
 }
 
 void copy(call& c) {

@@ -21,12 +21,12 @@ class key_list {
     ends_.push_back(bytes_.size());
   }
   unsigned size() const { return static_cast<unsigned>(ends_.size()); }
-  bool fits() const { return bytes_.size() + 24 * ends_.size() <= limits::answer_bytes; }
+  bool fits() const { return bytes_.size() + 24 * ends_.size() <= limits::reply_bytes; }
   std::string_view operator[](unsigned i) const {
     const auto from = i == 0 ? 0 : ends_[i - 1];
     return std::string_view{bytes_}.substr(from, ends_[i] - from);
   }
-  void write(capnp::List<Answer>::Builder into) const {
+  void write(capnp::List<Reply>::Builder into) const {
     for (unsigned i = 0; i < size(); ++i) into[i].setBulk(as_data((*this)[i]));
   }
 
@@ -91,8 +91,8 @@ void keys(call& c) {
     if (live(c, value) && options.want(key)) found.add(key);
   });
   if (next != 0) return c.error(too_many_keys);
-  if (!found.fits()) return c.error(text::answer_too_long);
-  found.write(c.answer.initArray(found.size()));
+  if (!found.fits()) return c.error(text::reply_too_long);
+  found.write(c.reply.initArray(found.size()));
 }
 
 void scan(call& c) {
@@ -115,7 +115,7 @@ void scan(call& c) {
                             if (options->want(key)) found.add(key);
                             if (++visited >= options->count || !found.fits()) budget.end();
                           });
-  auto reply = c.answer.initArray(2);
+  auto reply = c.reply.initArray(2);
   const bool last = own.index + 1 == own.count || beyond;
   const auto end = last ? 0 : before + us::state::slots;
   reply[0].setBulk(as_data(std::to_string(next == 0 ? end : before + next)));

@@ -41,13 +41,13 @@ void getdel(call& c) {
 }
 
 void mget(call& c) {
-  auto values = c.answer.initArray(c.count() - 1);
+  auto values = c.reply.initArray(c.count() - 1);
   std::size_t bytes = 0;
   for (unsigned i = 1; i < c.count(); ++i) {
     auto* record = c.find(c.argument(i));
     if (record == nullptr) continue;  // an answer is nil from the start
     bytes += value_of(*record).size();
-    if (bytes > limits::answer_bytes) return c.error(text::answer_too_long);
+    if (bytes > limits::reply_bytes) return c.error(text::reply_too_long);
     values[i - 1].setBulk(record->read().getData());
   }
 }

@@ -25,7 +25,7 @@ bool unchanged(us::records<Value>& records, capnp::List<Watched>::Reader watched
 
 void run::watch(call& c) {
   c.records.only_reads();
-  auto marks = c.answer.initArray(c.count() - 1);
+  auto marks = c.reply.initArray(c.count() - 1);
   for (unsigned i = 1; i < c.count(); ++i)
     marks[i - 1].setInteger(mark_of(c.records, c.argument(i)));
 }

@@ -12,29 +12,29 @@ namespace kv {
 
 namespace {
 
-using replies = std::vector<Answer::Reader>;
+using replies = std::vector<Reply::Reader>;
 
 /// An error of one partition is the command's.
-bool take_error(const replies& each, Answer::Builder into) {
+bool take_error(const replies& each, Reply::Builder into) {
   const auto failed =
-      std::ranges::find_if(each, [](Answer::Reader reply) { return reply.isError(); });
+      std::ranges::find_if(each, [](Reply::Reader reply) { return reply.isError(); });
   if (failed == each.end()) return false;
   into.setError(failed->getError());
   return true;
 }
 
-void add_up(const replies& each, Answer::Builder into) {
+void add_up(const replies& each, Reply::Builder into) {
   if (take_error(each, into)) return;
   std::int64_t sum = 0;
   for (auto reply : each) sum += reply.getInteger();
   into.setInteger(sum);
 }
 
-void all_ok(const replies& each, Answer::Builder into) {
+void all_ok(const replies& each, Reply::Builder into) {
   if (!take_error(each, into)) into.setOk();
 }
 
-void one_of(const replies& each, Answer::Builder into) {
+void one_of(const replies& each, Reply::Builder into) {
   static std::atomic<std::size_t> calls{0};
   if (take_error(each, into)) return;
   const auto rotation = calls.fetch_add(1, std::memory_order_relaxed);
@@ -44,7 +44,7 @@ void one_of(const replies& each, Answer::Builder into) {
   into.setNil();
 }
 
-void join(const replies& each, Answer::Builder into) {
+void join(const replies& each, Reply::Builder into) {
   if (take_error(each, into)) return;
   unsigned count = 0;
   std::size_t bytes = 0;
@@ -52,7 +52,7 @@ void join(const replies& each, Answer::Builder into) {
     count += reply.getArray().size();
     for (auto key : reply.getArray()) bytes += key.getBulk().size() + 24;
   }
-  if (bytes > limits::answer_bytes) return into.setError(text::answer_too_long);
+  if (bytes > limits::reply_bytes) return into.setError(text::reply_too_long);
   auto all = into.initArray(count);
   unsigned at = 0;
   for (auto reply : each)
@@ -75,10 +75,10 @@ us::touched touched_by(std::span<const std::string_view> arguments) {
   if (what == nullptr || what->run == nullptr || !what->takes(arguments.size())) return {};
   if (what->name == "scan")
     return {.partition = parse_cursor(arguments[1]).value_or(0) / us::state::slots};
-  if (what->name == "dbsize") return us::everywhere<Answer>(add_up);
-  if (what->name == "randomkey") return us::everywhere<Answer>(one_of);
-  if (what->name == "keys") return us::everywhere<Answer>(join);
-  if (what->first_key == 0) return us::everywhere<Answer>(all_ok);
+  if (what->name == "dbsize") return us::everywhere<Reply>(add_up);
+  if (what->name == "randomkey") return us::everywhere<Reply>(one_of);
+  if (what->name == "keys") return us::everywhere<Reply>(join);
+  if (what->first_key == 0) return us::everywhere<Reply>(all_ok);
   us::touched records;
   const auto count = static_cast<int>(arguments.size());
   const int last = what->last_key_in(arguments);

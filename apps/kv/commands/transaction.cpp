@@ -54,7 +54,7 @@ bool transaction::add(std::span<const std::string_view> arguments) {
   return true;
 }
 
-bool transaction::add_answered(std::string_view reply) {
+bool transaction::add_reply(std::string_view reply) {
   if (!keep({&reply, 1})) return false;
   counts_.push_back(0);
   return true;
@@ -110,13 +110,13 @@ void transaction::fill(Transaction::Builder into) const {
   }
 }
 
-void transaction::write(Answer::Reader answer, resp_writer& writer) const {
-  if (!answer.isArray()) return writer.answer(answer);
-  const auto replies = answer.getArray();
+void transaction::write(Reply::Reader result, resp_writer& writer) const {
+  if (!result.isArray()) return writer.write_reply(result);
+  const auto replies = result.getArray();
   if (replies.size() != waiting_) return writer.error(text::unreadable);
   writer.array(counts_.size());
   unsigned at = 0;
-  each([&](std::span<const std::string_view>) { writer.answer(replies[at++]); },
+  each([&](std::span<const std::string_view>) { writer.write_reply(replies[at++]); },
        [&](std::string_view reply) { writer.out().append(reply); });
 }
 

@@ -44,7 +44,7 @@ class transaction {
   /// A command about keys. False: there is no room for it.
   [[nodiscard]] bool add(std::span<const std::string_view> arguments);
   /// A command that has its reply already.
-  [[nodiscard]] bool add_answered(std::string_view reply);
+  [[nodiscard]] bool add_reply(std::string_view reply);
   /// A command was refused: nothing of this will be executed.
   void spoil() { spoilt_ = true; }
   bool spoilt() const { return spoilt_; }
@@ -58,7 +58,7 @@ class transaction {
   std::size_t words() const;
   void fill(Transaction::Builder into) const;
   /// EXEC's reply, of the service's answer.
-  void write(Answer::Reader answer, resp_writer& writer) const;
+  void write(Reply::Reader result, resp_writer& writer) const;
 
  private:
   bool keep(std::span<const std::string_view> texts);

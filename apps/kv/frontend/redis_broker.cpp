@@ -21,7 +21,7 @@ void complete_slot(connection& protocol, std::uint32_t slot, const us::outcome& 
   try {
     const auto words = us::as_words(outcome.reply);
     capnp::FlatArrayMessageReader reader{words, us::reader_options(words.size())};
-    protocol.complete(slot, reader.getRoot<Answer>());
+    protocol.complete(slot, reader.getRoot<Reply>());
   } catch (const kj::Exception&) {
     replies.fail(slot, text::unreadable);
   }

@@ -15,7 +15,7 @@ void record_scan_outcome(redis_client& client, const us::outcome& outcome) {
   const auto words = us::as_words(outcome.reply);
   try {
     capnp::FlatArrayMessageReader reader{words, us::reader_options(words.size())};
-    client.scan->take(reader.getRoot<Answer>());
+    client.scan->take(reader.getRoot<Reply>());
   } catch (const kj::Exception&) {
     client.scan->fail("ERR the keys that were found cannot be read");
   }

@@ -54,25 +54,25 @@ void resp_writer::set(std::size_t elements) {
   number(resp3_ ? '~' : '*', static_cast<std::int64_t>(elements));
 }
 
-void resp_writer::answer(Answer::Reader reply) {
+void resp_writer::write_reply(Reply::Reader reply) {
   switch (reply.which()) {
-    case Answer::NIL: return nil();
-    case Answer::OK: return ok();
-    case Answer::SIMPLE: return simple({reply.getSimple().cStr(), reply.getSimple().size()});
-    case Answer::ERROR: return error({reply.getError().cStr(), reply.getError().size()});
-    case Answer::INTEGER: return integer(reply.getInteger());
-    case Answer::BULK: {
+    case Reply::NIL: return nil();
+    case Reply::OK: return ok();
+    case Reply::SIMPLE: return simple({reply.getSimple().cStr(), reply.getSimple().size()});
+    case Reply::ERROR: return error({reply.getError().cStr(), reply.getError().size()});
+    case Reply::INTEGER: return integer(reply.getInteger());
+    case Reply::BULK: {
       const auto bytes = reply.getBulk();
       return bulk({reinterpret_cast<const char*>(bytes.begin()), bytes.size()});
     }
-    case Answer::ARRAY: {
+    case Reply::ARRAY: {
       const auto elements = reply.getArray();
       array(elements.size());
-      for (auto element : elements) answer(element);
+      for (auto element : elements) write_reply(element);
       return;
     }
-    case Answer::DOUBLE: return number_double(reply.getDouble());
-    case Answer::NIL_ARRAY: return nil_array();
+    case Reply::DOUBLE: return number_double(reply.getDouble());
+    case Reply::NIL_ARRAY: return nil_array();
   }
   error("ERR the reply has a type that this node does not know: update it");
 }

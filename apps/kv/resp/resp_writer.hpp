@@ -30,7 +30,7 @@ class resp_writer {
   void map(std::size_t pairs);
   void set(std::size_t elements);
   /// Throws kj::Exception when the message is malformed; what it wrote is then incomplete.
-  void answer(Answer::Reader reply);
+  void write_reply(Reply::Reader reply);
 
   bool resp3() const { return resp3_; }
   std::string& out() { return out_; }

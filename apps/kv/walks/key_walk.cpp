@@ -30,10 +30,10 @@ class series final : public us::request_series {
     for (unsigned at = 0; at < scan->size(); ++at) into.set(at, as_data((*scan)[at]));
     return true;
   }
-  void take(capnp::AnyPointer::Reader reply) override { walk_.take(reply.getAs<Answer>()); }
+  void take(capnp::AnyPointer::Reader reply) override { walk_.take(reply.getAs<Reply>()); }
   std::string reply() override {
     capnp::MallocMessageBuilder whole;
-    walk_.write(whole.initRoot<Answer>());
+    walk_.write(whole.initRoot<Reply>());
     return us::to_bytes(whole);
   }
 
@@ -65,17 +65,17 @@ std::optional<std::span<const std::string_view>> key_walk::next() {
   return scan_;
 }
 
-void key_walk::take(Answer::Reader answer) {
-  if (!ended_) read(answer);
+void key_walk::take(Reply::Reader reply) {
+  if (!ended_) read(reply);
   --under_way_;
 }
 
-void key_walk::read(Answer::Reader answer) {
-  const auto fields = answer.isArray() ? answer.getArray() : capnp::List<Answer>::Reader{};
+void key_walk::read(Reply::Reader reply) {
+  const auto fields = reply.isArray() ? reply.getArray() : capnp::List<Reply>::Reader{};
   const auto cursor =
       fields.size() == 2 ? parse_cursor(as_text(fields[0].getBulk())) : std::nullopt;
   if (!cursor) {
-    error_ = answer.isError() ? answer.getError().cStr() : unreadable;
+    error_ = reply.isError() ? reply.getError().cStr() : unreadable;
     return end();
   }
   take_keys(fields[1].getArray());
@@ -89,7 +89,7 @@ void key_walk::fail(std::string error) {
   end();
 }
 
-void key_walk::take_keys(capnp::List<Answer>::Reader keys) {
+void key_walk::take_keys(capnp::List<Reply>::Reader keys) {
   if (keys.size() == 0) return;
   if (parts_.empty() || parts_.back().size() >= part_bytes) parts_.emplace_back();
   auto& part = parts_.back();
@@ -147,11 +147,11 @@ bool key_walk::write_part(resp_writer& to) {
   return !parts_.empty();
 }
 
-void key_walk::write(Answer::Builder to) const {
+void key_walk::write(Reply::Builder to) const {
   if (!error_.empty()) return to.setError(error_);
   if (random_ && parts_.empty()) return to.setNil();
-  if (bytes_ + keys_ * 24 > limits::answer_bytes) return to.setError(text::answer_too_long);
-  auto keys = random_ ? capnp::List<Answer>::Builder{} : to.initArray(static_cast<unsigned>(keys_));
+  if (bytes_ + keys_ * 24 > limits::reply_bytes) return to.setError(text::reply_too_long);
+  auto keys = random_ ? capnp::List<Reply>::Builder{} : to.initArray(static_cast<unsigned>(keys_));
   unsigned at = 0;
   for (std::string_view part : parts_)
     while (!part.empty()) {  // as resp_writer::bulk() wrote it
@@ -172,7 +172,7 @@ std::unique_ptr<us::request_series> key_series(Command::Reader command, std::uin
   if (what == nullptr || (what->flags & command::walk) == 0 || !what->takes(arguments.size()))
     return nullptr;
   return std::make_unique<series>(arguments,
-                                  key_walk::options{partitions, chance, limits::answer_bytes});
+                                  key_walk::options{partitions, chance, limits::reply_bytes});
 }
 
 }  // namespace kv

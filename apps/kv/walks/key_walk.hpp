@@ -37,7 +37,7 @@ class key_walk {
   /// The SCAN to be sent next, valid until the next call; nullopt: none before an answer comes.
   std::optional<std::span<const std::string_view>> next();
   /// The answer to any that was sent, each once. One that throws kj::Exception counts as none yet.
-  void take(Answer::Reader answer);
+  void take(Reply::Reader reply);
   /// One has no answer: this error is the reply.
   void fail(std::string error);
 
@@ -46,13 +46,13 @@ class key_walk {
   /// Once over: writes the next part of the reply. False: that was the last.
   bool write_part(resp_writer& to);
   /// The same, as a whole.
-  void write(Answer::Builder to) const;
+  void write(Reply::Builder to) const;
   /// Of the reply, not given out yet.
   std::size_t bytes() const { return bytes_; }
 
  private:
-  void read(Answer::Reader answer);
-  void take_keys(capnp::List<Answer>::Reader keys);
+  void read(Reply::Reader reply);
+  void take_keys(capnp::List<Reply>::Reader keys);
   void go_on(std::uint64_t cursor);
   void go_on_randomly(std::uint64_t cursor);
   void end();

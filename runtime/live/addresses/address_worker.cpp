@@ -230,16 +230,16 @@ status address_worker::add_all() {
 
 status address_worker::remove_all() {
   held_ = false;
-  status answer = done{};
+  status outcome = done{};
   for (const auto& address : setup_.addresses) {
     if (auto origin = netlink_->origin(interface_.index, address); origin && !origin->ours)
       continue;
     auto removed = netlink_->remove(interface_.index, address);
-    if (!removed && removed.error().code != errc::not_found) answer = removed.error();
+    if (!removed && removed.error().code != errc::not_found) outcome = removed.error();
   }
   // The kernel has told the monitor by now: what is read here was our own doing.
   (void)monitor_->read();
-  return answer;
+  return outcome;
 }
 
 void address_worker::send_announcements() const {

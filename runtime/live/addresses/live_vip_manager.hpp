@@ -15,11 +15,11 @@ class live_vip_manager final : public vip_manager {
                                                           std::vector<ip_prefix>& left);
 
   void watch(caf::actor watcher, watch_function f) override;
-  void assume(time_point until, caf::actor receiver, answer then) override;
+  void assume(time_point until, caf::actor receiver, status_callback then) override;
   void hold_until(time_point until) override;
-  void release(caf::actor receiver, answer then) override;
+  void release(caf::actor receiver, status_callback then) override;
   void announce() override;
-  void probe(duration wait, caf::actor receiver, probe_answer then) override;
+  void probe(duration wait, caf::actor receiver, probe_callback then) override;
   const std::vector<ip_prefix>& addresses() const override;
   hardware_address hardware() const override;
   bool link_up() const override;

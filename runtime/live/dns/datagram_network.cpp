@@ -37,11 +37,11 @@ result<resolved> resolve(const endpoint& where) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_DGRAM;
   addrinfo* found = nullptr;
-  const auto answer =
+  const auto error =
       ::getaddrinfo(where.host.c_str(), std::to_string(where.port).c_str(), &hints, &found);
-  if (answer != 0)
+  if (error != 0)
     return failure{errc::invalid_config,
-                   to_string(where) + " cannot be resolved: " + ::gai_strerror(answer)};
+                   to_string(where) + " cannot be resolved: " + ::gai_strerror(error)};
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> addresses{found, ::freeaddrinfo};
   resolved made;
   made.size = addresses->ai_addrlen;
@@ -120,14 +120,14 @@ void datagram_network::stop() {
 
 errc datagram_network::send(node_id to, const frame& f) {
   if (wire_header(f).size() + f.payload().size() > datagram_max) return errc::overloaded;
-  auto answer = errc::unreachable;
+  auto outcome = errc::unreachable;
   for (auto& path : paths_) {
     const auto at = path.peers.find(to);
     if (at == path.peers.end()) continue;
     greet(path, to, at->second);
-    if (send_over(path, at->second, f)) answer = errc::none;
+    if (send_over(path, at->second, f)) outcome = errc::none;
   }
-  return answer;
+  return outcome;
 }
 
 void datagram_network::greet(const path& over, node_id to, target& at) {

@@ -16,7 +16,7 @@ class dns_counters {
   dns_counters(metrics& into, const std::string& transport);
 
   void query() { ++queries_; }
-  void answered(const dns::response& r) {
+  void count_response(const dns::response& r) {
     ++codes_[static_cast<std::size_t>(r.code) % codes_.size()];
     if (r.truncated) ++truncated_;
   }

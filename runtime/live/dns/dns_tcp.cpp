@@ -35,7 +35,7 @@ struct connection {
 class tcp_responder {
  public:
   tcp_responder(int listener, const dns_tcp_options& how,
-                std::shared_ptr<const dns::current_answers> answers, metrics& count_into)
+                std::shared_ptr<const dns::answer_table_holder> answers, metrics& count_into)
       : listener_(listener),
         how_(how),
         answers_(std::move(answers)),
@@ -112,7 +112,7 @@ class tcp_responder {
       c.over = true;
       return;
     }
-    counters_.answered(done);
+    counters_.count_response(done);
     c.active = now_;
     c.out += static_cast<char>(done.size >> 8);
     c.out += static_cast<char>(done.size & 0xff);
@@ -129,7 +129,7 @@ class tcp_responder {
 
   int listener_;
   dns_tcp_options how_;
-  std::shared_ptr<const dns::current_answers> answers_;
+  std::shared_ptr<const dns::answer_table_holder> answers_;
   dns_counters counters_;
   std::vector<std::uint8_t> response_;
   std::uint32_t rotation_ = 0;
@@ -141,7 +141,7 @@ class tcp_responder {
 }  // namespace
 
 result<std::unique_ptr<dns_tcp>> dns_tcp::open(const endpoint& where, const dns_tcp_options& how,
-                                               std::shared_ptr<const dns::current_answers> answers,
+                                               std::shared_ptr<const dns::answer_table_holder> answers,
                                                std::shared_ptr<metrics> count_into) {
   auto bound = listen_on(where, "dns (TCP)");
   if (!bound) return bound.error();

@@ -26,7 +26,7 @@ struct dns_tcp_options {
 class dns_tcp {
  public:
   static result<std::unique_ptr<dns_tcp>> open(const endpoint& where, const dns_tcp_options& how,
-                                               std::shared_ptr<const dns::current_answers> answers,
+                                               std::shared_ptr<const dns::answer_table_holder> answers,
                                                std::shared_ptr<metrics> count_into);
   ~dns_tcp();
   dns_tcp(const dns_tcp&) = delete;

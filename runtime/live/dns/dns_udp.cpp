@@ -107,7 +107,7 @@ class batch {
 
 struct responder {
   responder(int socket_of, const dns_udp_options& options,
-            std::shared_ptr<const dns::current_answers> from, metrics& count_into)
+            std::shared_ptr<const dns::answer_table_holder> from, metrics& count_into)
       : socket(socket_of),
         how(options),
         answers(std::move(from)),
@@ -117,7 +117,7 @@ struct responder {
 
   int socket;
   dns_udp_options how;
-  std::shared_ptr<const dns::current_answers> answers;
+  std::shared_ptr<const dns::answer_table_holder> answers;
   dns_counters counters;
   dns::rate_limiter limiter;
   std::uint32_t rotation;
@@ -137,7 +137,7 @@ struct responder {
             ? dns::respond_truncated(work.query(i), work.room(i))
             : dns::respond(table, work.query(i), dns::transport::udp, rotation, work.room(i));
     if (done.size == 0) return;
-    counters.answered(done);
+    counters.count_response(done);
     work.respond(i, done.size);
   }
 
@@ -171,7 +171,7 @@ status configure(int socket, const endpoint& where) {
 }  // namespace
 
 result<std::unique_ptr<dns_udp>> dns_udp::open(const endpoint& where, const dns_udp_options& how,
-                                               std::shared_ptr<const dns::current_answers> answers,
+                                               std::shared_ptr<const dns::answer_table_holder> answers,
                                                std::shared_ptr<metrics> count_into) {
   auto bound = bind_datagrams(where, "dns (UDP)");
   if (!bound) return bound.error();

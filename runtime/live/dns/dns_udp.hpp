@@ -25,7 +25,7 @@ class dns_udp {
  public:
   /// Takes the port and starts answering. Errors are one line for a person.
   static result<std::unique_ptr<dns_udp>> open(const endpoint& where, const dns_udp_options& how,
-                                               std::shared_ptr<const dns::current_answers> answers,
+                                               std::shared_ptr<const dns::answer_table_holder> answers,
                                                std::shared_ptr<metrics> count_into);
   ~dns_udp();
   dns_udp(const dns_udp&) = delete;

@@ -11,7 +11,7 @@ http_response http_error(int code, const std::string& text) {
   return {code, "{\"error\":\"" + text + "\"}"};
 }
 
-void http_connection::answer(const http_response& response) {
+void http_connection::respond(const http_response& response) {
   if (now != phase::reading && now != phase::waiting) return;
   out = http_text(response, !reader.head_only());
   body_size = 0;
@@ -74,7 +74,7 @@ struct http_reply::state {
   state(const state&) = delete;
   state& operator=(const state&) = delete;
   ~state() {
-    mailbox->post(connection, [](http_connection& c) { c.answer(c.instead); });
+    mailbox->post(connection, [](http_connection& c) { c.respond(c.instead); });
   }
 
   std::shared_ptr<http_mailbox> mailbox;
@@ -87,7 +87,7 @@ http_reply http_mailbox::reply_to(std::uint64_t connection) {
 
 void http_reply::give(http_response response) const {
   state_->mailbox->post(state_->connection, [response = std::move(response)](http_connection& c) {
-    c.answer(response);
+    c.respond(response);
   });
 }
 

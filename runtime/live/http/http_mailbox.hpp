@@ -40,7 +40,7 @@ struct http_connection {
 
   std::size_t held() const { return reader.body_size() + body_size + out.size(); }
   /// Only the first counts.
-  void answer(const http_response& response);
+  void respond(const http_response& response);
 };
 
 /// Two queues: answers for the thread that has the connections, and jobs that this thread leaves to

@@ -29,9 +29,9 @@ bool is_probe(const std::string& path) {
 
 class http_loop {
  public:
-  http_loop(int listener, const std::vector<std::string>& names, const http_server::handler& answer,
+  http_loop(int listener, const std::vector<std::string>& names, const http_server::handler& on_request,
             http_mailbox& mailbox)
-      : listener_(listener), names_(names), answer_(answer), mailbox_(mailbox) {}
+      : listener_(listener), names_(names), answer_(on_request), mailbox_(mailbox) {}
 
   /// Until `ending`, and then until what was being answered is.
   void run(const std::atomic<bool>& ending) {
@@ -120,7 +120,7 @@ class http_loop {
     const auto bytes = receive(c);
     if (bytes.empty()) return;
     const auto state = c.reader.take(bytes);
-    if (state == request_reader::state::rejected) return c.answer(c.reader.rejection());
+    if (state == request_reader::state::rejected) return c.respond(c.reader.rejection());
     if (state == request_reader::state::whole) return ask(id, c);
     if (c.reader.must_invite()) {
       constexpr std::string_view invitation = "HTTP/1.1 100 Continue\r\n\r\n";
@@ -134,9 +134,9 @@ class http_loop {
     if (request.method == "GET") request.body = {};
     if (const auto why = why_foreign(request.headers, names_);
         !why.empty() && !is_probe(request.path))
-      return c.answer(http_error(403, why));
+      return c.respond(http_error(403, why));
     if (!may_wait(request))
-      return c.answer({503, R"({"outcome":"rejected","reason":"overloaded",)"
+      return c.respond({503, R"({"outcome":"rejected","reason":"overloaded",)"
                             R"("text":"too many requests wait at this node"})"});
     c.body_size = request.body.size();
     c.now = phase::waiting;
@@ -179,9 +179,9 @@ class http_loop {
 
   void expire(http_connection& c) {
     if (c.now == phase::waiting)
-      c.answer(c.instead);
+      c.respond(c.instead);
     else if (c.now == phase::reading && c.reader.begun())
-      c.answer(http_error(408, "the request did not come in time"));
+      c.respond(http_error(408, "the request did not come in time"));
     else
       c.now = phase::over;
   }
@@ -250,9 +250,9 @@ std::uint16_t http_server::port() const {
   return bound_port(impl_->listener);
 }
 
-void http_server::serve(handler answer) {
+void http_server::serve(handler on_request) {
   impl_->worker = std::thread{[mailbox = impl_->mailbox] { mailbox->work(); }};
-  impl_->answer = std::move(answer);
+  impl_->answer = std::move(on_request);
   impl_->loop = std::thread{[own = impl_.get()] {
     http_loop{own->listener.get(), own->names, own->answer, *own->mailbox}.run(own->ending);
   }};

@@ -62,7 +62,7 @@ class http_server {
                                                    std::vector<std::string> names = {});
   ~http_server();
 
-  void serve(handler answer);
+  void serve(handler on_request);
   std::uint16_t port() const;
 
  private:

@@ -89,9 +89,9 @@ dial_outcome dialer::attempt() {
   hints.ai_family = AF_UNSPEC;
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
-  auto answer =
+  auto error =
       ::getaddrinfo(where_.host.c_str(), std::to_string(where_.port).c_str(), &hints, &found);
-  if (answer != 0) return {owned_socket{}, false, ::gai_strerror(answer)};
+  if (error != 0) return {owned_socket{}, false, ::gai_strerror(error)};
   std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> addresses{found, ::freeaddrinfo};
   dial_outcome last;
   last.refused = true;

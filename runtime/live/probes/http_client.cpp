@@ -81,9 +81,9 @@ result<http_response> http_call(const endpoint& where, const http_request& reque
   const auto s = connect_within(where, begun + std::min(timeout, connecting_max));
   if (!s) return failure{errc::unreachable, "nothing listens at " + to_string(where)};
   send_within(s, http_text(request, to_string(where)), begun + timeout);
-  auto answer = read_response(receive_within(s, begun + timeout));
-  if (!answer) return failure{errc::io_failed, "no answer from " + to_string(where) + " in time"};
-  return std::move(*answer);
+  auto response = read_response(receive_within(s, begun + timeout));
+  if (!response) return failure{errc::io_failed, "no answer from " + to_string(where) + " in time"};
+  return std::move(*response);
 }
 
 }  // namespace us

@@ -67,12 +67,12 @@ class socket_job final : public probe_job {
     if (count < 0 && (errno == EAGAIN || errno == EINTR)) return std::nullopt;
     if (count < 0) return bad(text_of(errno));
     if (count == 0) return bad("closed without a status");
-    answer_.append(piece.data(), static_cast<std::size_t>(count));
+    response_.append(piece.data(), static_cast<std::size_t>(count));
     // "HTTP/1.1 200"
     constexpr std::size_t status_at = 9;
-    if (answer_.size() < status_at + 3) return std::nullopt;
-    const auto digits = answer_.substr(status_at, 3);
-    if (!answer_.starts_with("HTTP/1.") ||
+    if (response_.size() < status_at + 3) return std::nullopt;
+    const auto digits = response_.substr(status_at, 3);
+    if (!response_.starts_with("HTTP/1.") ||
         !std::all_of(digits.begin(), digits.end(), [](char c) { return c >= '0' && c <= '9'; }))
       return bad("no HTTP answer");
     const auto status = std::stoi(digits);
@@ -84,7 +84,7 @@ class socket_job final : public probe_job {
   probe_request what_;
   bool connected_ = false;
   std::string request_;
-  std::string answer_;
+  std::string response_;
 };
 
 started_probe start_connection(const probe_request& what) {
@@ -92,9 +92,9 @@ started_probe start_connection(const probe_request& what) {
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;  // never blocks
   addrinfo* found = nullptr;
-  const auto answer = ::getaddrinfo(what.where.host.c_str(),
+  const auto error = ::getaddrinfo(what.where.host.c_str(),
                                     std::to_string(what.where.port).c_str(), &hints, &found);
-  if (answer != 0) return {nullptr, bad(what.where.host + " is no IP address")};
+  if (error != 0) return {nullptr, bad(what.where.host + " is no IP address")};
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> address{found, ::freeaddrinfo};
   owned_socket s{::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   if (!s) return {nullptr, bad(text_of(errno))};

@@ -34,7 +34,7 @@ class sim_vip_manager final : public vip_manager {
     if (watcher_) post(watcher_, task{[f = watching_, event] { f(event); }});
   }
 
-  void assume(time_point until, caf::actor receiver, answer then) override {
+  void assume(time_point until, caf::actor receiver, status_callback then) override {
     if (until <= ports_.clock->now())
       return reply(std::move(receiver), std::move(then), failure{errc::io_failed, "too late"});
     board_.newest_[node_] = board_.holds_.size();
@@ -47,7 +47,7 @@ class sim_vip_manager final : public vip_manager {
     if (hold != nullptr && !hold->releasing) hold->to = std::max(hold->to, virtual_time(until));
   }
 
-  void release(caf::actor receiver, answer then) override {
+  void release(caf::actor receiver, status_callback then) override {
     // A process that dies has no time to.
     if (!alive()) return;
     const auto takes = some_time();
@@ -63,7 +63,7 @@ class sim_vip_manager final : public vip_manager {
 
   void announce() override {}
 
-  void probe(duration wait, caf::actor receiver, probe_answer then) override {
+  void probe(duration wait, caf::actor receiver, probe_callback then) override {
     ports_.clock->after(wait, std::move(receiver), task{[this, then = std::move(then)] {
                           std::vector<hardware_address> found;
                           if (board_.conflicting_host) found.push_back(*board_.conflicting_host);
@@ -98,7 +98,7 @@ class sim_vip_manager final : public vip_manager {
     return board_.now() + board_.sim_->node(node_).clock().virtual_delay(left);
   }
   duration some_time() { return microseconds{ports_.random->between(50, 1000)}; }
-  void reply(caf::actor receiver, answer then, status how) {
+  void reply(caf::actor receiver, status_callback then, status how) {
     if (!receiver) return;
     ports_.clock->after(some_time(), std::move(receiver),
                         task{[then = std::move(then), how] { then(how); }});

@@ -104,16 +104,16 @@ class etcd final : public system_under_test {
   }
 
   /// An error may come after the write was proposed.
-  node_answer read_answer(const exchange_loop::answer& came) const override {
-    using kind = node_answer::kind;
+  node_reply decode_reply(const exchange_loop::tcp_response& came) const override {
+    using kind = node_reply::kind;
     if (!came) return {came.error().code == errc::unreachable ? kind::rejected : kind::unknown};
     capnp::MallocMessageBuilder memory;
     auto reply = memory.initRoot<message::EtcdTransaction>();
     if (!read_gateway(*came, reply)) return {kind::unknown};
-    node_answer answer{kind::done, {}, true};
+    node_reply result{kind::done, {}, true};
     for (const auto each : reply.asReader().getResponses())
-      for (const auto pair : each.getRange().getKvs()) add_mark(pair, answer.marks);
-    return answer;
+      for (const auto pair : each.getRange().getKvs()) add_mark(pair, result.marks);
+    return result;
   }
 
   question ask_standing(std::size_t node) const override {

@@ -68,8 +68,8 @@ class redis final : public system_under_test {
     return {nodes_[node].clients, text + resp_command({"QUIT"})};
   }
 
-  node_answer read_answer(const exchange_loop::answer& came) const override {
-    using kind = node_answer::kind;
+  node_reply decode_reply(const exchange_loop::tcp_response& came) const override {
+    using kind = node_reply::kind;
     if (!came) return {came.error().code == errc::unreachable ? kind::rejected : kind::unknown};
     const auto replies = read_resp(*came);
     const auto done = std::ranges::find(replies, resp_reply::kind::list, &resp_reply::what);
@@ -80,11 +80,11 @@ class redis final : public system_under_test {
     if (results[0].items[0].text != "master") return {kind::rejected};
     // Behind it comes how many nodes WAIT has heard, or QUIT's OK.
     if (waits_ && (done + 1 == replies.end() || done[1].text == "0")) return {kind::unknown};
-    node_answer answer{kind::done, {}, true};
+    node_reply result{kind::done, {}, true};
     if (marks_)
       for (const auto& each : results[1].items)
-        answer.marks.add(number_in<std::uint64_t>(each.text));
-    return answer;
+        result.marks.add(number_in<std::uint64_t>(each.text));
+    return result;
   }
 
   question ask_standing(std::size_t node) const override {

@@ -166,7 +166,7 @@ bool connection::submit_command(reply_context context, const submit_function& su
   return true;
 }
 
-void connection::complete(std::uint32_t index, Answer::Reader reply) {
+void connection::complete(std::uint32_t index, Reply::Reader reply) {
   const auto write = [&](resp_writer& writer) {
     const auto size_before = writer.out().size();
     try {
@@ -176,7 +176,7 @@ void connection::complete(std::uint32_t index, Answer::Reader reply) {
       else if (context.executed)
         context.executed->write(reply, writer);
       else
-        writer.answer(reply);
+        writer.write_reply(reply);
     } catch (const kj::Exception&) {
       writer.out().resize(size_before);
       writer.error(text::unreadable);
@@ -186,9 +186,9 @@ void connection::complete(std::uint32_t index, Answer::Reader reply) {
 }
 
 /// After an error reply the keys have no revision, and EXEC treats them as changed.
-void connection::record_watch_revisions(Answer::Reader reply, resp_writer& writer) {
+void connection::record_watch_revisions(Reply::Reader reply, resp_writer& writer) {
   if (!reply.isArray() || reply.getArray().size() != pending_watch_keys_.size())
-    return writer.answer(reply);
+    return writer.write_reply(reply);
   unsigned i = 0;
   for (const auto& key : pending_watch_keys_)
     session_.watched.mark(key, reply.getArray()[i++].getInteger());
@@ -210,7 +210,7 @@ void connection::add_to_transaction(const command& spec, const server_info& serv
     if (std::exchange(static_cast<session_settings&>(session_), before) != before)
       return reject("ERR Command not allowed inside a transaction");
     if (reply.starts_with('-')) return reject(std::string_view{reply}.substr(1, reply.size() - 3));
-    added = session_.open_transaction->add_answered(reply);
+    added = session_.open_transaction->add_reply(reply);
   }
   if (!added)
     return reject("ERR a transaction may have " + std::to_string(limits::command_bytes) + " bytes");

@@ -59,7 +59,7 @@ class connection {
   void release_input() { reader_.release_parsed(); }
 
   /// Completes slot `index` with the service's reply. Slots may complete in any order.
-  void complete(std::uint32_t index, Answer::Reader reply);
+  void complete(std::uint32_t index, Reply::Reader reply);
 
   /// Returns true while a batch is in flight.
   bool busy() const { return replies_.has_pending(); }
@@ -91,7 +91,7 @@ class connection {
   bool batch_full() const;
   bool resolve_script(const command& spec, const server_info& server);
   bool submit_command(reply_context context, const submit_function& submit);
-  void record_watch_revisions(Answer::Reader reply, resp_writer& writer);
+  void record_watch_revisions(Reply::Reader reply, resp_writer& writer);
   void add_to_transaction(const command& spec, const server_info& server);
   void execute_transaction(const submit_function& submit);
   void abort_transaction(std::string_view reason);

@@ -37,12 +37,12 @@ struct gated_reply {
   log_index index;          ///< there up to here first; 0: nothing to wait for
   std::uint64_t round = 0;  ///< and this round confirmed; 0: the commit confirms it. Not async.
   address to;
-  std::vector<frame> answer;  ///< in parts, if it is long; empty: there is none
+  std::vector<frame> frames;  ///< in parts, if it is long; empty: there is none
   acknowledgement when = acknowledgement::quorum;
 };
 
 /// How far a leader has got.
-struct answer_progress {
+struct reply_watermarks {
   log_index written;  ///< in the leader's log, durable or not
   log_index durable;  ///< on the leader's disk
   log_index commit;
@@ -50,10 +50,10 @@ struct answer_progress {
   std::uint64_t round = 0;  ///< newest confirmed by a majority
 };
 
-inline bool may_leave(const gated_reply& reply, const answer_progress& now) {
+inline bool may_leave(const gated_reply& reply, const reply_watermarks& now) {
   if (reply.when == acknowledgement::async)
-    return reply.index <= (mutant(bug::async_answer_before_own_disk) ? now.written : now.durable);
-  const bool committed = reply.index <= now.commit || mutant(bug::answered_before_commit);
+    return reply.index <= (mutant(bug::async_reply_before_durable) ? now.written : now.durable);
+  const bool committed = reply.index <= now.commit || mutant(bug::replied_before_commit);
   if (!committed || reply.round > now.round) return false;
   return reply.when == acknowledgement::quorum || reply.index <= now.in_sync;
 }
@@ -61,7 +61,7 @@ inline bool may_leave(const gated_reply& reply, const answer_progress& now) {
 /// The answers that wait. Those of one mode leave in the order in which they came; those of
 /// different modes do not wait for each other, nor do those that need no further commit for those
 /// that do: writes may wait for long, when disks are full.
-class answer_queue {
+class reply_queue {
  public:
   /// `commit`: as it is now.
   void push(gated_reply reply, log_index commit) {
@@ -86,7 +86,7 @@ class answer_queue {
   }
   /// Calls send(gated_reply) for those that may leave.
   template <class Send>
-  void release(const answer_progress& now, Send&& send) {
+  void release(const reply_watermarks& now, Send&& send) {
     for (auto& mode : waiting_)
       while (!mode.empty() && may_leave(mode.front(), now)) {
         send(mode.front());

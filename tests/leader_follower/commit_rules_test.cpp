@@ -1,5 +1,5 @@
 // When an answer may leave, by what its client was promised.
-#include "actors/leader_follower/replication/commit_and_answer_rules.hpp"
+#include "actors/leader_follower/replication/commit_rules.hpp"
 
 #include <gtest/gtest.h>
 
@@ -13,7 +13,7 @@ gated_reply waits(acknowledgement when, std::uint64_t index, std::uint64_t round
 }
 
 // Entry 9 is in the leader's log, 7 on its disk, 5 on a majority's, 4 on every in-sync one's.
-constexpr answer_progress now{{9}, {7}, {5}, {4}, 2};
+constexpr reply_watermarks now{{9}, {7}, {5}, {4}, 2};
 
 TEST(AnswerGate, AsyncWaitsForTheLeadersOwnDisk) {
   EXPECT_TRUE(may_leave(waits(acknowledgement::async, 7), now));
@@ -30,13 +30,13 @@ TEST(AnswerGate, QuorumWaitsForTheCommitAndForTheRound) {
 TEST(AnswerGate, AllWaitsForEveryInSyncFollowerToo) {
   EXPECT_TRUE(may_leave(waits(acknowledgement::all, 4), now));
   EXPECT_FALSE(may_leave(waits(acknowledgement::all, 5), now));
-  constexpr answer_progress not_committed{{9}, {7}, {5}, {7}, 2};
+  constexpr reply_watermarks not_committed{{9}, {7}, {5}, {7}, 2};
   EXPECT_FALSE(may_leave(waits(acknowledgement::all, 6), not_committed))
       << "the set may be smaller than a majority";
 }
 
 TEST(AnswerGate, ModesDoNotWaitForEachOther) {
-  answer_queue queue;
+  reply_queue queue;
   queue.push(waits(acknowledgement::all, 5), {4});
   queue.push(waits(acknowledgement::quorum, 6), {4});
   queue.push(waits(acknowledgement::async, 6), {4});
@@ -52,7 +52,7 @@ TEST(AnswerGate, ModesDoNotWaitForEachOther) {
 }
 
 TEST(AnswerGate, WhatIsCommittedWaitsForNoCommit) {
-  answer_queue queue;
+  reply_queue queue;
   queue.push(waits(acknowledgement::quorum, 6), {4});
   queue.push(waits(acknowledgement::quorum, 4, 2), {4});
   queue.push(waits(acknowledgement::quorum, 4, 3), {4});

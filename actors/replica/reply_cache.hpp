@@ -22,14 +22,14 @@
 
 namespace us {
 
-class answer_table {
+class reply_cache {
  public:
   struct bounds {
     std::size_t sessions_max = 16'384;
     std::size_t requests_max = 100'000;  ///< of one session, under way or kept
     std::size_t bytes_max = 64u << 20;   ///< of kept answers
   };
-  struct answer {
+  struct cached_reply {
     message::Outcome outcome = message::Outcome::DONE;
     message::Reason reason = message::Reason::NONE;
     std::string text;
@@ -38,15 +38,15 @@ class answer_table {
   enum class standing {
     fresh,       ///< not seen before: execute it
     under_way,   ///< begun and not ended: its answer will come
-    answered,    ///< see find()
+    completed,    ///< see find()
     late,        ///< its client has its outcome: drop it
     crowded,     ///< the session has too many: drop it
     no_session,  ///< refuse it
   };
 
   /// `first`: number of the first session; chosen by chance, so that no two tables share one.
-  explicit answer_table(std::uint64_t first) : answer_table(first, bounds{}) {}
-  answer_table(std::uint64_t first, bounds limits) : limits_(limits), next_(first) {}
+  explicit reply_cache(std::uint64_t first) : reply_cache(first, bounds{}) {}
+  reply_cache(std::uint64_t first, bounds limits) : limits_(limits), next_(first) {}
 
   session_id open();
   bool knows(session_id session) const { return sessions_.contains(session); }
@@ -58,15 +58,15 @@ class answer_table {
   /// its client asks again, or has its outcome.
   struct verdict {
     bool execute = false;
-    const answer* known = nullptr;
+    const cached_reply* known = nullptr;
   };
   verdict judge(session_id session, request_sequence sequence) const;
   /// Null unless answered.
-  const answer* find(session_id session, request_sequence sequence) const;
+  const cached_reply* find(session_id session, request_sequence sequence) const;
   /// For a fresh one: from now on it is under way.
   void begin(session_id session, request_sequence sequence);
   /// Keeps the answer to one that is fresh or under way. No effect when the session is gone.
-  void end(session_id session, request_sequence sequence, answer with);
+  void end(session_id session, request_sequence sequence, cached_reply with);
   /// For one under way of which nothing has to be remembered.
   void drop(session_id session, request_sequence sequence);
 
@@ -76,7 +76,7 @@ class answer_table {
  private:
   struct entry {
     bool ended = false;
-    answer what;
+    cached_reply what;
   };
   struct session {
     request_sequence first_open{1};
@@ -97,7 +97,7 @@ class answer_table {
 };
 
 /// The answer to a request that is certainly not executed.
-inline answer_table::answer rejected_reply(message::Reason reason, std::string text) {
+inline reply_cache::cached_reply rejected_reply(message::Reason reason, std::string text) {
   return {message::Outcome::REJECTED, reason, std::move(text), {}};
 }
 

@@ -1,4 +1,4 @@
-#include "actors/replica/answers.hpp"
+#include "actors/replica/replies.hpp"
 
 #include "messages/text.hpp"
 
@@ -9,7 +9,7 @@ namespace us {
 
 namespace {
 
-void fill(message::Reply::Builder reply, const request_answer& from) {
+void fill(message::Reply::Builder reply, const request_reply& from) {
   reply.setSequence(from.sequence.value);
   reply.setOutcome(from.outcome);
   reply.setReason(from.reason);
@@ -23,12 +23,12 @@ void fill(message::Reply::Builder reply, const request_answer& from) {
 /// through.
 constexpr std::size_t message_bytes_max = 256u << 10;
 
-std::size_t bytes_of(const request_answer& a) {
+std::size_t bytes_of(const request_reply& a) {
   return 88 + a.text.size() + a.bytes().size();
 }
 
-frame encode(const address& replica, const sender& to, us::epoch epoch, const answered_batch& batch,
-             std::span<const request_answer* const> answers, std::size_t bytes) {
+frame encode(const address& replica, const sender& to, us::epoch epoch, const reply_batch_header& batch,
+             std::span<const request_reply* const> replies, std::size_t bytes) {
   return make_frame<message::ReplyBatch>(
       {0, replica, to.actor, epoch, true},
       [&](message::ReplyBatch::Builder reply) {
@@ -41,8 +41,8 @@ frame encode(const address& replica, const sender& to, us::epoch epoch, const an
           reply.setAgeMicros(static_cast<std::uint64_t>(
               std::chrono::ceil<std::chrono::microseconds>(std::max(*batch.age, duration{0}))
                   .count()));
-        auto replies = reply.initReplies(static_cast<unsigned>(answers.size()));
-        for (unsigned i = 0; i < answers.size(); ++i) fill(replies[i], *answers[i]);
+        auto replies = reply.initReplies(static_cast<unsigned>(replies.size()));
+        for (unsigned i = 0; i < replies.size(); ++i) fill(replies[i], *replies[i]);
       },
       20 + (bytes + batch.seen.size()) / 8);
 }
@@ -53,15 +53,15 @@ std::string replica_acks_text(std::size_t have, std::size_t needed) {
   return std::to_string(have) + " of " + std::to_string(needed) + " owners have it on their disks";
 }
 
-std::vector<frame> encode_answers(const address& replica, const sender& to, us::epoch epoch,
-                                  const answered_batch& batch,
-                                  const std::vector<request_answer>& answers,
+std::vector<frame> encode_replies(const address& replica, const sender& to, us::epoch epoch,
+                                  const reply_batch_header& batch,
+                                  const std::vector<request_reply>& replies,
                                   std::size_t bytes_max) {
   bytes_max = std::min(bytes_max, message_bytes_max);
-  std::vector<const request_answer*> order;
-  order.reserve(answers.size());
+  std::vector<const request_reply*> order;
+  order.reserve(replies.size());
   std::size_t bytes = 0;
-  for (const auto& a : answers) {
+  for (const auto& a : replies) {
     order.push_back(&a);
     bytes += bytes_of(a);
   }

@@ -1,4 +1,4 @@
-#include "actors/app/admin/admin_answers.hpp"
+#include "actors/app/admin/admin_responses.hpp"
 
 #include "actors/app/admin/json.hpp"
 

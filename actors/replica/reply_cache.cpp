@@ -1,10 +1,10 @@
-#include "actors/replica/answer_table.hpp"
+#include "actors/replica/reply_cache.hpp"
 
 #include <utility>
 
 namespace us {
 
-session_id answer_table::open() {
+session_id reply_cache::open() {
   while (sessions_.size() >= limits_.sessions_max) forget(by_use_.front());
   session_id made{next_++};
   if (made.none()) made = {next_++};
@@ -13,7 +13,7 @@ session_id answer_table::open() {
   return made;
 }
 
-void answer_table::advance(session_id which, request_sequence first_open) {
+void reply_cache::advance(session_id which, request_sequence first_open) {
   auto at = sessions_.find(which);
   if (at == sessions_.end()) return;
   auto& s = at->second;
@@ -24,25 +24,25 @@ void answer_table::advance(session_id which, request_sequence first_open) {
     erase(s, s.requests.begin());
 }
 
-answer_table::standing answer_table::look(session_id which, request_sequence sequence) const {
+reply_cache::standing reply_cache::look(session_id which, request_sequence sequence) const {
   auto at = sessions_.find(which);
   if (at == sessions_.end()) return standing::no_session;
   const auto& s = at->second;
   if (sequence < s.first_open) return standing::late;
   auto known = s.requests.find(sequence);
   if (known != s.requests.end())
-    return known->second.ended ? standing::answered : standing::under_way;
+    return known->second.ended ? standing::completed : standing::under_way;
   return s.requests.size() < limits_.requests_max ? standing::fresh : standing::crowded;
 }
 
-answer_table::verdict answer_table::judge(session_id which, request_sequence sequence) const {
-  static const answer anew{message::Outcome::REJECTED,
+reply_cache::verdict reply_cache::judge(session_id which, request_sequence sequence) const {
+  static const cached_reply anew{message::Outcome::REJECTED,
                            message::Reason::SESSION_EXPIRED,
                            "this node has restarted and no longer knows this client",
                            {}};
   switch (look(which, sequence)) {
     case standing::fresh: return {true};
-    case standing::answered: return {false, find(which, sequence)};
+    case standing::completed: return {false, find(which, sequence)};
     case standing::no_session: return {false, &anew};
     // Not refused: it is not remembered, and a copy that comes later could be executed after all.
     case standing::crowded:
@@ -52,14 +52,14 @@ answer_table::verdict answer_table::judge(session_id which, request_sequence seq
   return {};
 }
 
-const answer_table::answer* answer_table::find(session_id which, request_sequence sequence) const {
+const reply_cache::cached_reply* reply_cache::find(session_id which, request_sequence sequence) const {
   auto at = sessions_.find(which);
   if (at == sessions_.end()) return nullptr;
   auto known = at->second.requests.find(sequence);
   return known != at->second.requests.end() && known->second.ended ? &known->second.what : nullptr;
 }
 
-void answer_table::begin(session_id which, request_sequence sequence) {
+void reply_cache::begin(session_id which, request_sequence sequence) {
   auto at = sessions_.find(which);
   if (at == sessions_.end()) return;
   auto [made, added] = at->second.requests.try_emplace(sequence);
@@ -67,7 +67,7 @@ void answer_table::begin(session_id which, request_sequence sequence) {
   shrink(which);
 }
 
-void answer_table::end(session_id which, request_sequence sequence, answer with) {
+void reply_cache::end(session_id which, request_sequence sequence, cached_reply with) {
   auto at = sessions_.find(which);
   if (at == sessions_.end() || sequence < at->second.first_open) return;
   auto [known, added] = at->second.requests.try_emplace(sequence);
@@ -77,19 +77,19 @@ void answer_table::end(session_id which, request_sequence sequence, answer with)
   shrink(which);
 }
 
-void answer_table::drop(session_id which, request_sequence sequence) {
+void reply_cache::drop(session_id which, request_sequence sequence) {
   auto at = sessions_.find(which);
   if (at == sessions_.end()) return;
   auto known = at->second.requests.find(sequence);
   if (known != at->second.requests.end()) erase(at->second, known);
 }
 
-void answer_table::erase(session& of, std::map<request_sequence, entry>::iterator at) {
+void reply_cache::erase(session& of, std::map<request_sequence, entry>::iterator at) {
   bytes_ -= cost(at->second);
   of.requests.erase(at);
 }
 
-void answer_table::forget(session_id which) {
+void reply_cache::forget(session_id which) {
   auto at = sessions_.find(which);
   for (const auto& [sequence, e] : at->second.requests) bytes_ -= cost(e);
   by_use_.erase(at->second.used);
@@ -97,7 +97,7 @@ void answer_table::forget(session_id which) {
 }
 
 // A session that alone is too large goes as well: better refused than executed twice.
-void answer_table::shrink(session_id keep) {
+void reply_cache::shrink(session_id keep) {
   while (bytes_ > limits_.bytes_max) {
     auto oldest = by_use_.front();
     if (oldest == keep && by_use_.size() > 1) oldest = *std::next(by_use_.begin());

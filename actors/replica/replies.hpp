@@ -14,7 +14,7 @@
 
 namespace us {
 
-struct request_answer {
+struct request_reply {
   request_sequence sequence;
   message::Outcome outcome = message::Outcome::DONE;
   message::Reason reason = message::Reason::NONE;
@@ -31,7 +31,7 @@ struct request_answer {
 };
 
 /// Why the rest of a batch is refused when the answers of the first ones fill too many messages.
-inline constexpr const char* answers_too_long =
+inline constexpr const char* replies_too_large_text =
     "the answers to what was asked at once are too long: ask for less at a time";
 
 /// Why a request that says of itself that it only reads is refused.
@@ -44,7 +44,7 @@ inline constexpr const char* other_of_that_name =
 /// "1 of 2 owners have it on their disks": why the outcome of a write is unknown.
 std::string replica_acks_text(std::size_t have, std::size_t needed);
 
-struct answered_batch {
+struct reply_batch_header {
   session_id session;
   log_index index;              ///< what they have seen or done is in the log up to here
   std::optional<duration> age;  ///< of reads; see message::ReplyBatch
@@ -55,9 +55,9 @@ struct answered_batch {
 /// A ReplyBatch from `seat` to who sent the batch; or several, of about `bytes_max` each, when
 /// there is more to tell. The first has all that is no outcome: clients count what refused them by
 /// frame.
-std::vector<frame> encode_answers(const address& replica, const sender& to, us::epoch epoch,
-                                  const answered_batch& batch,
-                                  const std::vector<request_answer>& answers,
+std::vector<frame> encode_replies(const address& replica, const sender& to, us::epoch epoch,
+                                  const reply_batch_header& batch,
+                                  const std::vector<request_reply>& replies,
                                   std::size_t bytes_max);
 
 }  // namespace us

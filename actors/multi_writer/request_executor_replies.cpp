@@ -1,6 +1,6 @@
 // When clients are answered: once enough disks have what their requests changed and saw.
 #include "actors/multi_writer/requests.hpp"
-#include "actors/replica/answers.hpp"
+#include "actors/replica/replies.hpp"
 #include "actors/replica/time_to_carry.hpp"
 #include "runtime/mutants.hpp"
 
@@ -24,18 +24,18 @@ void requests::flush_batch() {
   if (wanted != acknowledgement::async && group_.strict) others_.pass_on_now();
 }
 
-void requests::hold(held answer) {
-  for (const auto& each : answer.frames) answer.bytes += each.size();
-  held_bytes_ += answer.bytes;
-  const bool of_others = !answer.wrote.none() && answer.when != acknowledgement::async;
-  if (!of_others && !answer.of_majority)
-    return held_here_[answer.needs].push_back(std::move(answer));
-  batch_ack_level_ = std::max({batch_ack_level_, answer.when, acknowledgement::quorum});
-  held_for_others_.push_back(std::move(answer));
+void requests::hold(held pending) {
+  for (const auto& each : pending.frames) pending.bytes += each.size();
+  held_bytes_ += pending.bytes;
+  const bool of_others = !pending.wrote.none() && pending.when != acknowledgement::async;
+  if (!of_others && !pending.of_majority)
+    return held_here_[pending.needs].push_back(std::move(pending));
+  batch_ack_level_ = std::max({batch_ack_level_, pending.when, acknowledgement::quorum});
+  held_for_others_.push_back(std::move(pending));
 }
 
 bool requests::enough_have(const held& what) const {
-  if (mutant(bug::answered_before_majority)) return true;
+  if (mutant(bug::replied_before_write_quorum)) return true;
   if (what.counted) return others_.counts_here(what.wrote);
   if (what.of_majority && what.needs > on_majority_) return false;
   if (what.wrote.none()) return true;
@@ -52,7 +52,7 @@ std::size_t requests::holders(const versions::dot& wrote, log_index needs) const
   return others_.holders(wrote, needs <= store_.log().durable_index());
 }
 
-void requests::answer() {
+void requests::send_ready_replies() {
   if (group_.strict) store_.on_majority(on_majority_ = others_.on_majority());
   const auto here = store_.log().durable_index();
   while (!held_here_.empty() && held_here_.begin()->first <= here) {
@@ -81,7 +81,7 @@ void requests::give_up(const held& what) {
   for (const auto& each : what.frames) {
     opened_frame opened{each};
     const auto batch = opened.body<message::ReplyBatch>();
-    std::vector<request_answer> open;
+    std::vector<request_reply> open;
     for (const auto reply : batch.getReplies())
       open.push_back({.sequence = {reply.getSequence()},
                       .outcome = message::Outcome::UNKNOWN,
@@ -90,7 +90,7 @@ void requests::give_up(const held& what) {
                       .body = {}});
     const sender client{what.to.node, what.to.actor, {}};
     for (const auto& frame :
-         encode_answers({self_.node().id, self_.key()}, client, {}, {{batch.getSession()}, {}, {}},
+         encode_replies({self_.node().id, self_.key()}, client, {}, {{batch.getSession()}, {}, {}},
                         open, group_.limits.frame_bytes / 4))
       (void)self_.node().send(client.node, frame);
   }

@@ -1,22 +1,22 @@
-#include "actors/replica/answer_table.hpp"
+#include "actors/replica/reply_cache.hpp"
 
 #include <gtest/gtest.h>
 
 namespace us {
 namespace {
 
-using standing = answer_table::standing;
+using standing = reply_cache::standing;
 
-answer_table::answer reply(std::string text) {
+reply_cache::cached_reply reply(std::string text) {
   return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(text)};
 }
 
 TEST(AnswerTable, KeepsAnAnswerUntilItsClientHasIt) {
-  answer_table table{100};
+  reply_cache table{100};
   const auto session = table.open();
   EXPECT_EQ(table.look(session, {1}), standing::fresh);
   table.end(session, {1}, reply("one"));
-  EXPECT_EQ(table.look(session, {1}), standing::answered);
+  EXPECT_EQ(table.look(session, {1}), standing::completed);
   EXPECT_EQ(table.find(session, {1})->reply, "one");
   table.advance(session, {2});
   EXPECT_EQ(table.look(session, {1}), standing::late);
@@ -25,7 +25,7 @@ TEST(AnswerTable, KeepsAnAnswerUntilItsClientHasIt) {
 }
 
 TEST(AnswerTable, KnowsWhatIsUnderWay) {
-  answer_table table{100};
+  reply_cache table{100};
   const auto session = table.open();
   table.begin(session, {1});
   EXPECT_EQ(table.look(session, {1}), standing::under_way);
@@ -36,14 +36,14 @@ TEST(AnswerTable, KnowsWhatIsUnderWay) {
 }
 
 TEST(AnswerTable, RefusesSessionsThatItDidNotOpen) {
-  answer_table table{100};
+  reply_cache table{100};
   EXPECT_EQ(table.look({7}, {1}), standing::no_session);
   table.end({7}, {1}, reply("x"));
   EXPECT_EQ(table.sessions(), 0u);
 }
 
 TEST(AnswerTable, ForgetsTheSessionUsedLongestAgo) {
-  answer_table table{100, {.sessions_max = 2}};
+  reply_cache table{100, {.sessions_max = 2}};
   const auto one = table.open();
   const auto two = table.open();
   table.advance(one, {1});
@@ -54,7 +54,7 @@ TEST(AnswerTable, ForgetsTheSessionUsedLongestAgo) {
 }
 
 TEST(AnswerTable, ForgetsWholeSessionsForWantOfRoom) {
-  answer_table table{100, {.bytes_max = 1000}};
+  reply_cache table{100, {.bytes_max = 1000}};
   const auto one = table.open();
   const auto two = table.open();
   table.end(one, {1}, reply(std::string(400, 'x')));
@@ -67,7 +67,7 @@ TEST(AnswerTable, ForgetsWholeSessionsForWantOfRoom) {
 }
 
 TEST(AnswerTable, BoundsTheRequestsOfASession) {
-  answer_table table{100, {.requests_max = 2}};
+  reply_cache table{100, {.requests_max = 2}};
   const auto session = table.open();
   table.begin(session, {1});
   table.begin(session, {2});
@@ -76,7 +76,7 @@ TEST(AnswerTable, BoundsTheRequestsOfASession) {
 }
 
 TEST(AnswerTable, SaysWhetherToExecuteOrWhatToAnswer) {
-  answer_table table{100, {.requests_max = 2}};
+  reply_cache table{100, {.requests_max = 2}};
   const auto session = table.open();
   EXPECT_TRUE(table.judge(session, {1}).execute);
   table.end(session, {1}, reply("one"));
@@ -90,7 +90,7 @@ TEST(AnswerTable, SaysWhetherToExecuteOrWhatToAnswer) {
 }
 
 TEST(AnswerTable, NeverGivesOutSessionZero) {
-  answer_table table{0};
+  reply_cache table{0};
   EXPECT_FALSE(table.open().none());
 }
 

@@ -32,9 +32,9 @@ class wire_pointer {
 };
 
 /// Follows pointers for as long as each target begins where the one before it ends.
-class piece_walk {
+class contiguity_checker {
  public:
-  explicit piece_walk(const capnp::word* begin) : end_(begin) {}
+  explicit contiguity_checker(const capnp::word* begin) : end_(begin) {}
   const capnp::word* end() const { return end_; }
 
   /// Passes `count` structs at end(), and what they point to. False: something lies elsewhere.
@@ -81,7 +81,7 @@ bool flat_copy(capnp::AnyStruct::Reader of, std::string& into) {
   const std::uint64_t pointers = of.getPointerSection().size();
   if (data_words + pointers == 0) return false;  // its pointer would read as null
   const auto* begin = reinterpret_cast<const capnp::word*>(data.begin());
-  piece_walk walk{begin};
+  contiguity_checker walk{begin};
   if (!walk.structs(1, data_words, pointers)) return false;
   const auto words = static_cast<std::uint64_t>(walk.end() - begin);
   // The table of the only segment, and the pointer to the root.

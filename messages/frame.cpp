@@ -97,12 +97,12 @@ std::span<const std::byte> frame::payload() const {
 
 kj::ArrayPtr<const capnp::word> frame::words() const {
   if (empty()) return nullptr;
-  KJ_REQUIRE(in_one_piece());
+  KJ_REQUIRE(is_contiguous());
   return {std::as_const(*block_).words(), block_->count};
 }
 
-std::span<const std::byte> frame::piece_at(std::size_t at) const {
-  if (in_one_piece()) return payload().subspan(at);
+std::span<const std::byte> frame::fragment_at(std::size_t at) const {
+  if (is_contiguous()) return payload().subspan(at);
   const auto table = std::as_bytes(std::span{block_->shared->table});
   if (at < table.size()) return table.subspan(at);
   at -= table.size();
@@ -222,7 +222,7 @@ opened_frame::opened_frame(frame f, const frame_limits& limits) : frame_(std::mo
   auto options = reader_options(words, limits);
   options.traversalLimitInWords =
       std::max(options.traversalLimitInWords, std::min(words * words, loops_words_max));
-  if (frame_.in_one_piece()) {
+  if (frame_.is_contiguous()) {
     reader_.emplace<capnp::FlatArrayMessageReader>(frame_.words(), options);
   } else {
     const auto& segments = block->shared->all;

@@ -78,16 +78,16 @@ class frame {
   /// All of them. Throws kj::Exception unless they lie in one piece.
   std::span<const std::byte> payload() const;
   kj::ArrayPtr<const capnp::word> words() const;
-  bool in_one_piece() const { return block_ == nullptr || !block_->shared; }
+  bool is_contiguous() const { return block_ == nullptr || !block_->shared; }
   /// Calls f(std::span<const std::byte>) for the bytes [from, to) of it, in the pieces that they lie
   /// in. `to`: at most size().
   template <class F>
-  void each_piece(std::size_t from, std::size_t to, F&& f) const {
+  void for_each_fragment(std::size_t from, std::size_t to, F&& f) const {
     while (from < to) {
-      auto piece = piece_at(from);
-      piece = piece.first(std::min(piece.size(), to - from));
-      f(piece);
-      from += piece.size();
+      auto fragment = fragment_at(from);
+      fragment = fragment.first(std::min(fragment.size(), to - from));
+      f(fragment);
+      from += fragment.size();
     }
   }
 
@@ -124,7 +124,7 @@ class frame {
   void share(kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>> segments,
              std::vector<std::shared_ptr<const void>> owners);
   /// The payload from byte `at` on, as far as it lies in one piece.
-  std::span<const std::byte> piece_at(std::size_t at) const;
+  std::span<const std::byte> fragment_at(std::size_t at) const;
 
   block* block_ = nullptr;
 };

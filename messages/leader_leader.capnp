@@ -56,9 +56,9 @@ struct RecordsPlace {        # how far a replica has given its records: first th
   run @4 :UInt64;            # its run: what is given belongs together only within both
 }
 
-struct RecordsPart {
+struct RecordsSnapshotChunk {
   number @0 :UInt64;
-  parts @1 :List(Data);      # as the receiver's log will have them
+  logRecords @1 :List(Data);      # as the receiver's log will have them
   next @2 :RecordsPlace;
   anew @4 :Bool;             # these are the first: what came before does not belong to them
   whole @3 :Bool;            # that was all

@@ -17,7 +17,7 @@ static_assert(std::endian::native == std::endian::little, "the header is written
 // A buffer that one large frame has grown is given back after it.
 constexpr std::size_t kept_bytes_max = 1u << 20;
 
-constexpr std::uint32_t piece_bit = 1;
+constexpr std::uint32_t fragment_bit = 1;
 
 struct header {
   std::uint32_t size;
@@ -26,7 +26,7 @@ struct header {
 static_assert(sizeof(header) == wire_header_bytes);
 
 /// In front of a piece's bytes.
-struct piece_place {
+struct fragment_header {
   std::uint32_t whole;
   std::uint32_t at;
 };
@@ -50,13 +50,13 @@ void append_bytes(std::vector<char>& stream, std::span<const std::byte> bytes) {
 }  // namespace
 
 std::array<std::byte, wire_header_bytes> wire_header(const frame& f) {
-  if (f.in_one_piece()) return wire_header(f.payload());
+  if (f.is_contiguous()) return wire_header(f.payload());
   // The frame shares segments with other frames, so the checksum is computed incrementally.
   const std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> sum{XXH3_createState(),
                                                                      &XXH3_freeState};
   XXH3_64bits_reset(sum.get());
-  f.each_piece(0, f.size(),
-               [&](auto piece) { XXH3_64bits_update(sum.get(), piece.data(), piece.size()); });
+  f.for_each_fragment(0, f.size(),
+               [&](auto fragment) { XXH3_64bits_update(sum.get(), fragment.data(), fragment.size()); });
   const header made{static_cast<std::uint32_t>(f.size()),
                     static_cast<std::uint32_t>(XXH3_64bits_digest(sum.get()))};
   return std::bit_cast<std::array<std::byte, wire_header_bytes>>(made);
@@ -69,20 +69,20 @@ std::array<std::byte, wire_header_bytes> wire_header(std::span<const std::byte> 
 
 void append_frame(std::vector<char>& stream, const frame& f) {
   append_bytes(stream, wire_header(f));
-  f.each_piece(0, f.size(), [&stream](auto piece) { append_bytes(stream, piece); });
+  f.for_each_fragment(0, f.size(), [&stream](auto fragment) { append_bytes(stream, fragment); });
 }
 
-std::size_t append_piece(std::vector<char>& stream, const frame& f, std::size_t at,
+std::size_t append_fragment(std::vector<char>& stream, const frame& f, std::size_t at,
                          std::size_t bytes) {
   const auto end = std::min(at + bytes, f.size());
-  const piece_place place{static_cast<std::uint32_t>(f.size()), static_cast<std::uint32_t>(at)};
+  const fragment_header place{static_cast<std::uint32_t>(f.size()), static_cast<std::uint32_t>(at)};
   const auto begin = stream.size();
   stream.resize(begin + wire_header_bytes);
   append_bytes(stream, std::as_bytes(std::span{&place, 1}));
-  f.each_piece(at, end, [&stream](auto piece) { append_bytes(stream, piece); });
+  f.for_each_fragment(at, end, [&stream](auto fragment) { append_bytes(stream, fragment); });
   const auto payload = std::as_bytes(std::span{stream}.subspan(begin + wire_header_bytes));
-  const header made{static_cast<std::uint32_t>(payload.size()) | piece_bit,
-                    checksum(payload, piece_bit)};
+  const header made{static_cast<std::uint32_t>(payload.size()) | fragment_bit,
+                    checksum(payload, fragment_bit)};
   std::memcpy(stream.data() + begin, &made, sizeof made);
   return end;
 }
@@ -125,7 +125,7 @@ bool wire_reader::complete_partial(std::span<const std::byte>& bytes) {
 // Size of the frame that begins here, header included; of its header as long as that is not whole.
 std::size_t wire_reader::wanted(std::span<const std::byte> front) {
   if (front.size() < wire_header_bytes) return wire_header_bytes;
-  const std::size_t size = read_header(front).size & ~piece_bit;
+  const std::size_t size = read_header(front).size & ~fragment_bit;
   if (size > limits_.bytes_max)
     ended_ = frame_error::oversized;
   else if (size == 0 || size % sizeof(capnp::word) != 0)
@@ -146,16 +146,16 @@ std::optional<frame> read_datagram(std::span<const std::byte> datagram) {
 frame_error wire_reader::open(std::span<const std::byte> whole, frame& f) {
   const auto payload = whole.subspan(wire_header_bytes);
   const auto said = read_header(whole);
-  const auto kind = said.size & piece_bit;
+  const auto kind = said.size & fragment_bit;
   if (checksum(payload, kind) != said.checksum) return ended_ = frame_error::corrupted;
   return kind != 0 ? add(payload, f) : frame::decode(payload, limits_, f);
 }
 
 // The frame is empty until its last piece is there.
-frame_error wire_reader::add(std::span<const std::byte> piece, frame& f) {
-  piece_place place;
-  std::memcpy(&place, piece.data(), sizeof place);
-  const auto bytes = piece.subspan(sizeof place);
+frame_error wire_reader::add(std::span<const std::byte> fragment, frame& f) {
+  fragment_header place;
+  std::memcpy(&place, fragment.data(), sizeof place);
+  const auto bytes = fragment.subspan(sizeof place);
   if (place.whole > limits_.bytes_max) return ended_ = frame_error::oversized;
   if (place.whole == 0 || place.whole % sizeof(capnp::word) != 0)
     return ended_ = frame_error::corrupted;

@@ -31,7 +31,7 @@ std::array<std::byte, wire_header_bytes> wire_header(std::span<const std::byte> 
 void append_frame(std::vector<char>& stream, const frame& f);
 /// Appends a piece of f's payload, from byte `at` on, with its header; `bytes` of it at most, a
 /// multiple of 8. Returns where the next one begins: f.size() after the last.
-std::size_t append_piece(std::vector<char>& stream, const frame& f, std::size_t at,
+std::size_t append_fragment(std::vector<char>& stream, const frame& f, std::size_t at,
                          std::size_t bytes);
 
 /// Splits a stream of bytes into frames. Frames that lie whole in what is consumed are read
@@ -64,7 +64,7 @@ class wire_reader {
   bool complete_partial(std::span<const std::byte>& bytes);
   std::size_t wanted(std::span<const std::byte> front);
   frame_error open(std::span<const std::byte> whole, frame& f);
-  frame_error add(std::span<const std::byte> piece, frame& f);
+  frame_error add(std::span<const std::byte> fragment, frame& f);
 
   frame_limits limits_;
   std::vector<std::byte> partial_;

@@ -151,7 +151,7 @@ enum class bug : unsigned char {
   tie_by_arrival,
   stamp_of_wall_clock,
   origin_kept,
-  piece_for_all_slots,
+  chunk_covers_all_slots,
   taken_sum_forgotten,
   count_of_bugs,
 };

@@ -79,8 +79,8 @@ partitioned_client::partitioned_client(node_ptr node, caf::actor host, actor_key
       partitions_(std::max(partitions, 1u)),
       on_outcome_(std::move(f)) {}
 
-partitioned_client::part& partitioned_client::of(std::uint32_t partition) {
-  auto [at, made] = parts_.try_emplace(partition);
+partitioned_client::partition_state& partitioned_client::of(std::uint32_t partition) {
+  auto [at, made] = partition_states_.try_emplace(partition);
   auto& found = at->second;
   if (!made) return found;
   auto how = options_;
@@ -111,8 +111,8 @@ void partitioned_client::pass(const frame& f, const sender& from) {
   const auto at = partition_by_replica_.find(from.actor);
   if (at == partition_by_replica_.end()) return;
   // By index: a callback may ask another partition for the first time.
-  for (std::size_t i = 0; i < parts_.at(at->second).handlers.size(); ++i)
-    if (const auto handler = parts_.at(at->second).handlers[i]; handler.type == f.type())
+  for (std::size_t i = 0; i < partition_states_.at(at->second).handlers.size(); ++i)
+    if (const auto handler = partition_states_.at(at->second).handlers[i]; handler.type == f.type())
       return handler.run(f, from);
 }
 
@@ -191,7 +191,7 @@ void partitioned_client::reject(request_sequence which, message::Reason reason, 
 
 void partitioned_client::ended(std::uint32_t partition, request_sequence its, const outcome& what) {
   if (partitions_ == 1) return tell(its, what, partition);
-  auto& from = parts_.at(partition);
+  auto& from = partition_states_.at(partition);
   const auto at = from.asked.find(its);
   if (at == from.asked.end()) return;
   const auto which = at->second;

@@ -46,10 +46,10 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
                           std::size_t words_hint = 128, const submit_options& what = {});
 
   /// Requests without outcome.
-  std::size_t open() const { return partitions_ == 1 ? parts_.at(0).client->open() : open_; }
+  std::size_t open() const { return partitions_ == 1 ? partition_states_.at(0).client->open() : open_; }
 
  private:
-  struct part {
+  struct partition_state {
     std::shared_ptr<service_client> client;
     std::vector<typed_handler> handlers;
     std::unordered_map<request_sequence, request_sequence> asked;  ///< its numbers -> ours
@@ -68,7 +68,7 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   };
   partitioned_client(node_ptr node, caf::actor host, actor_key key, service_client::options how,
                      std::uint32_t partitions, outcome_callback f);
-  part& of(std::uint32_t partition);
+  partition_state& of(std::uint32_t partition);
   void reject(request_sequence which, message::Reason reason, std::string text);
   request_sequence submit_to_only(std::size_t count, const fill_function& fill,
                                   std::size_t words_hint, submit_options what);
@@ -87,7 +87,7 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   service_client::options options_;
   std::uint32_t partitions_;
   outcome_callback on_outcome_;
-  std::unordered_map<std::uint32_t, part> parts_;
+  std::unordered_map<std::uint32_t, partition_state> partition_states_;
   std::unordered_map<actor_key, std::uint32_t> partition_by_replica_;
   std::unordered_map<request_sequence, scatter_request> scatters_;
   request_sequence next_{1};

@@ -131,7 +131,7 @@ void compare(const options& how, const experiment& otherwise) {
   const auto simulated = run(what);
   std::cout << to_text(simulated) << std::flush;
   const auto clients = told(what.clients);
-  std::vector<page_part> parts{{"simulated", made_simulated + clients, &simulated}};
+  std::vector<report_section> parts{{"simulated", made_simulated + clients, &simulated}};
   comparison real;
   if (how.real) {
     real = compare_for_real(what);

@@ -24,8 +24,8 @@ std::vector<combination> chosen(const experiment& what) {
   for (const auto& each : what.real ? real_combinations() : combinations()) {
     if (!(each.keeps_records() ? what.service : what.stateless)) continue;
     if (what.real && !why_not_real(each).empty()) continue;
-    const auto named = [&](const std::string& part) {
-      return each.name().find(part) != std::string::npos;
+    const auto named = [&](const std::string& filter) {
+      return each.name().find(filter) != std::string::npos;
     };
     if (what.only.empty() || std::ranges::any_of(what.only, named)) found.push_back(each);
   }
@@ -37,16 +37,16 @@ std::vector<combination> chosen(const experiment& what) {
 }
 
 /// A slip in one of several parts of names would silently leave rows out.
-void check_names(const std::vector<std::string>& parts) {
-  for (const auto& part : parts) {
+void check_names(const std::vector<std::string>& filters) {
+  for (const auto& filter : filters) {
     std::string names;
     bool known = false;
     for (const auto& each : real_combinations()) {
       names += "\n  " + each.name();
-      known |= each.name().find(part) != std::string::npos;
+      known |= each.name().find(filter) != std::string::npos;
     }
     if (!known)
-      throw std::invalid_argument{"no combination has \"" + part +
+      throw std::invalid_argument{"no combination has \"" + filter +
                                   "\" in its name; there are:" + names};
   }
 }

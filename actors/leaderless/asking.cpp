@@ -67,14 +67,14 @@ void asking::go_on() {
 /// entries of one before it executes the next, so the other owners work at the same time.
 asking::row asking::take_next() {
   if (!asked_.empty() || !leased()) return std::exchange(next_, {});
-  row portion;
-  for (std::size_t bytes = 0; !next_.empty() && bytes < portion_bytes; next_.pop_front()) {
+  row chunk;
+  for (std::size_t bytes = 0; !next_.empty() && bytes < chunk_bytes; next_.pop_front()) {
     bytes += next_.front().request.size();
-    portion.push_back(std::move(next_.front()));
+    chunk.push_back(std::move(next_.front()));
   }
   // Not at the end of the turn: that comes before the links have had theirs.
   if (!next_.empty()) self_.after_poll([this] { go_on(); });
-  return portion;
+  return chunk;
 }
 
 /// Nobody else executes requests, as far as a majority knows.

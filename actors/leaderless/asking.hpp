@@ -43,9 +43,9 @@ class asking {
   static constexpr duration linger_remote = std::chrono::milliseconds{2};
   static constexpr duration linger_local = std::chrono::milliseconds{8};
   /// Of requests that are executed together.
-  static constexpr std::size_t portion_bytes = 40u << 10;
+  static constexpr std::size_t chunk_bytes = 40u << 10;
   /// So much is worth a frame and a sync. With more, all clients would wait for the same sync.
-  static constexpr std::size_t linger_bytes = portion_bytes / 2;
+  static constexpr std::size_t linger_bytes = chunk_bytes / 2;
 
   /// Executes the request, or refuses it for the given reason.
   using run = std::function<void(const frame&, const sender&, const std::optional<rejection>&)>;

@@ -122,7 +122,7 @@ std::optional<std::size_t> last_unaware(const std::vector<contender>& all, const
 
 void sort_by_time(std::vector<contender>& all) {
   std::ranges::sort(all, [](const contender& a, const contender& b) {
-    return std::tie(a.stamp, a.node, a.id, a.part) < std::tie(b.stamp, b.node, b.id, b.part);
+    return std::tie(a.stamp, a.node, a.id, a.path) < std::tie(b.stamp, b.node, b.id, b.path);
   });
 }
 
@@ -175,27 +175,27 @@ contest_outcome decide(const std::vector<contender>& all, std::size_t count) {
 }
 
 std::vector<lost_write> lost_of(const std::vector<contender>& all, std::size_t count) {
-  std::set<std::string_view> parts;
-  for (std::size_t i = 0; i < count; ++i) parts.insert(all[i].part);
+  std::set<std::string_view> paths;
+  for (std::size_t i = 0; i < count; ++i) paths.insert(all[i].path);
   std::vector<lost_write> lost;
-  if (parts.size() == 1) {
+  if (paths.size() == 1) {
     const auto outcome = decide(all, count);
     for (std::size_t i = 0; i < outcome.lost.size(); ++i)
       lost.push_back({outcome.lost[i], outcome.by[i]});
     return lost;
   }
   std::set<versions::dot> told;
-  for (const auto part : parts) {
+  for (const auto path : paths) {
     std::vector<contender> some;
     places places_of_some;
     for (std::size_t i = 0; i < count; ++i) {
-      if (!versions::overlap(all[i].part, part)) continue;
+      if (!versions::overlap(all[i].path, path)) continue;
       some.push_back(all[i]);
       places_of_some.push_back(i);
     }
     const auto outcome = decide(some, some.size());
     for (std::size_t i = 0; i < outcome.lost.size(); ++i)
-      if (const auto& one = some[outcome.lost[i]]; one.part == part && told.insert(one.id).second)
+      if (const auto& one = some[outcome.lost[i]]; one.path == path && told.insert(one.id).second)
         lost.push_back({places_of_some[outcome.lost[i]], places_of_some[outcome.by[i]]});
   }
   return lost;

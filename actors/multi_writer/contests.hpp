@@ -32,7 +32,7 @@ struct contender {
   versions::vector seen;
   versions::change_kind kind = versions::change_kind::put;  ///< the last thing that it did
   bool settles = false;   ///< it was built on all versions that it had seen, not on its base alone
-  std::string part = {};  ///< see versions::effect; empty: all of the record
+  std::string path = {};  ///< see versions::effect; empty: all of the record
 
   // -- for whoever lists it
   log_index place = {};    ///< in the log; none: only its version is known

@@ -24,7 +24,7 @@ struct limits {
   std::uint64_t snapshot_bytes = 128u << 20;  ///< of entries between two copies of all records
   std::uint64_t snapshot_rate = 64u << 20;    ///< bytes a second, copied into the log
   std::uint64_t losses_bytes = 64u << 20;     ///< of the loss journal
-  std::size_t piece_bytes = 256u << 10;       ///< of records, written or sent at a time
+  std::size_t chunk_bytes = 256u << 10;       ///< of records, written or sent at a time
   std::size_t frame_bytes = 64u << 20;        ///< the longest frame that links carry
   std::size_t window_bytes = 4u << 20;        ///< to one peer, not known to be on its disk
   std::size_t bundle_bytes = 1u << 20;        ///< a turn's entries beyond it begin another bundle

@@ -19,7 +19,7 @@
 namespace us::multi_writer {
 
 /// The first byte of a record of the log. That of a bundle is its format, which is smaller.
-enum class log_part : unsigned char {
+enum class log_record_type : unsigned char {
   bundle = 0,
   copied = 0x80,           ///< a piece of the records as they were here
   received = 0x81,         ///< a piece of another leader's records,
@@ -27,10 +27,10 @@ enum class log_part : unsigned char {
   taken = 0x83             ///< a number (8 bytes): so many records before this one are all parts
 };
 
-inline log_part part_of(std::string_view record) {
+inline log_record_type record_type_of(std::string_view record) {
   const auto first = record.empty() ? 0 : static_cast<unsigned char>(record.front());
-  return first < static_cast<unsigned char>(log_part::copied) ? log_part::bundle
-                                                              : static_cast<log_part>(first);
+  return first < static_cast<unsigned char>(log_record_type::copied) ? log_record_type::bundle
+                                                              : static_cast<log_record_type>(first);
 }
 
 /// The entries of a bundle: of one origin, without a gap. None: the record is no bundle.

@@ -145,17 +145,17 @@ void losing::give_up() {
 }
 
 void losing::find_in(const log_entry& record) {
-  if (part_of(*record.bytes) != log_part::bundle) return;
+  if (record_type_of(*record.bytes) != log_record_type::bundle) return;
   versions::bundle_reader bundle{*record.bytes, store_.records().landmarks()};
   versions::entry each;
   const auto add = [&](contest& to, const versions::change& change, const versions::effect& what) {
     if (record.index < to.since) return;
     auto* last = to.writes.empty() ? nullptr : &to.writes.back();
-    if (last != nullptr && last->id == each.id && last->part == what.part)
+    if (last != nullptr && last->id == each.id && last->path == what.path)
       last->kind = what.kind;  // the same request changed it twice
     else
       to.writes.push_back({each.id, each.stamp, std::string{each.node}, change.base, each.seen,
-                           what.kind, change.settles || !what.part.empty(), what.part, record.index,
+                           what.kind, change.settles || !what.path.empty(), what.path, record.index,
                            whole_notes(each)});
   };
   for (auto more = bundle.next(each); more && *more; more = bundle.next(each))
@@ -184,7 +184,7 @@ losing::contest* losing::contest_of(const versions::entry& from, std::string_vie
 /// Whether the others had not seen that write of this node, and the record shows another's.
 bool losing::undone(const versions::entry& from, std::string_view key) const {
   if (from.node != self_.node().name || given_->covers(from.id)) return false;
-  if (store_.records().get(key).form == versions::record_form::parts) return true;
+  if (store_.records().get(key).form == versions::record_form::cells) return true;
   const auto living = store_.records().all(key);
   return !living.empty() && living.front().node != from.node;
 }
@@ -254,7 +254,7 @@ std::vector<loss> losing::lost_in(const std::string& key, contest& one) const {
     if (std::ranges::find(all, each.id, &contender::id) == all.end()) all.push_back(each);
   sort_by_time(all);
   const auto same = [](const contender& a, const contender& b) {
-    return a.id == b.id && a.part == b.part;
+    return a.id == b.id && a.path == b.path;
   };
   const auto twice = std::ranges::unique(all, same);  // it came by entries and by records
   all.erase(twice.begin(), twice.end());

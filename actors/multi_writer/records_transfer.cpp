@@ -39,43 +39,43 @@ void records_transfer::give(message::RecordsWanted::Reader wanted, const sender&
   if (!goes_on) at = {0, store_.next_index(), {}, store_.records_taken(), run_};
   store_.keep(at.next);
   if (!at.end.none()) return give_entries(at, wanted.getNumber(), to);
-  std::vector<std::string> parts(1);
-  at.slot = store_.copy_for_other(at.slot, parts.front());
+  std::vector<std::string> chunks(1);
+  at.slot = store_.copy_for_other(at.slot, chunks.front());
   if (at.slot == 0) at.end = store_.next_index();
-  send_chunk(to, wanted.getNumber(), parts, at, !goes_on);
+  send_chunk(to, wanted.getNumber(), chunks, at, !goes_on);
 }
 
 void records_transfer::give_entries(const place& from, std::uint64_t number, const sender& to) {
-  store_.read(from.next, group_.limits.piece_bytes,
+  store_.read(from.next, group_.limits.chunk_bytes,
               [this, from, number, to](result<std::vector<log_entry>> read) {
                 if (!read || read->empty())
                   return;  // the log has forgotten them: asked again, it says so
                 auto at = from;
-                std::vector<std::string> parts;
+                std::vector<std::string> chunks;
                 for (const auto& each : *read) {
                   if (each.index >= at.end) break;
                   at.next = each.index.next();
-                  if (part_of(*each.bytes) != log_part::bundle) continue;
-                  parts.emplace_back(1, static_cast<char>(log_part::received_bundle));
-                  parts.back() += *each.bytes;
+                  if (record_type_of(*each.bytes) != log_record_type::bundle) continue;
+                  chunks.emplace_back(1, static_cast<char>(log_record_type::received_bundle));
+                  chunks.back() += *each.bytes;
                 }
-                send_chunk(to, number, parts, at, false);
+                send_chunk(to, number, chunks, at, false);
               });
 }
 
 void records_transfer::send_chunk(const sender& to, std::uint64_t number,
-                              const std::vector<std::string>& parts, const place& next, bool anew) {
+                              const std::vector<std::string>& chunks, const place& next, bool anew) {
   std::size_t bytes = 0;
-  for (const auto& each : parts) bytes += each.size() + 16;
-  (void)self_.send_frame<message::RecordsPart>(
+  for (const auto& each : chunks) bytes += each.size() + 16;
+  (void)self_.send_frame<message::RecordsSnapshotChunk>(
       to.where(), {},
-      [&](message::RecordsPart::Builder part) {
-        part.setNumber(number);
-        auto list = part.initParts(static_cast<unsigned>(parts.size()));
-        for (unsigned i = 0; i < list.size(); ++i) list.set(i, data_of(parts[i]));
-        fill(part.initNext(), next);
-        part.setAnew(anew);
-        part.setWhole(!next.end.none() && next.next >= next.end);
+      [&](message::RecordsSnapshotChunk::Builder chunk) {
+        chunk.setNumber(number);
+        auto list = chunk.initLogRecords(static_cast<unsigned>(chunks.size()));
+        for (unsigned i = 0; i < list.size(); ++i) list.set(i, data_of(chunks[i]));
+        fill(chunk.initNext(), next);
+        chunk.setAnew(anew);
+        chunk.setWhole(!next.end.none() && next.next >= next.end);
       },
       32 + bytes / 8);
 }
@@ -90,7 +90,7 @@ void records_transfer::fetch(node_id from) {
     next_ = {};
     ++number_;
     heard_ = now;
-    parts_.clear();
+    chunks_.clear();
     bytes_ = 0;
     ask();
   } else if (now - asked_ >= ask_again_after) {
@@ -106,20 +106,20 @@ void records_transfer::ask() {
   });
 }
 
-bool records_transfer::take(message::RecordsPart::Reader part, const sender& from) {
-  if (from_.none() || from.node != from_ || part.getNumber() != number_) return false;
+bool records_transfer::take(message::RecordsSnapshotChunk::Reader chunk, const sender& from) {
+  if (from_.none() || from.node != from_ || chunk.getNumber() != number_) return false;
   heard_ = self_.now();
-  if (part.getAnew()) {
-    parts_.clear();
+  if (chunk.getAnew()) {
+    chunks_.clear();
     bytes_ = 0;
   }
-  for (const auto each : part.getParts()) {
-    parts_.push_back(std::make_shared<const std::string>(text_of(each)));
+  for (const auto each : chunk.getLogRecords()) {
+    chunks_.push_back(std::make_shared<const std::string>(text_of(each)));
     bytes_ += each.size();
   }
-  next_ = read(part.getNext());
+  next_ = read(chunk.getNext());
   ++number_;  // a second answer to the same question is dropped
-  if (!part.getWhole()) {
+  if (!chunk.getWhole()) {
     ask();
     return false;
   }

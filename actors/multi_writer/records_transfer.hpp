@@ -30,9 +30,9 @@ class records_transfer {
   /// That replica offers what this one lacks. To be called at every beat while somebody does.
   void fetch(node_id from);
   /// True: the last part has come, see parts().
-  bool take(message::RecordsPart::Reader part, const sender& from);
+  bool take(message::RecordsSnapshotChunk::Reader chunk, const sender& from);
   /// All that was given; it is forgotten here.
-  std::vector<entry_bytes> take_parts() { return std::exchange(parts_, {}); }
+  std::vector<entry_bytes> release_chunks() { return std::exchange(chunks_, {}); }
   std::size_t bytes() const { return bytes_; }
 
  private:
@@ -46,7 +46,7 @@ class records_transfer {
   static place read(message::RecordsPlace::Reader from);
   static void fill(message::RecordsPlace::Builder to, const place& from);
   void give_entries(const place& from, std::uint64_t number, const sender& to);
-  void send_chunk(const sender& to, std::uint64_t number, const std::vector<std::string>& parts,
+  void send_chunk(const sender& to, std::uint64_t number, const std::vector<std::string>& chunks,
               const place& next, bool anew);
   void ask();
 
@@ -61,7 +61,7 @@ class records_transfer {
   place next_;
   time_point asked_{};
   time_point heard_{};
-  std::vector<entry_bytes> parts_;
+  std::vector<entry_bytes> chunks_;
   std::size_t bytes_ = 0;
 };
 

@@ -55,8 +55,8 @@ caf::behavior replica_base::make_behavior() {
          transfer_->give(wanted, from);
          schedule_flush();
        }),
-       on<message::RecordsPart>([this](auto part, const us::sender& from) {
-         if (transfer_) take_records(part, from);
+       on<message::RecordsSnapshotChunk>([this](auto chunk, const us::sender& from) {
+         if (transfer_) take_records(chunk, from);
        }),
        on<message::WatchLeader>(
            [this](auto, const us::sender& from) { watchers_.add(from, leading()); }),
@@ -274,15 +274,15 @@ void replica_base::copy_records() {
   after(std::chrono::duration_cast<duration>(pause), [this] { copy_records(); });
 }
 
-void replica_base::take_records(message::RecordsPart::Reader part, const us::sender& from) {
-  if (!transfer_->take(part, from)) return;
+void replica_base::take_records(message::RecordsSnapshotChunk::Reader chunk, const us::sender& from) {
+  if (!transfer_->take(chunk, from)) return;
   requests_->flush_batch();
   const auto bytes = transfer_->bytes();
   exchange_->forget_offers();
   // What is not written would stay in memory.
-  if (!store_->log().has_room(bytes)) return (void)transfer_->take_parts();
+  if (!store_->log().has_room(bytes)) return (void)transfer_->release_chunks();
   const loop_work now{*node().ports.busy_heartbeat, "taking all records"};
-  const auto taken = store_->take_records(transfer_->take_parts());
+  const auto taken = store_->take_records(transfer_->release_chunks());
   node().ports.log->write(
       severity::event,
       node().name + (taken ? " has taken all records of " + name_ + " from " +

@@ -125,7 +125,7 @@ class replica_base : public node_actor, private inspected {
   void begin();
   void count_as_new(const std::string& why);
   void copy_records();
-  void take_records(message::RecordsPart::Reader part, const us::sender& from);
+  void take_records(message::RecordsSnapshotChunk::Reader chunk, const us::sender& from);
   void schedule_flush();
   void send_ready_replies();
   void disks_have_more();

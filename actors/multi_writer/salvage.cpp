@@ -42,7 +42,7 @@ result<std::optional<std::deque<entry_bytes>>> unknown_in(disk& where, const std
   std::deque<entry_bytes> found;
   for (auto& each : **read) {
     bool any = false;
-    if (part_of(*each) == log_part::bundle)
+    if (record_type_of(*each) == log_record_type::bundle)
       each_unknown(*each, known, [&](const versions::entry&) { any = true; });
     if (any) found.push_back(std::move(each));
   }
@@ -85,7 +85,7 @@ void salvage::read(std::size_t file) {
 }
 
 void salvage::go_on(std::size_t file) {
-  for (std::size_t bytes = 0; !found_.empty() && bytes < group_.limits.piece_bytes;) {
+  for (std::size_t bytes = 0; !found_.empty() && bytes < group_.limits.chunk_bytes;) {
     if (store_.log().full()) break;
     bytes += (*found_.front()).size();
     take(found_.front());

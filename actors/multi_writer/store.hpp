@@ -153,7 +153,7 @@ class store {
   /// Merges all parts that another replica has given. Errors: corrupted, newer_format: nothing has
   /// changed. What turns out to be wrong later ends the store: the disk has the records as they
   /// were.
-  status take_records(const std::vector<entry_bytes>& parts);
+  status take_records(const std::vector<entry_bytes>& chunks);
   /// Whether what was taken so is on the disk: only then do others hear that it is here.
   bool records_on_disk() const { return taken_at_.empty(); }
   /// Where in the log the last ones that were taken so end.
@@ -176,9 +176,9 @@ class store {
     log_index again;                                    ///< where that begins; none: it is needless
     std::vector<std::pair<log_index, log_index>> sets;  ///< of received parts that count
 
-    bool takes(log_index part) const {
+    bool takes(log_index index) const {
       return std::ranges::any_of(
-          sets, [part](const auto& set) { return set.first <= part && part < set.second; });
+          sets, [index](const auto& set) { return set.first <= index && index < set.second; });
     }
   };
   struct read_bundle {
@@ -190,8 +190,8 @@ class store {
   status restore();
   status restore_one(const log_entry& each, restored& found);
   status merge_received(log_index begin, log_index end);
-  status merge_parts(const std::vector<entry_bytes>& parts);
-  status merge_piece(std::string_view piece);
+  status merge_chunks(const std::vector<entry_bytes>& chunks);
+  status merge_chunk(std::string_view chunk);
   void contest(std::vector<versions::conflict> met);
   using entries = std::span<const versions::entry>;
   /// False: enough. `all`: with the first entry of a short bundle, all of its entries; else empty.

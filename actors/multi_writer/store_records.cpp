@@ -38,9 +38,9 @@ status store::restore() {
   if (!read) return read;
   if (found.again.value > 0)
     read = each_record(*log_, found.again, [&](const log_entry& each) -> status {
-      const auto part = part_of(*each.bytes);
-      const bool counts = part == log_part::received_bundle && found.takes(each.index);
-      if (part != log_part::bundle && !counts) return done{};
+      const auto type = record_type_of(*each.bytes);
+      const bool counts = type == log_record_type::received_bundle && found.takes(each.index);
+      if (type != log_record_type::bundle && !counts) return done{};
       auto applied = apply_bundle(std::string_view{*each.bytes}.substr(counts ? 1 : 0));
       if (!applied) return applied.error();
       if (!applied->early) return done{};
@@ -64,8 +64,8 @@ status store::restore() {
 status store::restore_one(const log_entry& each, restored& found) {
   const std::string_view record{*each.bytes};
   bundle_range range;
-  switch (part_of(record)) {
-    case log_part::bundle: {
+  switch (record_type_of(record)) {
+    case log_record_type::bundle: {
       auto applied = apply_bundle(record);
       if (!applied) return applied.error();
       range = applied->range;
@@ -75,12 +75,12 @@ status store::restore_one(const log_entry& each, restored& found) {
       if (applied->early && found.again.none()) found.again = each.index;
       break;
     }
-    case log_part::copied:
+    case log_record_type::copied:
       if (auto merged = records_.merge(record.substr(1)); !merged) return merged;
       break;
-    case log_part::received:
-    case log_part::received_bundle: break;
-    case log_part::taken: {
+    case log_record_type::received:
+    case log_record_type::received_bundle: break;
+    case log_record_type::taken: {
       auto number = record.substr(1);
       const log_index begin{each.index.value - versions::number_reader{number}.fixed()};
       if (begin < log_->first_index()) break;  // a copy after it has all of that
@@ -100,15 +100,15 @@ status store::merge_received(log_index begin, log_index end) {
   status wrong = done{};
   const auto read = log_->replay(begin, end.previous(), [&](const log_entry& each) {
     const std::string_view record{*each.bytes};
-    if (wrong && part_of(record) == log_part::received) wrong = merge_piece(record.substr(1));
+    if (wrong && record_type_of(record) == log_record_type::received) wrong = merge_chunk(record.substr(1));
   });
   return read ? wrong : read;
 }
 
 /// Of another leader's records.
-status store::merge_piece(std::string_view piece) {
+status store::merge_chunk(std::string_view chunk) {
   std::vector<versions::conflict> conflicts;
-  if (auto merged = records_.merge(piece, &conflicts); !merged) return merged;
+  if (auto merged = records_.merge(chunk, &conflicts); !merged) return merged;
   contest(std::move(conflicts));
   return done{};
 }
@@ -153,12 +153,12 @@ std::size_t store::copy_some() {
   (void)flush_batch();
   if (copy_.first.none()) copy_ = {0, next_index(), {}, 0};
   if (copy_.slot == 0) bytes_since_copy_ = 0;
-  auto piece = std::make_shared<std::string>(1, static_cast<char>(log_part::copied));
+  auto chunk = std::make_shared<std::string>(1, static_cast<char>(log_record_type::copied));
   walk_budget budget;
-  copy_.slot = records_.copy(copy_.slot, limits_.piece_bytes, budget, *piece);
-  const auto bytes = piece->size();
+  copy_.slot = records_.copy(copy_.slot, limits_.chunk_bytes, budget, *chunk);
+  const auto bytes = chunk->size();
   copy_.bytes += bytes;
-  append(std::move(piece));
+  append(std::move(chunk));
   if (copy_.slot == 0) copy_.last = log_->last_index();
   return bytes;
 }
@@ -167,19 +167,19 @@ void store::copy_if_small() {
   (void)flush_batch();
   if (!copy_.last.none() || tried_at_ == log_->last_index()) return;
   tried_at_ = log_->last_index();
-  std::vector<entry_bytes> pieces;
+  std::vector<entry_bytes> chunks;
   std::size_t bytes = 0;
   std::uint32_t slot = 0;
   do {
-    auto piece = std::make_shared<std::string>(1, static_cast<char>(log_part::copied));
+    auto chunk = std::make_shared<std::string>(1, static_cast<char>(log_record_type::copied));
     walk_budget budget;
-    slot = records_.copy(slot, limits_.piece_bytes, budget, *piece);
-    bytes += piece->size();
-    pieces.push_back(std::move(piece));
+    slot = records_.copy(slot, limits_.chunk_bytes, budget, *chunk);
+    bytes += chunk->size();
+    chunks.push_back(std::move(chunk));
     if (!log_->has_room(2 * bytes)) return;  // half of what is left stays for deletes
   } while (slot != 0);
   copy_ = {0, next_index(), {}, bytes};
-  for (auto& each : pieces) append(std::move(each));
+  for (auto& each : chunks) append(std::move(each));
   copy_.last = tried_at_ = log_->last_index();
 }
 
@@ -203,9 +203,9 @@ void store::forget_copied() {
 
 std::uint32_t store::copy_for_other(std::uint32_t slot, std::string& to) {
   (void)flush_batch();
-  to.push_back(static_cast<char>(log_part::received));
+  to.push_back(static_cast<char>(log_record_type::received));
   walk_budget budget;
-  return records_.copy(slot, limits_.piece_bytes, budget, to);
+  return records_.copy(slot, limits_.chunk_bytes, budget, to);
 }
 
 void store::keep(log_index from) {
@@ -213,16 +213,16 @@ void store::keep(log_index from) {
   kept_until_ = with_.clock->now() + keep_for;
 }
 
-status store::take_records(const std::vector<entry_bytes>& parts) {
+status store::take_records(const std::vector<entry_bytes>& chunks) {
   (void)flush_batch();
   const auto before = records_.applied();
-  if (auto merged = merge_parts(parts); !merged) {
+  if (auto merged = merge_chunks(chunks); !merged) {
     if (!records_.settled() || records_.applied() != before) calls_.failed(merged.error());
     return merged;
   }
-  for (const auto& each : parts) append(each);
-  auto mark = std::make_shared<std::string>(1, static_cast<char>(log_part::taken));
-  versions::put_fixed(parts.size(), *mark);
+  for (const auto& each : chunks) append(each);
+  auto mark = std::make_shared<std::string>(1, static_cast<char>(log_record_type::taken));
+  versions::put_fixed(chunks.size(), *mark);
   append(std::move(mark));
   const auto end = log_->last_index();
   taken_at_[end] = records_.applied();
@@ -235,19 +235,19 @@ status store::take_records(const std::vector<entry_bytes>& parts) {
   return done{};
 }
 
-status store::merge_parts(const std::vector<entry_bytes>& parts) {
-  const auto of_kind = [](log_part kind) {
-    return [kind](const entry_bytes& each) { return part_of(*each) == kind; };
+status store::merge_chunks(const std::vector<entry_bytes>& chunks) {
+  const auto of_kind = [](log_record_type kind) {
+    return [kind](const entry_bytes& each) { return record_type_of(*each) == kind; };
   };
-  const auto entries = std::ranges::count_if(parts, of_kind(log_part::received_bundle));
-  if (std::ranges::count_if(parts, of_kind(log_part::received)) + entries != std::ssize(parts))
+  const auto entries = std::ranges::count_if(chunks, of_kind(log_record_type::received_bundle));
+  if (std::ranges::count_if(chunks, of_kind(log_record_type::received)) + entries != std::ssize(chunks))
     return failure{errc::newer_format, "another node gives what this program does not know"};
-  for (const auto& each : parts)
-    if (part_of(*each) == log_part::received)
-      if (auto merged = merge_piece(std::string_view{*each}.substr(1)); !merged) return merged;
+  for (const auto& each : chunks)
+    if (record_type_of(*each) == log_record_type::received)
+      if (auto merged = merge_chunk(std::string_view{*each}.substr(1)); !merged) return merged;
   const failure partly{errc::corrupted, "another node has given a part of its records only"};
-  for (const auto& each : parts) {
-    if (part_of(*each) != log_part::received_bundle) continue;
+  for (const auto& each : chunks) {
+    if (record_type_of(*each) != log_record_type::received_bundle) continue;
     auto applied = apply_bundle(std::string_view{*each}.substr(1));
     if (!applied) return applied.error();
     if (applied->early) return partly;

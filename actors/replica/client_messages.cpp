@@ -35,7 +35,7 @@ void send_single_reply(node_actor& self, const address& client, session_id sessi
   const auto all = encode_replies(
       {self.node().id, self.key()}, {client.node, client.actor, {}}, {}, {session, {}, {}},
       {{sequence, what.outcome, what.reason, what.text, what.reply}}, what.reply.size());
-  for (const auto& part : all) (void)self.node().send(client.node, part);
+  for (const auto& msg : all) (void)self.node().send(client.node, msg);
 }
 
 acknowledgement when_of(message::SubmitBatch::Reader batch, acknowledgement usual) {

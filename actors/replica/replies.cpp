@@ -70,19 +70,19 @@ std::vector<frame> encode_replies(const address& replica, const sender& to, us::
                           [](const auto* a) { return a->outcome != message::Outcome::DONE; });
   std::vector<frame> frames;
   std::size_t begin = 0;
-  std::size_t part = 0;
+  std::size_t frame_bytes = 0;
   for (std::size_t i = 0; i < order.size(); ++i) {
     const auto more = bytes_of(*order[i]);
     const bool done = order[i]->outcome == message::Outcome::DONE;
-    if (done && i > begin && part + more > bytes_max) {
+    if (done && i > begin && frame_bytes + more > bytes_max) {
       frames.push_back(
-          encode(replica, to, epoch, batch, std::span{order}.subspan(begin, i - begin), part));
+          encode(replica, to, epoch, batch, std::span{order}.subspan(begin, i - begin), frame_bytes));
       begin = i;
-      part = 0;
+      frame_bytes = 0;
     }
-    part += more;
+    frame_bytes += more;
   }
-  frames.push_back(encode(replica, to, epoch, batch, std::span{order}.subspan(begin), part));
+  frames.push_back(encode(replica, to, epoch, batch, std::span{order}.subspan(begin), frame_bytes));
   return frames;
 }
 

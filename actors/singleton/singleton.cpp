@@ -15,14 +15,14 @@ namespace {
 using namespace singletons;
 
 /// Between the host and the seat that depends on it.
-struct parts {
+struct singleton_parts {
   singleton of;
   singleton_config how;
   std::shared_ptr<instance_adapter> adapter;  ///< of the present host
 };
-using parts_ptr = std::shared_ptr<parts>;
+using singleton_parts_ptr = std::shared_ptr<singleton_parts>;
 
-active_passive::group group_of(const parts& from) {
+active_passive::group group_of(const singleton_parts& from) {
   auto made = active_passive::configured(from.of.name, from.how);
   made.release_first = true;
   made.vip = from.adapter;
@@ -31,7 +31,7 @@ active_passive::group group_of(const parts& from) {
   return made;
 }
 
-child_spec host_child(const node_ptr& node, const parts_ptr& all) {
+child_spec host_child(const node_ptr& node, const singleton_parts_ptr& all) {
   return {.name = "host", .start = [node, all](caf::actor_system& system) {
             const auto actor = system.spawn<host>(node, all->of, all->how);
             auto* object = static_cast<host*>(caf::actor_cast<caf::abstract_actor*>(actor));
@@ -40,7 +40,7 @@ child_spec host_child(const node_ptr& node, const parts_ptr& all) {
           }};
 }
 
-child_spec role_supervisor_child(const node_ptr& node, const parts_ptr& all) {
+child_spec role_supervisor_child(const node_ptr& node, const singleton_parts_ptr& all) {
   return {.name = "seat",
           .start =
               [node, all](caf::actor_system& system) {
@@ -50,7 +50,7 @@ child_spec role_supervisor_child(const node_ptr& node, const parts_ptr& all) {
 }
 
 /// The seat first hands over, for which it needs the host.
-child_spec life_child(const node_ptr& node, const parts_ptr& all) {
+child_spec life_child(const node_ptr& node, const singleton_parts_ptr& all) {
   return {.name = "life",
           .start =
               [node, all](caf::actor_system& system) {
@@ -67,7 +67,7 @@ child_spec life_child(const node_ptr& node, const parts_ptr& all) {
 
 caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node, const singleton& of,
                            const singleton_config& how) {
-  auto all = std::make_shared<parts>(parts{of, how, nullptr});
+  auto all = std::make_shared<singleton_parts>(singleton_parts{of, how, nullptr});
   all->how.name = of.name;
   supervisor_spec spec;
   spec.name = "singleton " + of.name;

@@ -94,9 +94,9 @@ void stateless_worker::execute(message::SubmitBatch::Reader batch, const us::sen
                      std::move(what->text),
                      std::move(what->reply)});
   if (all.empty()) return;
-  for (const auto& part :
+  for (const auto& chunk :
        encode_replies({node().id, key()}, from, {}, {session, {}, {}}, all, frame_bytes_ / 4))
-    (void)node().send(from.node, part);
+    (void)node().send(from.node, chunk);
 }
 
 std::optional<reply_cache::cached_reply> stateless_worker::execute_one(session_id session,

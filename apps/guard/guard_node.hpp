@@ -57,13 +57,13 @@ class guard_node {
 };
 
 /// What a node is made from, beside its configuration.
-struct parts {
+struct node_dependencies {
   std::shared_ptr<us::vip_manager> vip;  ///< null: witness
   std::shared_ptr<us::executor> hooks;
   std::shared_ptr<us::prober> prober;
 };
 
 /// What the node runs: checker, guardian, seat and status, under one supervisor.
-us::node_program make_program(const config& settings, const std::string& name, parts made_from);
+us::node_program make_program(const config& settings, const std::string& name, node_dependencies made_from);
 
 }  // namespace guard

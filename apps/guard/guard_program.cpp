@@ -21,7 +21,7 @@ using namespace us::active_passive;
 struct plan {
   config settings;
   std::string name;
-  parts made_from;
+  node_dependencies made_from;
   std::shared_ptr<us::member_table> members = std::make_shared<us::member_table>();
   caf::actor guardian;  ///< the current one: who depends on it is started after it
 };
@@ -72,7 +72,7 @@ us::supervisor_spec spec_of(const us::node_ptr& node, const plan_ptr& plan) {
 
 }  // namespace
 
-us::node_program make_program(const config& settings, const std::string& name, parts made_from) {
+us::node_program make_program(const config& settings, const std::string& name, node_dependencies made_from) {
   auto made = std::make_shared<plan>();
   made->settings = settings;
   made->name = name;

@@ -77,10 +77,10 @@ status write_job::write() {
   if (former && !mutant(bug::former_segment_not_synced))
     if (auto synced = files->sync(*former); !synced) return synced;
   auto at = offset;
-  for (const auto part : parts_) {
-    auto written = target->write_at(at, part);
+  for (const auto slice : slices_) {
+    auto written = target->write_at(at, slice);
     if (!written && !mutant(bug::write_error_ignored)) return written;
-    at += part.size();
+    at += slice.size();
   }
   return sync ? synced(*files, *target) : done{};
 }
@@ -90,13 +90,13 @@ void sync_job::run() noexcept {
 }
 
 void write_job::encode() {
-  parts_.clear();
+  slices_.clear();
   auto copied = static_cast<std::size_t>(bytes);
   for (const auto& waiting : records)
     if (is_large(waiting)) copied -= waiting.bytes->size();
   if (buffer_.size() < copied) buffer_.resize(copied);
   auto* to = buffer_.data();
-  auto* part = to;
+  auto* slice = to;
   std::uint64_t at = 0;
   for (const auto& waiting : records) {
     auto r = to_record(waiting);
@@ -115,10 +115,10 @@ void write_job::encode() {
     }
     encode_header(r, where, to);
     to += record_header_bytes;
-    parts_.push_back({std::exchange(part, to), to});
-    parts_.push_back(r.payload);
+    slices_.push_back({std::exchange(slice, to), to});
+    slices_.push_back(r.payload);
   }
-  if (part != to) parts_.push_back({part, to});
+  if (slice != to) slices_.push_back({slice, to});
 }
 
 void prepare_job::run() noexcept {

@@ -54,7 +54,7 @@ struct write_job {
   status write();
 
   std::vector<std::byte> buffer_;                  ///< all but large payloads
-  std::vector<std::span<const std::byte>> parts_;  ///< of the group, one after another
+  std::vector<std::span<const std::byte>> slices_;  ///< of the group, one after another
 };
 
 /// Syncs what was written to a segment before, beside the writes of later groups.

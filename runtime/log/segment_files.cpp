@@ -31,10 +31,10 @@ status reserve(file& handle, std::uint64_t from, std::uint64_t to, reservation h
     return taken ? handle.sync() : taken;
   }
   while (from < to) {
-    auto part = std::min(to - from, synced_at_once);
-    if (auto written = write_zeros(handle, from, from + part); !written) return written;
+    auto chunk_bytes = std::min(to - from, synced_at_once);
+    if (auto written = write_zeros(handle, from, from + chunk_bytes); !written) return written;
     if (auto synced = handle.sync(); !synced) return synced;
-    from += part;
+    from += chunk_bytes;
   }
   return done{};
 }

@@ -9,21 +9,21 @@ namespace us {
 
 namespace detail {
 
-inline void add_part(std::string& to, std::string_view part) {
-  for (const char c : part) {
+inline void append_component(std::string& to, std::string_view component) {
+  for (const char c : component) {
     if (c == '/' || c == '\\') to += '\\';
     to += c;
   }
 }
-inline void add_part(std::string& to, std::integral auto part) {
-  to += std::to_string(part);
+inline void append_component(std::string& to, std::integral auto component) {
+  to += std::to_string(component);
 }
 template <class Text>  // Cap'n Proto's Text::Reader
 requires requires(const Text& text) {
   text.cStr();
 }
-void add_part(std::string& to, const Text& part) {
-  add_part(to, std::string_view{part.begin(), part.size()});
+void append_component(std::string& to, const Text& component) {
+  append_component(to, std::string_view{component.begin(), component.size()});
 }
 
 }  // namespace detail
@@ -31,10 +31,10 @@ void add_part(std::string& to, const Text& part) {
 /// "ann/shoes" of "ann" and "shoes". Other parts never give the same key, as they would if they
 /// were only joined: "a/b" and "c" give "a\/b/c", "a" and "b/c" give "a/b\/c".
 template <class First, class... Rest>
-std::string key_of_parts(const First& first, const Rest&... rest) {
+std::string composite_key(const First& first, const Rest&... rest) {
   std::string key;
-  detail::add_part(key, first);
-  ((key += '/', detail::add_part(key, rest)), ...);
+  detail::append_component(key, first);
+  ((key += '/', detail::append_component(key, rest)), ...);
   return key;
 }
 

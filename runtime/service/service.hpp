@@ -162,7 +162,7 @@ class service {
     return *this;
   }
   /// Records whose keys have the same part lie in the same partition.
-  service& placed_by(key_part decides) {
+  service& placed_by(partition_key_function decides) {
     decides_ = decides;
     return *this;
   }
@@ -291,7 +291,7 @@ class service {
   std::string name_;
   std::vector<request_type> requests_;
   std::vector<periodic_task> periodic_tasks_;
-  key_part decides_ = nullptr;
+  partition_key_function decides_ = nullptr;
   bool captures_ = false;
   std::shared_ptr<record_kinds> kinds_ = std::make_shared<record_kinds>();  ///< the handlers' too
 };

@@ -10,7 +10,7 @@ void touched::join(touched more) {
   whole = whole || more.whole || more.everywhere || more.partition;
 }
 
-request_place place_of(const touched& what, std::uint32_t partitions, key_part decides) {
+request_place place_of(const touched& what, std::uint32_t partitions, partition_key_function decides) {
   if (partitions <= 1) return {};
   if (what.whole)
     return {.error = "it needs all records at once, and each partition has a part of them"};
@@ -19,9 +19,9 @@ request_place place_of(const touched& what, std::uint32_t partitions, key_part d
   if (what.partition)
     return {.partition =
                 *what.partition < partitions ? static_cast<std::uint32_t>(*what.partition) : 0};
-  std::vector<std::string_view> parts;
-  for (const auto& key : what.keys) parts.push_back(decides != nullptr ? decides(key) : key);
-  return place_of_keys(parts, partitions);
+  std::vector<std::string_view> partition_keys;
+  for (const auto& key : what.keys) partition_keys.push_back(decides != nullptr ? decides(key) : key);
+  return place_of_keys(partition_keys, partitions);
 }
 
 }  // namespace us

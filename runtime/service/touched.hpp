@@ -26,8 +26,8 @@ struct touched {
 };
 
 /// The part of a key that decides where its record lies; null: all of it.
-using key_part = std::string_view (*)(std::string_view key);
+using partition_key_function = std::string_view (*)(std::string_view key);
 
-request_place place_of(const touched& what, std::uint32_t partitions, key_part decides = nullptr);
+request_place place_of(const touched& what, std::uint32_t partitions, partition_key_function decides = nullptr);
 
 }  // namespace us

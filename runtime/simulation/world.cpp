@@ -168,7 +168,7 @@ void world::record(const event& e) {
   hash_.add(e.start << 32 | e.to);
   if (e.content.empty()) return;
   hash_.add(e.content.type());
-  e.content.each_piece(0, e.content.size(), [this](auto bytes) { hash_.add(bytes); });
+  e.content.for_each_fragment(0, e.content.size(), [this](auto bytes) { hash_.add(bytes); });
 }
 
 void world::run_checks() {

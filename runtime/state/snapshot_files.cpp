@@ -145,13 +145,13 @@ struct snapshot_reading::progress {
   }
 
   bool take_records(std::string_view payload) {
-    part.clear();
+    changes.clear();
     const bool whole = decode_records(payload, [&](auto key, auto value) {
-      part.push_back({change_kind::put, key, value});
+      changes.push_back({change_kind::put, key, value});
     });
     if (!whole || store.number != 0) return false;
-    records += part.size();
-    visit.records(part);
+    records += changes.size();
+    visit.records(changes);
     return true;
   }
 
@@ -175,7 +175,7 @@ struct snapshot_reading::progress {
   std::optional<snapshot_id> id;  ///< once it is open
   std::uint64_t records = 0;
   store_name store;
-  std::vector<state_change> part;
+  std::vector<state_change> changes;
 };
 
 snapshot_reading::snapshot_reading(disk& where, std::string path, snapshot_visitor visit)

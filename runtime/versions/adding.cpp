@@ -53,12 +53,12 @@ std::optional<std::string> addition(const merge_plan& plan, const record_write& 
   if (!same_expiry(plan, before, after)) return std::nullopt;
   cells_change told;
   std::vector<std::string> ids;
-  ids.reserve(plan.parts.size());
-  for (const auto& part : plan.parts) {
-    const auto was = standing(before.get(part.field));
-    const auto now = standing(after.get(part.field));
+  ids.reserve(plan.merged_fields.size());
+  for (const auto& merged : plan.merged_fields) {
+    const auto was = standing(before.get(merged.field));
+    const auto now = standing(after.get(merged.field));
     if (!was || !now) return std::nullopt;
-    ids.push_back(cell_id(part.field));
+    ids.push_back(cell_id(merged.field));
     told.cells.push_back({ids.back()});
     told.cells.back().adds = seen.adding(made.by, ids.back(), *was, *now, id);
     if (!told.cells.back().adds) return std::nullopt;
@@ -76,12 +76,12 @@ std::string with_added(const merge_plan& plan, std::optional<std::string_view> w
   small_message_builder made;
   made.setRoot(written.as(plan.type));
   auto record = made.getRoot<capnp::DynamicStruct>(plan.type);
-  for (const auto& part : plan.parts) {
-    if (part.merges != merge_kind::counter) continue;
-    const auto* cell = all.find(cell_id(part.field));
-    const auto base = standing(record.asReader().get(part.field));
+  for (const auto& merged : plan.merged_fields) {
+    if (merged.merges != merge_kind::counter) continue;
+    const auto* cell = all.find(cell_id(merged.field));
+    const auto base = standing(record.asReader().get(merged.field));
     if (cell == nullptr || !base) continue;  // nobody can add to what is no number
-    stand_at(cell->sum(*base), part.field, record);
+    stand_at(cell->sum(*base), merged.field, record);
   }
   return to_bytes(made);
 }

@@ -208,17 +208,17 @@ std::vector<effect> effects_of(const change& made) {
     if (!fields) all.push_back({std::string{each.id}, change_kind::put});
     for (const auto number : fields.value_or(field_numbers{})) {
       all.push_back({std::string{plain_cell}, change_kind::put});
-      put_number(number, all.back().part);
+      put_number(number, all.back().path);
     }
   }
   return all;
 }
 
-bool overlap(std::string_view part, std::string_view other) {
+bool overlap(std::string_view path, std::string_view other) {
   const auto within = [](std::string_view one, std::string_view whole) {
     return whole.empty() || one == whole || (whole == plain_cell && one.starts_with(plain_cell));
   };
-  return within(part, other) || within(other, part);
+  return within(path, other) || within(other, path);
 }
 
 void cells::encode(std::string& to) const {

@@ -90,13 +90,13 @@ std::optional<field_numbers> changed_fields(std::string_view value);
 /// What a change does to its record, or to a part of it that merges by itself: a field or an entry
 /// of a map.
 struct effect {
-  std::string part;  ///< empty: all of the record
+  std::string path;  ///< empty: all of the record
   change_kind kind;  ///< no merge
 };
 /// Additions, and elements of sets, are none: no write of others undoes them.
 std::vector<effect> effects_of(const change& made);
 /// Whether a write of the one part may undo what was written to the other.
-bool overlap(std::string_view part, std::string_view other);
+bool overlap(std::string_view path, std::string_view other);
 
 /// The cells of one record, as views of the bytes that they were read from.
 class cells {

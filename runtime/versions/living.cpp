@@ -70,13 +70,13 @@ std::optional<std::size_t> living_records::place_of(origin_id origin, std::strin
 }
 
 /// Two copies may be under way: whichever piece follows the last one that was walked counts.
-void living_records::begin_piece(std::uint32_t from) {
+void living_records::begin_chunk(std::uint32_t from) {
   if (from != 0) return;
   walked_to_ = 0;
   for (auto& each : writers_) each.named = false;
 }
 
-void living_records::end_piece(std::uint32_t from, std::uint32_t next) {
+void living_records::end_chunk(std::uint32_t from, std::uint32_t next) {
   if (from != walked_to_) return;
   walked_to_ = next;
   if (next != 0) return;
@@ -102,7 +102,7 @@ void living_records::sort(std::vector<living>& versions) const {
 
 living_records::held living_records::held_in(std::string_view bytes) {
   const living first{{word_at(bytes, 0)}, word_at(bytes, 1), bytes.substr(2 * word)};
-  if (first.tag == parts) return {first, record_form::parts};
+  if (first.tag == cells_tag) return {first, record_form::cells};
   if (first.tag != several) return {first, record_form::one};
   auto left = first.value;
   return {take_one(left), record_form::several};
@@ -111,7 +111,7 @@ living_records::held living_records::held_in(std::string_view bytes) {
 void living_records::read_in(std::string_view bytes, std::vector<living>& into) {
   into.clear();
   const auto found = held_in(bytes);
-  ensure(found.form != record_form::parts, bytes.size());
+  ensure(found.form != record_form::cells, bytes.size());
   if (found.form == record_form::one) return into.push_back(found.newest);
   for (auto left = bytes.substr(2 * word); !left.empty();) into.push_back(take_one(left));
 }
@@ -135,7 +135,7 @@ cells living_records::read_cells(std::string_view key) const {
   const auto bytes = state_->get(key);
   cells all;
   if (!bytes) return all;
-  if (word_at(*bytes, 1) != parts) {
+  if (word_at(*bytes, 1) != cells_tag) {
     read_in(*bytes, all.at({}).versions);
     return all;
   }
@@ -173,7 +173,7 @@ void living_records::write(std::string_view key, cells& all) {
     return write(key, all.at({}).versions);
   for (auto& each : all.all()) sort(each.versions);
   bytes_.clear();
-  put_words({0, parts}, bytes_);
+  put_words({0, cells_tag}, bytes_);
   all.encode(bytes_);
   make({us::change_kind::put, key, bytes_});
 }

@@ -24,7 +24,7 @@ namespace us::versions {
 enum class record_form : unsigned char {
   one,      ///< version
   several,  ///< versions: what was written without knowing of each other
-  parts     ///< that merge by themselves
+  cells     ///< that merge by themselves
 };
 
 class living_records {
@@ -76,15 +76,15 @@ class living_records {
   // -- a walk over all records for a copy: from slot 0, in as many pieces as it takes
   /// A record of the piece from that slot on names this one.
   void names(std::uint64_t tag) { writers_[tag >> 48].named = true; }
-  void begin_piece(std::uint32_t from);
+  void begin_chunk(std::uint32_t from);
   /// `next`: what the walk goes on with; 0: that was all.
-  void end_piece(std::uint32_t from, std::uint32_t next);
+  void end_chunk(std::uint32_t from, std::uint32_t next);
   /// How many origins have come since the last walk ended.
   std::size_t new_writers() const { return new_writers_; }
 
  private:
   static constexpr std::uint64_t several = std::uint64_t{0xffff} << 48;
-  static constexpr std::uint64_t parts = std::uint64_t{0xfffe} << 48;
+  static constexpr std::uint64_t cells_tag = std::uint64_t{0xfffe} << 48;
 
   static held held_in(std::string_view bytes);
   static void read_in(std::string_view bytes, std::vector<living>& into);

@@ -24,23 +24,23 @@ failure wrong(field of, const std::string& why) {
                                    "." + of.getProto().getName().cStr() + ": " + why};
 }
 
-result<merge_plan::part> counter(field of) {
+result<merge_plan::merged_field> counter(field of) {
   const auto type = of.getType();
   if (!type.isInt64() && !type.isText() && !type.isData())
     return wrong(of, "$Merge.counter is for an Int64, or a Text or Data that holds a number");
-  return merge_plan::part{of, merge_kind::counter};
+  return merge_plan::merged_field{of, merge_kind::counter};
 }
 
-result<merge_plan::part> set(field of) {
+result<merge_plan::merged_field> set(field of) {
   if (!of.getType().isList() || !can_be_key(of.getType().asList().getElementType()))
     return wrong(of, "$Merge.set is for a List of Text, Data or integers");
-  return merge_plan::part{of, merge_kind::set};
+  return merge_plan::merged_field{of, merge_kind::set};
 }
 
-result<merge_plan::part> map(field of, const char* key) {
+result<merge_plan::merged_field> map(field of, const char* key) {
   if (!of.getType().isList() || !of.getType().asList().getElementType().isStruct())
     return wrong(of, "$Merge.map is for a List of structs");
-  merge_plan::part made{of, merge_kind::map};
+  merge_plan::merged_field made{of, merge_kind::map};
   KJ_IF_MAYBE (named, of.getType().asList().getStructElementType().findFieldByName(key))
     made.key = *named;
   if (!made.key || !can_be_key(made.key->getType()))
@@ -53,7 +53,7 @@ result<merge_plan::part> map(field of, const char* key) {
 
 /// Adds one field to the plan.
 status add(field next, merge_plan& to) {
-  std::optional<result<merge_plan::part>> merged;
+  std::optional<result<merge_plan::merged_field>> merged;
   for (const auto annotation : next.getProto().getAnnotations()) {
     switch (annotation.getId()) {
       case annotation_counter: merged = counter(next); break;
@@ -72,7 +72,7 @@ status add(field next, merge_plan& to) {
   }
   if (!*merged) return merged->error();
   if (in_union(next)) return wrong(next, "a field of a union cannot merge by itself");
-  to.parts.push_back(std::move(**merged));
+  to.merged_fields.push_back(std::move(**merged));
   return done{};
 }
 
@@ -89,17 +89,17 @@ result<merge_plan> merge_plan::of(capnp::StructSchema type) {
   bool each_by_itself = false;
   for (const auto annotation : type.getProto().getAnnotations())
     each_by_itself = each_by_itself || annotation.getId() == annotation_fields;
-  const auto counts = [](const merge_plan::part& part) {
-    return part.merges == merge_kind::counter;
+  const auto counts = [](const merge_plan::merged_field& merged) {
+    return merged.merges == merge_kind::counter;
   };
-  made.adds = !made.parts.empty() && std::ranges::all_of(made.parts, counts) &&
+  made.adds = !made.merged_fields.empty() && std::ranges::all_of(made.merged_fields, counts) &&
               made.plain.empty() && !each_by_itself;
-  made.in_parts = !made.adds && (!made.parts.empty() || each_by_itself);
-  if (!made.in_parts) return made;
+  made.uses_cells = !made.adds && (!made.merged_fields.empty() || each_by_itself);
+  if (!made.uses_cells) return made;
   if (made.expires) return wrong(*made.expires, "$Merge.expires is for records that are one value");
-  for (const auto& part : made.parts)
-    if (counts(part) && !part.field.getType().isInt64())
-      return wrong(part.field, "beside other fields $Merge.counter is for an Int64");
+  for (const auto& merged : made.merged_fields)
+    if (counts(merged) && !merged.field.getType().isInt64())
+      return wrong(merged.field, "beside other fields $Merge.counter is for an Int64");
   return made;
 }
 
@@ -112,7 +112,7 @@ result<merge_plans> merge_plans::of(const service& s, conflict_policy conflicts)
     auto plan = merge_plan::of(kind.type);
     if (!plan) return plan.error();
     plan->function = kind.merge;
-    if (plan->function && !plan->parts.empty())
+    if (plan->function && !plan->merged_fields.empty())
       return failure{errc::invalid_input,
                      kind.shown() +
                          " has annotations of messages/merge.capnp, so the service's "

@@ -24,24 +24,24 @@ bool in_union(capnp::StructSchema::Field field);
 enum class merge_kind : unsigned char { counter, set, map };
 
 struct merge_plan {
-  struct part {
+  struct merged_field {
     capnp::StructSchema::Field field;
     merge_kind merges;
     std::optional<capnp::StructSchema::Field> key = {};  ///< of a map's entries
   };
 
   capnp::StructSchema type;
-  std::vector<part> parts = {};  ///< in the schema's order
+  std::vector<merged_field> merged_fields = {};  ///< in the schema's order
   /// The fields that declare nothing: each is shown as it was changed last.
   std::vector<capnp::StructSchema::Field> plain = {};
   /// Its fields merge by themselves, see merged_fields.hpp. Otherwise the record is one value.
-  bool in_parts = false;
+  bool uses_cells = false;
   bool adds = false;  ///< that one value can be added to, see adding.hpp
   std::optional<capnp::StructSchema::Field> expires = {};
   record_merge function = nullptr;  ///< of the service, for records without such fields
 
   /// There is nothing to do but to show the newest.
-  bool trivial() const { return !in_parts && !adds && !expires && !function; }
+  bool trivial() const { return !uses_cells && !adds && !expires && !function; }
 
   static result<merge_plan> of(capnp::StructSchema type);
 };

@@ -72,19 +72,19 @@ struct leaf {
 /// In order, and each once: the first of elements with the same key.
 std::vector<leaf> leaves_of(const merge_plan& plan, capnp::DynamicStruct::Reader record) {
   std::vector<leaf> all;
-  for (const auto& part : plan.parts) {
-    const auto id = cell_id(part.field);
-    const auto value = record.get(part.field);
-    if (part.merges == merge_kind::counter) {
-      all.push_back({id, part.merges, {}, value.as<std::int64_t>()});
+  for (const auto& merged : plan.merged_fields) {
+    const auto id = cell_id(merged.field);
+    const auto value = record.get(merged.field);
+    if (merged.merges == merge_kind::counter) {
+      all.push_back({id, merged.merges, {}, value.as<std::int64_t>()});
       continue;
     }
     for (const auto element : value.as<capnp::DynamicList>()) {
-      if (part.merges == merge_kind::set) {
-        all.push_back({id + key_of(element), part.merges});
+      if (merged.merges == merge_kind::set) {
+        all.push_back({id + key_of(element), merged.merges});
       } else {
         const auto entry = element.as<capnp::DynamicStruct>();
-        all.push_back({id + key_of(entry.get(*part.key)), part.merges, canonical_bytes(entry)});
+        all.push_back({id + key_of(entry.get(*merged.key)), merged.merges, canonical_bytes(entry)});
       }
     }
   }
@@ -129,7 +129,7 @@ class comparison {
   /// A record has at least one cell, also when its sets are empty.
   bool has_plain_cell() const {
     return !plan_.plain.empty() ||
-           std::ranges::none_of(plan_.parts, [](const merge_plan::part& each) {
+           std::ranges::none_of(plan_.merged_fields, [](const merge_plan::merged_field& each) {
              return each.merges == merge_kind::counter;
            });
   }
@@ -205,21 +205,21 @@ std::int64_t number_in(const cell& counter, std::int64_t initial) {
   return counter.sum(static_cast<std::int64_t>(number_reader{bytes}.fixed()));
 }
 
-void join_part(const merge_plan::part& part, some_cells all, capnp::DynamicStruct::Builder into) {
-  if (part.merges == merge_kind::counter) {
-    const auto initial = into.asReader().get(part.field).as<std::int64_t>();
-    return into.set(part.field, number_in(all.front(), initial));
+void materialize_field(const merge_plan::merged_field& merged, some_cells all, capnp::DynamicStruct::Builder into) {
+  if (merged.merges == merge_kind::counter) {
+    const auto initial = into.asReader().get(merged.field).as<std::int64_t>();
+    return into.set(merged.field, number_in(all.front(), initial));
   }
   std::vector<const cell*> own;
   for (const auto& each : all)  // a peer with another schema may have added to one
     if (!each.versions.empty()) own.push_back(&each);
-  auto list = into.init(part.field, static_cast<unsigned>(own.size())).as<capnp::DynamicList>();
+  auto list = into.init(merged.field, static_cast<unsigned>(own.size())).as<capnp::DynamicList>();
   for (unsigned at = 0; at < own.size(); ++at) {
-    if (part.merges == merge_kind::set) {
+    if (merged.merges == merge_kind::set) {
       set_to_key(list, at, std::string{own[at]->id.substr(plain_cell.size())});
     } else {
       canonical_message entry{own[at]->versions.front().value};
-      list.set(at, entry.as(part.key->getContainingStruct()));
+      list.set(at, entry.as(merged.key->getContainingStruct()));
     }
   }
 }
@@ -249,12 +249,12 @@ std::string join(const merge_plan& plan, const cells& all) {
   const auto* plain = all.find(plain_cell);
   (void)join_plain(plan, plain == nullptr ? std::vector<living>{} : plain->versions, made);
   auto root = made.getRoot<capnp::DynamicStruct>(plan.type);
-  for (const auto& part : plan.parts) {
-    const auto id = cell_id(part.field);
+  for (const auto& merged : plan.merged_fields) {
+    const auto id = cell_id(merged.field);
     const auto begin = std::ranges::lower_bound(all.all(), id, {}, &cell::id);
     auto end = begin;
     while (end != all.all().end() && end->id.starts_with(id)) ++end;
-    if (begin != end) join_part(part, {begin, end}, root);
+    if (begin != end) materialize_field(merged, {begin, end}, root);
   }
   return to_bytes(made);
 }

@@ -97,7 +97,7 @@ std::string plain_bytes(const merge_plan& plan, capnp::DynamicStruct::Reader of)
   small_message_builder copy;
   copy.setRoot(of);
   auto root = copy.getRoot<capnp::DynamicStruct>(plan.type);
-  for (const auto& each : plan.parts) root.clear(each.field);
+  for (const auto& each : plan.merged_fields) root.clear(each.field);
   return canonical_bytes(root.asReader());
 }
 

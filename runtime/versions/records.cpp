@@ -20,7 +20,7 @@ conflict_kind kind_of(const change& c, bool has_sibling, bool unseen_clear) {
 
 constexpr char piece_format_version = 1;
 
-struct piece_writer {
+struct chunk_origin {
   dot seen;
   std::string_view node;
 };
@@ -37,7 +37,7 @@ dot read_dot(number_reader& in) {
 }  // namespace
 
 records::shown records::shown_of(const living_records::held& found) const {
-  if (found.form == record_form::parts) return {std::nullopt, {}, found.form};
+  if (found.form == record_form::cells) return {std::nullopt, {}, found.form};
   return {found.newest.value, living_.id(found.newest.tag), found.form};
 }
 
@@ -49,7 +49,7 @@ records::shown records::get(std::string_view key) const {
 
 std::vector<version> records::all(std::string_view key) const {
   std::vector<version> versions;
-  if (get(key).form == record_form::parts) return versions;
+  if (get(key).form == record_form::cells) return versions;
   std::vector<living> found;
   living_.read(key, found);
   for (const auto& each : found)
@@ -105,7 +105,7 @@ result<verdict> records::apply_changes(const entry& next, bool saw_all,
   auto merge = merges_.begin();
   for (const auto& each : next.changes) {
     if (each.kind == change_kind::merge)
-      change_parts(next, each, &*merge++, *tag, conflicts);
+      apply_to_cells(next, each, &*merge++, *tag, conflicts);
     else if (each.kind == change_kind::clear)
       clear(next, no_concurrent_writes, conflicts);
     else if (each.kind == change_kind::landmark)
@@ -154,7 +154,7 @@ status records::decode_merges(const entry& next) {
 }
 
 /// Applies a change to a record of cells. `made` is null for a put or an erase of the whole record.
-void records::change_parts(const entry& e, const change& c, const cells_change* made,
+void records::apply_to_cells(const entry& e, const change& c, const cells_change* made,
                            std::uint64_t tag, std::vector<conflict>* conflicts) {
   if (!settled() && has_seen(c.key, e.id)) return;
   auto all = living_.read_cells(c.key);
@@ -214,7 +214,7 @@ void records::have_all(const vector& everywhere) {
 void records::change_value(const entry& e, const change& c, std::uint64_t tag,
                            std::vector<conflict>* conflicts) {
   if (!settled() && has_seen(c.key, e.id)) return;
-  if (get(c.key).form == record_form::parts) return change_parts(e, c, nullptr, tag, conflicts);
+  if (get(c.key).form == record_form::cells) return apply_to_cells(e, c, nullptr, tag, conflicts);
   living_.read(c.key, found_);
   bool base_is_here = c.base.none() || c.base == e.id;
   dot met;
@@ -268,12 +268,12 @@ void records::clear(const entry& e, bool all, std::vector<conflict>* conflicts) 
 //   cell, the origin, the origin's last entry that the reset covers, and the sum.
 // - The landmarks, only in the chunk that begins at slot 0.
 
-struct records::piece {
+struct records::decoded_chunk {
   std::uint32_t begin = 0;
   std::uint32_t end = 0;
   vector seen = {};
   stamp latest = {};
-  std::vector<piece_writer> writers = {};
+  std::vector<chunk_origin> writers = {};
   std::unordered_map<std::string_view, cells> all = {};
   std::vector<std::pair<taken_shares::place, taken_shares::share>> taken = {};
   versions::landmarks landmarks = {};
@@ -291,7 +291,7 @@ std::uint32_t records::copy(std::uint32_t from, std::size_t bytes_max, walk_budg
   body.clear();
   std::uint64_t count = 0;
   std::vector<living> versions;
-  living_.begin_piece(from);
+  living_.begin_chunk(from);
   const auto next = living_.walk(from, budget, [&](std::string_view key, const auto& found) {
     ++count;
     put_text(key, body);
@@ -312,7 +312,7 @@ std::uint32_t records::copy(std::uint32_t from, std::size_t bytes_max, walk_budg
     }
     if (body.size() >= bytes_max) budget.end();
   });
-  living_.end_piece(from, next);
+  living_.end_chunk(from, next);
   to.reserve(to.size() + body.size() + body.size() / 64);
   to.push_back(piece_format_version);
   put_number(from, to);
@@ -347,7 +347,7 @@ void records::encode_resets(std::uint32_t begin, std::uint32_t end, std::string&
   to.append(body);
 }
 
-void records::decode_reset(number_reader& in, piece& into) {
+void records::decode_reset(number_reader& in, decoded_chunk& into) {
   const auto key = in.text();
   const auto by = read_dot(in);
   const auto cell = in.text();
@@ -360,23 +360,23 @@ void records::decode_reset(number_reader& in, piece& into) {
 
 /// Returns the local tag of a version that the chunk identifies by its writer's position and its
 /// number. Returns 0 if the chunk is malformed.
-std::uint64_t records::local_tag(const piece& from, std::uint64_t place, std::uint64_t number) {
+std::uint64_t records::local_tag(const decoded_chunk& from, std::uint64_t place, std::uint64_t number) {
   if (place >= from.writers.size() || number == 0 || number > from.writers[place].seen.number)
     return 0;
   const auto& writer = from.writers[place];
   return living_.tag({writer.seen.origin, number}, writer.node).value_or(0);
 }
 
-void records::read_record(number_reader& in, piece& into) {
+void records::read_record(number_reader& in, decoded_chunk& into) {
   const auto key = in.text();
   const auto count = in.number();
   in.insist(into.has(key) && !into.all.contains(key));
   auto& record = into.all[key];
   if (count == 0) {
-    auto parts = cells::decode(in.text());
-    in.insist(parts && !parts->all().empty());
+    auto cells_of = cells::decode(in.text());
+    in.insist(cells_of && !cells_of->all().empty());
     if (!in.sound()) return;
-    record = std::move(*parts);
+    record = std::move(*cells_of);
     record.each_tag([&](std::uint64_t& tag) {
       tag = local_tag(into, tag >> 48, tag & number_max);
       in.insist(tag != 0);
@@ -391,7 +391,7 @@ void records::read_record(number_reader& in, piece& into) {
   }
 }
 
-result<records::piece> records::read_piece(std::string_view bytes) {
+result<records::decoded_chunk> records::decode_chunk(std::string_view bytes) {
   const failure malformed{errc::corrupted, "a piece of a snapshot is malformed"};
   number_reader in{bytes};
   const auto format = in.byte();
@@ -403,7 +403,7 @@ result<records::piece> records::read_piece(std::string_view bytes) {
   const auto end = in.number();
   auto seen = vector::decode(bytes);
   if (!seen || begin >= end || end > state::slots) return malformed;
-  piece read{static_cast<std::uint32_t>(begin),
+  decoded_chunk read{static_cast<std::uint32_t>(begin),
              static_cast<std::uint32_t>(end),
              std::move(*seen),
              {in.fixed()}};
@@ -424,7 +424,7 @@ result<records::piece> records::read_piece(std::string_view bytes) {
 }
 
 status records::merge(std::string_view bytes, std::vector<conflict>* conflicts) {
-  auto read = read_piece(bytes);
+  auto read = decode_chunk(bytes);
   if (!read) return read.error();
   latest_ = std::max(latest_, read->latest);
   landmarks_.merge(read->landmarks);
@@ -529,8 +529,8 @@ bool records::has_seen(std::string_view key, const dot& of) const {
 
 /// Adds the chunk's version vector to each slot of the chunk. Then advances applied_ to the entries
 /// that every slot has seen.
-void records::advance(const piece& merged) {
-  if (mutant(bug::piece_for_all_slots)) return applied_.merge(merged.seen);
+void records::advance(const decoded_chunk& merged) {
+  if (mutant(bug::chunk_covers_all_slots)) return applied_.merge(merged.seen);
   if (settled()) ahead_.resize(state::slots);
   ahead_union_.merge(merged.seen);
   std::shared_ptr<const vector> before;

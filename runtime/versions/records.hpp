@@ -72,7 +72,7 @@ class records {
   /// that applied the same entries return the same bytes.
   std::string content(std::string_view key) const;
   /// Returns the cells of a record. A single-value record has one cell with the id "".
-  cells parts(std::string_view key) const { return living_.read_cells(key); }
+  cells cells_of(std::string_view key) const { return living_.read_cells(key); }
   cells::id_of ids() const {
     return [this](std::uint64_t tag) { return living_.id(tag); };
   }
@@ -122,20 +122,20 @@ class records {
   /// Merges a snapshot chunk into the local records. Chunks may arrive in any order, from several
   /// replicas, and more than once. applied() advances once every slot has received a chunk.
   /// `conflicts` receives only conflicts in records that both sides still hold.
-  status merge(std::string_view piece, std::vector<conflict>* conflicts = nullptr);
+  status merge(std::string_view chunk, std::vector<conflict>* conflicts = nullptr);
   /// Returns false while merged chunks have put some slots ahead of applied(). Callers must not
   /// read or write records until the entries up to the newest chunk's version vector are applied.
   bool settled() const { return ahead_.empty(); }
 
  private:
-  struct piece;
+  struct decoded_chunk;
 
   shown shown_of(const living_records::held& found) const;
   result<verdict> apply_changes(const entry& next, bool saw_all, std::vector<conflict>* conflicts);
   status decode_merges(const entry& next);
   void change_value(const entry& e, const change& c, std::uint64_t tag,
                     std::vector<conflict>* conflicts);
-  void change_parts(const entry& e, const change& c, const cells_change* made, std::uint64_t tag,
+  void apply_to_cells(const entry& e, const change& c, const cells_change* made, std::uint64_t tag,
                     std::vector<conflict>* conflicts);
   std::optional<conflict> find_cell_conflict(const cells& all, const entry& e,
                                              std::uint64_t tag) const;
@@ -145,17 +145,17 @@ class records {
   /// Returns true if the key's slot has seen the entry, through applied_ or through a merged chunk.
   bool has_seen(std::string_view key, const dot& of) const;
   void encode_resets(std::uint32_t begin, std::uint32_t end, std::string& to) const;
-  void decode_reset(number_reader& in, piece& into);
-  std::uint64_t local_tag(const piece& from, std::uint64_t place, std::uint64_t number);
-  void read_record(number_reader& in, piece& into);
-  result<piece> read_piece(std::string_view bytes);
+  void decode_reset(number_reader& in, decoded_chunk& into);
+  std::uint64_t local_tag(const decoded_chunk& from, std::uint64_t place, std::uint64_t number);
+  void read_record(number_reader& in, decoded_chunk& into);
+  result<decoded_chunk> decode_chunk(std::string_view bytes);
   void merge_record(std::string_view key, cells& remote, const vector& remote_seen,
                     std::vector<conflict>* conflicts);
   std::optional<conflict> find_merge_conflict(std::string_view key, const cells& local,
                                               const cells& remote, const vector& remote_seen) const;
   void merge_cell(std::string_view key, cell& local, const cell& remote,
                   const vector& remote_seen) const;
-  void advance(const piece& merged);
+  void advance(const decoded_chunk& merged);
   void settle();
 
   living_records living_;

@@ -59,27 +59,27 @@ void request_view::reset() {
 
 request_view::view_of request_view::look(std::string_view key, records::shown found) const {
   if (found.form == record_form::one) return {std::move(found.value), {found.id}};
-  if (found.form == record_form::parts) return look_at_parts(key);
+  if (found.form == record_form::cells) return resolve_cells(key);
   return look_at_several(key, std::move(found));
 }
 
-request_view::view_of request_view::look_at_parts(std::string_view key) const {
+request_view::view_of request_view::resolve_cells(std::string_view key) const {
   const auto* plan = plans_.find(key);
-  if (plan == nullptr || (!plan->in_parts && !plan->adds))
+  if (plan == nullptr || (!plan->uses_cells && !plan->adds))
     throw std::runtime_error{
         "a record was written with fields that merge, and this program's schema declares none: "
         "put their annotations back"};
-  const auto parts = on_.parts(key);
-  if (plan->in_parts) return {held(join(*plan, parts)), {{}, true}};
+  const auto record_cells = on_.cells_of(key);
+  if (plan->uses_cells) return {held(join(*plan, record_cells)), {{}, true}};
   const living* shown = nullptr;
-  if (const auto* whole = parts.find({}); whole != nullptr && !whole->versions.empty()) {
+  if (const auto* whole = record_cells.find({}); whole != nullptr && !whole->versions.empty()) {
     const auto lives = [&](const living& each) { return !expired(*plan, each.value, now_ms()); };
     const auto newest = std::ranges::find_if(whole->versions, lives);
     shown = newest == whole->versions.end() ? &whole->versions.front() : &*newest;
   }
-  if (shown == nullptr) return {held(with_added(*plan, std::nullopt, parts)), {}};
+  if (shown == nullptr) return {held(with_added(*plan, std::nullopt, record_cells)), {}};
   const auto aligned = held(std::string{shown->value});
-  return {held(with_added(*plan, *aligned, parts)), {on_.ids()(shown->tag)}};
+  return {held(with_added(*plan, *aligned, record_cells)), {on_.ids()(shown->tag)}};
 }
 
 request_view::view_of request_view::look_at_several(std::string_view key,
@@ -156,10 +156,10 @@ std::uint32_t request_view::walk(std::uint32_t from, walk_budget& budget, const 
 std::uint64_t request_view::mark(std::string_view key) {
   if (made_.cleared() || made_.find(key) != nullptr) return 0;
   const auto found = on_.get(key);
-  if (found.form == record_form::parts) {
+  if (found.form == record_form::cells) {
     std::uint64_t sum = 0;  // whatever their order
-    auto parts = on_.parts(key);
-    parts.each_tag([&, id = on_.ids()](std::uint64_t tag) { sum += mixed(3, id(tag)); });
+    auto record_cells = on_.cells_of(key);
+    record_cells.each_tag([&, id = on_.ids()](std::uint64_t tag) { sum += mixed(3, id(tag)); });
     return sum | 1;
   }
   if (!found.id.none()) return mixed(1, found.id) | 1;
@@ -193,8 +193,8 @@ std::vector<change> request_view::changes(const dot& of, std::vector<change> use
 void request_view::add_taken(std::vector<change>& to) const {
   walk_budget whole{std::numeric_limits<std::size_t>::max()};
   on_.walk(0, whole, [&](std::string_view key, const records::shown& found) {
-    if (found.form != record_form::parts) return;
-    const auto taken = on_.parts(key).taken(on_.ids());
+    if (found.form != record_form::cells) return;
+    const auto taken = on_.cells_of(key).taken(on_.ids());
     if (taken.cells.empty()) return;
     std::string bytes;
     taken.encode(bytes);
@@ -210,9 +210,9 @@ change request_view::change_of(const request_changes::one& made, const dot& of) 
   const auto found = on_.get(made.key);
   const auto seen = shown_.find(made.key);
   const auto from = seen == shown_.end() ? base{found.id} : seen->second;
-  if (found.form != record_form::parts)
+  if (found.form != record_form::cells)
     return {puts ? change_kind::put : change_kind::erase, made.key, made.value, from.id, from.all};
-  auto whole = cut_whole(made.value, puts, on_.parts(made.key), on_.ids());
+  auto whole = cut_whole(made.value, puts, on_.cells_of(made.key), on_.ids());
   return {change_kind::merge, made.key, owned(std::move(whole)), from.id, from.all};
 }
 
@@ -222,14 +222,14 @@ std::optional<std::string> request_view::merge_of(const request_changes::one& ma
   const auto* plan = plans_.find(made.key);
   const bool puts = made.kind == us::change_kind::put;
   const bool changes = puts && !made.anew;
-  if (plan == nullptr || (!plan->in_parts && !(plan->adds && changes))) return std::nullopt;
+  if (plan == nullptr || (!plan->uses_cells && !(plan->adds && changes))) return std::nullopt;
   const auto before = changes ? look(made.key) : view_of{std::nullopt, {}};
   record_write write{of.origin, std::nullopt, std::nullopt, made.anew};
   if (before.value) write.before = *before.value;
   if (puts) write.after = made.value;
-  const auto parts = on_.parts(made.key);
-  if (plan->adds) return addition(*plan, write, parts, on_.ids());
-  return cut(*plan, write, parts, on_.ids());
+  const auto record_cells = on_.cells_of(made.key);
+  if (plan->adds) return addition(*plan, write, record_cells, on_.ids());
+  return cut(*plan, write, record_cells, on_.ids());
 }
 
 }  // namespace us::versions

@@ -62,7 +62,7 @@ class request_view : public request_records {
   /// Of a record that this request has not changed. Throws what merge functions throw.
   view_of look(std::string_view key, records::shown found) const;
   view_of look(std::string_view key) const { return look(key, on_.get(key)); }
-  view_of look_at_parts(std::string_view key) const;
+  view_of resolve_cells(std::string_view key) const;
   view_of look_at_several(std::string_view key, records::shown found) const;
   change change_of(const request_changes::one& made, const dot& of) const;
   std::optional<std::string> merge_of(const request_changes::one& made, const dot& of) const;

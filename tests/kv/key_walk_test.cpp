@@ -58,7 +58,7 @@ class KeyWalk : public testing::TestWithParam<std::uint32_t> {
     resp_writer{whole, false}.write_reply(answer.getRoot<Reply>());
     std::string out;
     resp_writer writer{out, false};
-    while (tested.write_part(writer)) {
+    while (tested.write_chunk(writer)) {
     }
     EXPECT_EQ(whole, out);
     return out;
@@ -128,7 +128,7 @@ TEST(KeyWalkOf, OneScanWithoutAnAnswerHasThatErrorAsItsReply) {
   ASSERT_TRUE(tested.over());
   std::string out;
   resp_writer writer{out, false};
-  EXPECT_FALSE(tested.write_part(writer));
+  EXPECT_FALSE(tested.write_chunk(writer));
   EXPECT_EQ(out, "-TRYAGAIN no leader\r\n");
 }
 

@@ -41,11 +41,11 @@ TEST(Placing, GoesByTheKeysOfTheCommand) {
 }
 
 TEST(Placing, GoesByWhatIsInBraces) {
-  EXPECT_EQ(placed_part("{user}:1"), "user");
-  EXPECT_EQ(placed_part("a{user}b{c}"), "user");
-  EXPECT_EQ(placed_part("{}user"), "{}user");
-  EXPECT_EQ(placed_part("a{user"), "a{user");
-  EXPECT_EQ(placed_part("user}{x"), "user}{x");
+  EXPECT_EQ(hash_tag("{user}:1"), "user");
+  EXPECT_EQ(hash_tag("a{user}b{c}"), "user");
+  EXPECT_EQ(hash_tag("{}user"), "{}user");
+  EXPECT_EQ(hash_tag("a{user"), "a{user");
+  EXPECT_EQ(hash_tag("user}{x"), "user}{x");
   EXPECT_EQ(place({"MGET", "{x}1", "{x}2", "{x}3", "x"}).error, "");
 }
 

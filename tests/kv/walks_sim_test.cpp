@@ -73,7 +73,7 @@ class lister {
   void end() {
     std::string out;
     resp_writer writer{out, false};
-    while (walk_->write_part(writer)) {
+    while (walk_->write_chunk(writer)) {
     }
     if (out[0] == '*') {
       const auto found = keys_in(out);

@@ -73,7 +73,7 @@ inline bytes in_pieces(const frame& f, std::size_t size, const frame& between) {
   bytes stream;
   for (std::size_t at = 0; at < f.size();) {
     std::vector<char> piece;
-    at = append_piece(piece, f, at, size);
+    at = append_fragment(piece, f, at, size);
     const auto made = std::as_bytes(std::span{piece});
     stream.insert(stream.end(), made.begin(), made.end());
     if (at < f.size()) append_to(stream, between);

@@ -112,7 +112,7 @@ TEST(Frame, KeepsWhatItRefersToAndDoesNotCopyIt) {
   auto entry = std::make_shared<const std::string>(8000, 'e');
   const auto* bytes = entry->data();
   const auto f = referring_frame(entry);
-  EXPECT_FALSE(f.in_one_piece());
+  EXPECT_FALSE(f.is_contiguous());
   EXPECT_GT(f.size(), 8000u);
   entry.reset();
   opened_frame opened{f};

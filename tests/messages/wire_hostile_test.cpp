@@ -91,7 +91,7 @@ TEST(HostileStream, EndsAtAPieceThatDoesNotFollowTheOneBefore) {
   const auto other = append_frame(2, 300);
   const auto pieces = [](const frame& from, const std::vector<std::size_t>& places) {
     std::vector<char> stream;
-    for (const auto at : places) (void)append_piece(stream, from, at, 64);
+    for (const auto at : places) (void)append_fragment(stream, from, at, 64);
     return stream;
   };
   const auto ended = [](const std::vector<char>& stream, const frame_limits& limits = {}) {

@@ -104,7 +104,7 @@ TEST(Contests, NothingIsDecidedWhileAWriteMayComeThatHasNotSeenIt) {
 }
 
 contender of_part(contender whole, const std::string& part) {
-  whole.part = part;
+  whole.path = part;
   whole.settles = true;
   return whole;
 }

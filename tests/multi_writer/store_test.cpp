@@ -35,7 +35,7 @@ class node {
     with_.random = std::make_shared<seeded_random>(static_cast<std::uint64_t>(name[0]));
     of_.limits.log = {.segment_bytes = 4096, .cache_bytes = 1024};
     of_.limits.retain = {.bytes = 0};
-    of_.limits.piece_bytes = 4096;
+    of_.limits.chunk_bytes = 4096;
     open();
   }
 
@@ -81,7 +81,7 @@ class node {
       const auto some = read(next, 1 << 20);
       ASSERT_FALSE(some.empty());
       for (const auto& each : some) {
-        if (part_of(*each.bytes) != log_part::bundle) continue;
+        if (record_type_of(*each.bytes) != log_record_type::bundle) continue;
         const auto taken = other.own->take(each.bytes, met);
         ASSERT_TRUE(taken.wrong.empty() && taken.early.none()) << taken.wrong;
       }

@@ -204,12 +204,12 @@ TEST_F(Service, HasOneHandlerForARequest) {
 }
 
 TEST(KeyOfParts, IsNeverThatOfOtherParts) {
-  EXPECT_EQ(key_of_parts("ann", std::string{"shoes"}, 7), "ann/shoes/7");
-  EXPECT_NE(key_of_parts("a/b", "c"), key_of_parts("a", "b/c"));
-  EXPECT_NE(key_of_parts("a\\", "b"), key_of_parts("a", "\\b"));
-  EXPECT_NE(key_of_parts("a\\/", "b"), key_of_parts("a\\", "/b"));
-  EXPECT_NE(key_of_parts("a", ""), key_of_parts("a"));
-  EXPECT_EQ(key_of_parts(capnp::Text::Reader{"x"}, "y"), "x/y");
+  EXPECT_EQ(composite_key("ann", std::string{"shoes"}, 7), "ann/shoes/7");
+  EXPECT_NE(composite_key("a/b", "c"), composite_key("a", "b/c"));
+  EXPECT_NE(composite_key("a\\", "b"), composite_key("a", "\\b"));
+  EXPECT_NE(composite_key("a\\/", "b"), composite_key("a\\", "/b"));
+  EXPECT_NE(composite_key("a", ""), composite_key("a"));
+  EXPECT_EQ(composite_key(capnp::Text::Reader{"x"}, "y"), "x/y");
 }
 
 }  // namespace

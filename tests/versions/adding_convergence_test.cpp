@@ -118,7 +118,7 @@ TEST(AddingConvergence, ASetValueIsAPlainRecord) {
   EXPECT_EQ(form, record_form::one);
   run([](auto& value) { value.edit().setValue("7"); });
   EXPECT_EQ(amount_in(all, &form), "7");
-  EXPECT_EQ(form, record_form::parts);
+  EXPECT_EQ(form, record_form::cells);
   run([](auto& value) { value.edit().setExpires(9); });
   EXPECT_EQ(amount_in(all, &form), "7");
   EXPECT_EQ(form, record_form::one);

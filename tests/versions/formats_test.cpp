@@ -100,7 +100,7 @@ void expect_them(const records& all) {
   const auto x = all.all("x");
   ASSERT_EQ(x.size(), 2u);
   EXPECT_EQ(x[0].value + x[1].value, "34");
-  const auto n = all.parts("n");
+  const auto n = all.cells_of("n");
   ASSERT_EQ(n.all().size(), 1u);
   EXPECT_EQ(n.all()[0].versions.at(0).value, "8 bytes.");
   EXPECT_EQ(n.all()[0].shares.at(0).counts(), 2);

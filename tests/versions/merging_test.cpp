@@ -118,7 +118,7 @@ TEST(Merging, AWriteTellsWhichPartsOfItsRecordItChanged) {
   const auto parts = [&](auto change) {
     both.at<merges::Article>(0, [&](auto& article) { change(article.edit()); });
     std::vector<std::string> all;
-    for (const auto& each : both.last_effects) all.push_back(each.part);
+    for (const auto& each : both.last_effects) all.push_back(each.path);
     return all;
   };
   const auto made = parts([](auto article) { article.setTitle("1"); });
@@ -204,7 +204,7 @@ TEST(Merging, WhatWasWrittenBeforeTheSchemaDeclaredMergesIsKept) {
   request_view after{all, 0, {}, plans};
   record<merges::Article> read{after, "k"};
   EXPECT_EQ(read.read().getReads(), 5);
-  EXPECT_EQ(all.get("k").form, record_form::parts);
+  EXPECT_EQ(all.get("k").form, record_form::cells);
 }
 
 TEST(Merging, AsksForWhatThereIs) {

@@ -89,7 +89,7 @@ void execute(const us::service& inner, record_view& all, message::Marked::Reader
 bool merges(const us::service& inner) {
   return std::ranges::any_of(inner.kinds().all(), [](const record_kinds::kind& each) {
     const auto plan = versions::merge_plan::of(each.type);
-    return each.merge || (plan && !(*plan).parts.empty());
+    return each.merge || (plan && !(*plan).merged_fields.empty());
   });
 }
 

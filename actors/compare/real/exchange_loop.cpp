@@ -121,10 +121,10 @@ void exchange_loop::send(std::list<exchange>::iterator which) {
 }
 
 void exchange_loop::receive(std::list<exchange>::iterator which) {
-  std::array<char, 16384> piece{};
-  const auto count = ::recv(which->socket.get(), piece.data(), piece.size(), 0);
+  std::array<char, 16384> chunk{};
+  const auto count = ::recv(which->socket.get(), chunk.data(), chunk.size(), 0);
   if (count > 0) {
-    which->in.append(piece.data(), static_cast<std::size_t>(count));
+    which->in.append(chunk.data(), static_cast<std::size_t>(count));
     return;
   }
   if (count < 0 && would_block()) return;

@@ -141,8 +141,8 @@ std::string json_of(const choice& of) {
   return "{name:" + json_text(of.name) + ",what:" + json_text(of.what) + "}";
 }
 
-std::string json_of(const page_part& part) {
-  const auto& seen = *part.seen;
+std::string json_of(const report_section& section) {
+  const auto& seen = *section.seen;
   std::string plans;
   for (std::size_t i = 0; i < seen.faults.size(); ++i)
     plans += (i == 0 ? "" : ",\n") + json_of(seen.faults[i], seen.rows.front().examples[i]);
@@ -159,7 +159,7 @@ std::string json_of(const page_part& part) {
     return "[" + json_text(each.name) + "," + json_text(each.what) + "]";
   });
   return fmt::format("{{name:{},bound:{:.0f},made:{},terms:{},\nplans:[{}],\nrows:{}}}",
-                     json_text(part.name), in_ms(seen.bound), json_text(part.made), terms, plans,
+                     json_text(section.name), in_ms(seen.bound), json_text(section.made), terms, plans,
                      rows);
 }
 
@@ -169,10 +169,10 @@ void fill_in(std::string& page, std::string_view place, std::string_view text) {
 
 }  // namespace
 
-std::string to_page(const std::vector<page_part>& parts) {
+std::string to_page(const std::vector<report_section>& sections) {
   std::string page{data_file("report/page.html")};
   fill_in(page, "@script@", data_file("report/page.js"));
-  fill_in(page, "@data@", list_of(parts, [](const page_part& each) { return json_of(each); }));
+  fill_in(page, "@data@", list_of(sections, [](const report_section& each) { return json_of(each); }));
   fill_in(page, "@style@", data_file("report/page.css"));
   return page;
 }

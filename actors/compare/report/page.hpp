@@ -13,13 +13,13 @@
 namespace us::compare {
 
 /// One of the comparisons that a page can show.
-struct page_part {
+struct report_section {
   std::string name;  ///< "simulated"
   std::string made;  ///< what people are told of links, disks and machine
   const comparison* seen;
 };
 
 /// Of the same combinations and bound; the first one is shown when the page is opened.
-std::string to_page(const std::vector<page_part>& parts);
+std::string to_page(const std::vector<report_section>& sections);
 
 }  // namespace us::compare

@@ -72,11 +72,11 @@ std::string latencies(const comparison& seen, std::size_t width) {
     text += fmt::format("{:{}}", row.name, width);
     for (std::size_t i = 0; i < phases; ++i) {
       text += i == 0 ? "" : " ";
-      for (const auto part : {0.5, 0.99, 0.999})
+      for (const auto quantile : {0.5, 0.99, 0.999})
         text +=
             row.all.latencies[i].empty()
                 ? fmt::format(" {:>6}", "-")
-                : fmt::format(" {:6.1f}", in_ms(row.all.percentile(part, static_cast<phase>(i))));
+                : fmt::format(" {:6.1f}", in_ms(row.all.percentile(quantile, static_cast<phase>(i))));
     }
     text += '\n';
   }

@@ -80,7 +80,7 @@ bool word_counts(leader_actor* self) {
 }
 
 void send(leader_actor* self, const gated_reply& reply) {
-  for (const auto& part : reply.frames) (void)self->node().send(reply.to.node, part);
+  for (const auto& msg : reply.frames) (void)self->node().send(reply.to.node, msg);
 }
 
 }  // namespace

@@ -103,8 +103,8 @@ bool is_ready(role_base* self, const waiting_reads::waiting& read) {
   return exact && us::can_serve_read(read.how, read.arrived, has, as_of);
 }
 
-void send(role_base* self, const sender& to, const std::vector<frame>& parts) {
-  for (const auto& part : parts) (void)self->node().send(to.node, part);
+void send(role_base* self, const sender& to, const std::vector<frame>& frames) {
+  for (const auto& msg : frames) (void)self->node().send(to.node, msg);
 }
 
 /// A replica's own count may be ahead by what clocks run apart. One that may not miss anything sees

@@ -31,8 +31,8 @@ speculation::seen speculation::look(std::string_view key) const {
 std::uint64_t speculation::size() const {
   const bool seen = cleared_.none();
   auto count = seen ? store_.state->size() : 0;
-  for (const auto& part : writes_)
-    for (const auto& [key, w] : part) {
+  for (const auto& shard : writes_)
+    for (const auto& [key, w] : shard) {
       const bool was = seen && store_.state->get(key).has_value();
       count += static_cast<std::uint64_t>(w.value.has_value()) - static_cast<std::uint64_t>(was);
     }
@@ -46,12 +46,12 @@ bool speculation::empty() const {
 
 std::size_t speculation::writes() const {
   std::size_t sum = 0;
-  for (const auto& part : writes_) sum += part.size();
+  for (const auto& shard : writes_) sum += shard.size();
   return sum;
 }
 
 const speculation::written* speculation::find_write(std::string_view key) const {
-  const auto& near = writes_[part_of(key)];
+  const auto& near = writes_[shard_of(key)];
   const auto at = near.find(key);
   return at == near.end() ? nullptr : &at->second;
 }
@@ -59,16 +59,16 @@ const speculation::written* speculation::find_write(std::string_view key) const 
 /// The state decides how far it goes; without it, a part of the slots is a piece.
 std::uint32_t speculation::walk(std::uint32_t from, walk_budget& budget,
                                 const show_record& f) const {
-  constexpr auto part_slots = state::slots / parts;
+  constexpr auto shard_slots = state::slots / shard_count;
   if (from >= state::slots) return 0;
-  auto next = (from / part_slots + 1) * part_slots % state::slots;
+  auto next = (from / shard_slots + 1) * shard_slots % state::slots;
   if (cleared_.none())
     next = store_.state->walk(from, budget, [&](std::string_view key, std::string_view value) {
       if (find_write(key) == nullptr) f(key, value);
     });
   const auto end = next == 0 ? state::slots : next;
-  for (auto part = from / part_slots; part * part_slots < end; ++part)
-    for (const auto& [key, w] : writes_[part]) {
+  for (auto shard = from / shard_slots; shard * shard_slots < end; ++shard)
+    for (const auto& [key, w] : writes_[shard]) {
       const auto slot = state::slot_of(key);
       if (!w.value || slot < from || slot >= end) continue;
       f(key, *w.value);
@@ -135,13 +135,13 @@ const entry_content& speculation::close(std::int64_t made_ms, node_id leader) {
 
 void speculation::show(const change& c, log_index index) {
   if (c.kind == change_kind::cleared) {
-    for (auto& part : writes_) part.clear();
+    for (auto& shard : writes_) shard.clear();
     cleared_ = index;
     marks_.cleared();
     return;
   }
   marks_.changed(c.key);
-  auto& near = writes_[part_of(c.key)];
+  auto& near = writes_[shard_of(c.key)];
   auto [at, added] = near.try_emplace(c.key);
   if (!added) {  // the key so far is one of an entry that goes before this one does
     auto node = near.extract(at);
@@ -165,7 +165,7 @@ void speculation::committed(log_index index) {
   while (!held_.empty() && held_.front().index <= index) {
     const auto& content = held_.front().content;
     for (const auto& c : content.changes) {
-      auto& near = writes_[part_of(c.key)];
+      auto& near = writes_[shard_of(c.key)];
       if (auto at = near.find(c.key); at != near.end() && at->second.index <= index) near.erase(at);
     }
     for (const auto& o : content.outcomes) {

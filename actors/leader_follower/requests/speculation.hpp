@@ -83,14 +83,14 @@ class speculation {
   };
 
   using written_keys = std::unordered_map<std::string_view, written>;
-  static constexpr std::uint32_t parts = 32;
+  static constexpr std::uint32_t shard_count = 32;
 
   entry_content& open(log_index index);
   void show(const change& c, log_index index);
   void show(const request_outcome& o);
   void show(const session_mark& m, log_index index);
-  static std::uint32_t part_of(std::string_view key) {
-    return state::slot_of(key) / (state::slots / parts);
+  static std::uint32_t shard_of(std::string_view key) {
+    return state::slot_of(key) / (state::slots / shard_count);
   }
   const written* find_write(std::string_view key) const;
   std::size_t writes() const;
@@ -100,7 +100,7 @@ class speculation {
   bool open_ = false;       ///< the last one is being made
   // Each key and value is a view of the entry that wrote it last. By parts of the slots: a walk
   // looks through those of its own part only.
-  std::array<written_keys, parts> writes_;
+  std::array<written_keys, shard_count> writes_;
   log_index cleared_;  ///< the state below is hidden since this entry; 0: it is not
   std::unordered_map<session_id, by_sequence<const std::string*>> replies_;
   std::unordered_map<session_id, open_session> sessions_;

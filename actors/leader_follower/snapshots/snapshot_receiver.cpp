@@ -41,7 +41,7 @@ constexpr std::uint64_t snapshot_bytes_max = std::uint64_t{1} << 40;  // of what
 
 /// Of what is received so much is synced at a time: each sync holds up those of the logs on this
 /// disk, and so would one of all of it.
-constexpr std::uint64_t parts_a_sync = 16;
+constexpr std::uint64_t chunks_per_sync = 16;
 
 /// What a job on the disk found or did.
 struct outcome {
@@ -150,7 +150,7 @@ status prepare(const log_files& files, const snapshot_id& id, outcome& found) {
   return disk.sync_directory(files.directory);
 }
 
-struct received_part {
+struct received_chunk {
   std::uint64_t offset = 0;
   std::string bytes;
   std::uint64_t check = 0;
@@ -159,14 +159,14 @@ struct received_part {
   std::uint64_t end() const { return offset + bytes.size(); }
 };
 
-status write(const log_files& files, const snapshot_id& id, const received_part& part) {
-  if (chunk_check(id, part.offset, part.bytes) != part.check)
+status write(const log_files& files, const snapshot_id& id, const received_chunk& received) {
+  if (chunk_check(id, received.offset, received.bytes) != received.check)
     return failure{errc::corrupted, "a part of a snapshot was damaged on its way"};
   const auto path = path_of(files, id, snapshot_kind::incoming);
   auto opened = files.where->open(path, open_mode::read_write);
   if (!opened) return opened.error();
-  auto put = (*opened)->write_at(part.offset, std::as_bytes(std::span{part.bytes}));
-  return put && part.synced ? sync_or_drop(*files.where, path, **opened) : put;
+  auto put = (*opened)->write_at(received.offset, std::as_bytes(std::span{received.bytes}));
+  return put && received.synced ? sync_or_drop(*files.where, path, **opened) : put;
 }
 
 /// 0: they lie in memory.
@@ -313,14 +313,14 @@ void take(follower_actor* self, message::SnapshotChunk::Reader from_leader, cons
     case chunk_verdict::begins: return begin(self, from.node, chunk);
     case chunk_verdict::taken: break;
   }
-  received_part part{chunk.offset, std::string{chunk.bytes}, chunk.check};
-  const auto a_sync = parts_a_sync * self->group().limits.snapshot_chunk_bytes;
-  const auto end = part.end();
-  part.synced = end == chunk.total || end / a_sync > part.offset / a_sync;
+  received_chunk received{chunk.offset, std::string{chunk.bytes}, chunk.check};
+  const auto a_sync = chunks_per_sync * self->group().limits.snapshot_chunk_bytes;
+  const auto end = received.end();
+  received.synced = end == chunk.total || end / a_sync > received.offset / a_sync;
   on_disk(
       self,
-      [id = s.receiving->id, part = std::move(part)](const log_files& files, outcome&) {
-        return write(files, id, part);
+      [id = s.receiving->id, received = std::move(received)](const log_files& files, outcome&) {
+        return write(files, id, received);
       },
       [self, leader = from.node, end](outcome&) {
         self->state.receiving->written = end;

@@ -40,14 +40,14 @@ void send_chunk(leader_actor* self, transfer& t, std::string_view bytes, std::ui
       bytes.size() / sizeof(capnp::word) + 32);
 }
 
-struct part {
+struct snapshot_read {
   std::string bytes;
   std::uint64_t check = 0;
 };
 
-result<part> read_part(log_files& files, const snapshot_info& what, std::uint64_t offset,
+result<snapshot_read> read_snapshot_chunk(log_files& files, const snapshot_info& what, std::uint64_t offset,
                        std::size_t bytes_max) {
-  part read;
+  snapshot_read read;
   auto outcome = files.preparing.enter([&]() -> status {
     auto opened = files.where->open(snapshots::path_of(files, what), open_mode::read);
     if (!opened) return opened.error();
@@ -79,9 +79,9 @@ void send_next(leader_actor* self, transfer& t) {
       lane::bulk,
       [files = self->store().snapshots->files(), what = t.what, offset = t.offset,
        bytes_max = limits.snapshot_chunk_bytes] {
-        return read_part(*files, what, offset, bytes_max);
+        return read_snapshot_chunk(*files, what, offset, bytes_max);
       },
-      [self, to = t.to, id = t.what.id, offset = t.offset](result<part> read) {
+      [self, to = t.to, id = t.what.id, offset = t.offset](result<snapshot_read> read) {
         if (self->ending()) return;
         auto* now = find(self, to);
         if (now == nullptr || now->what.id != id || now->offset != offset || now->installed) return;

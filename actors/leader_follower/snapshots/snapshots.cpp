@@ -39,7 +39,7 @@ status remove_abandoned(const log_files& files, const std::string& but) {
 }  // namespace
 
 /// What is written next, and what became of it.
-struct snapshots::piece {
+struct snapshots::chunk_writer {
   std::shared_ptr<log_files> files;
   std::string path;
   std::shared_ptr<file> handle;
@@ -103,7 +103,7 @@ void snapshots::attach(caf::actor owner, replica_store& store, const group_limit
   wanted_until_ = {};
   if (phase_ != phase::idle) probe(rare::snapshot_dropped);
   phase_ = phase::idle;
-  piece_.reset();
+  writer_.reset();
   watch_ages();
 }
 
@@ -191,9 +191,9 @@ void snapshots::start(store_name records) {
   now_.store = std::move(records);
   now_.id = {store_->applied, *epoch, ports_.random->next()};
   slot_ = 0;
-  piece_ = std::make_shared<piece>();
-  piece_->files = files_;
-  piece_->path = path_in(files_->directory, name_of(now_, snapshot_kind::partial));
+  writer_ = std::make_shared<chunk_writer>();
+  writer_->files = files_;
+  writer_->path = path_in(files_->directory, name_of(now_, snapshot_kind::partial));
 }
 
 void snapshots::begin() {
@@ -202,13 +202,13 @@ void snapshots::begin() {
   store_->bytes_since_snapshot = 0;
   const auto& members = store_->members.at(now_.id.index);
   if (on_disk == nullptr) {
-    piece_->bytes = encode_snapshot_begin(now_, store_->sessions, store_->history, members);
+    writer_->bytes = encode_snapshot_begin(now_, store_->sessions, store_->history, members);
     phase_ = phase::walking;
     return write();
   }
   now_.complete = now_.id.index;
-  piece_->bytes = encode_snapshot_without_records(now_, store_->sessions, store_->history, members);
-  piece_->last = true;
+  writer_->bytes = encode_snapshot_without_records(now_, store_->sessions, store_->history, members);
+  writer_->last = true;
   phase_ = phase::until_written;
   on_disk->write_out();
   await_written();
@@ -218,10 +218,10 @@ void snapshots::begin() {
 void snapshots::begin_whole() {
   start({});
   now_.complete = now_.id.index;
-  piece_->from = stored()->cursor();
-  piece_->of = now_;
-  piece_->bytes_max = limits_.snapshot_chunk_bytes;
-  piece_->bytes = encode_snapshot_begin(now_, store_->sessions, store_->history,
+  writer_->from = stored()->cursor();
+  writer_->of = now_;
+  writer_->bytes_max = limits_.snapshot_chunk_bytes;
+  writer_->bytes = encode_snapshot_begin(now_, store_->sessions, store_->history,
                                         store_->members.at(now_.id.index));
   phase_ = phase::walking;
   write();
@@ -240,58 +240,58 @@ void snapshots::await_written() {
 
 /// The next slots' records, and the end when there are no more.
 void snapshots::fill() {
-  auto& bytes = piece_->bytes;
+  auto& bytes = writer_->bytes;
   bytes.clear();
   const auto block = begin_block(bytes);
   walk_budget budget;
   slot_ = store_->state->walk(slot_, budget, [&](std::string_view key, std::string_view value) {
     encode_record(key, value, bytes);
-    ++piece_->records;
+    ++writer_->records;
     if (bytes.size() >= limits_.snapshot_chunk_bytes) budget.end();
   });
-  end_block(now_.id, snapshot_block::records, bytes, block, piece_->offset);
+  end_block(now_.id, snapshot_block::records, bytes, block, writer_->offset);
   if (slot_ != 0) return;
-  piece_->last = true;
-  now_.records = piece_->records;
+  writer_->last = true;
+  now_.records = writer_->records;
   now_.complete = store_->applied;
   if (now_.complete > now_.id.index) probe(rare::snapshot_fuzzy);
-  encode_snapshot_end(now_, bytes, piece_->offset + bytes.size());
+  encode_snapshot_end(now_, bytes, writer_->offset + bytes.size());
 }
 
 void snapshots::write() {
-  piece_begun_ = ports_.clock->now();
+  chunk_started_at_ = ports_.clock->now();
   ports_.executor->run(
-      lane::bulk, [job = piece_] { job->run(); }, owner_,
+      lane::bulk, [job = writer_] { job->run(); }, owner_,
       owner_task([](snapshots& self) { self.written(); }));
 }
 
 void snapshots::written() {
-  if (!piece_->outcome) return give_up(piece_->outcome.error());
-  piece_->offset += piece_->bytes.size();
-  if (piece_->last) {
-    now_.bytes = piece_->offset;
-    now_.records = piece_->records;
+  if (!writer_->outcome) return give_up(writer_->outcome.error());
+  writer_->offset += writer_->bytes.size();
+  if (writer_->last) {
+    now_.bytes = writer_->offset;
+    now_.records = writer_->records;
     phase_ = phase::until_durable;
     return advance();
   }
-  const auto share = static_cast<double>(piece_->bytes.size()) /
+  const auto share = static_cast<double>(writer_->bytes.size()) /
                      static_cast<double>(std::max<std::uint64_t>(limits_.snapshot_rate, 1));
   const auto pause = std::chrono::duration_cast<duration>(std::chrono::duration<double>{share}) -
-                     (ports_.clock->now() - piece_begun_);
+                     (ports_.clock->now() - chunk_started_at_);
   ports_.clock->after(pause, owner_, owner_task([](snapshots& self) {
-                        if (!self.piece_->from) self.fill();
+                        if (!self.writer_->from) self.fill();
                         self.write();
                       }));
 }
 
 void snapshots::name_it() {
   phase_ = phase::naming;
-  auto job = [files = files_, piece = piece_,
+  auto job = [files = files_, writer = writer_,
               to = path_in(files_->directory, name_of(now_, snapshot_kind::taken))] {
-    piece->outcome = files->preparing.enter([&]() -> status {
-      piece->handle.reset();
-      piece->from.reset();
-      if (auto renamed = files->where->rename(piece->path, to); !renamed) return renamed;
+    writer->outcome = files->preparing.enter([&]() -> status {
+      writer->handle.reset();
+      writer->from.reset();
+      if (auto renamed = files->where->rename(writer->path, to); !renamed) return renamed;
       return files->where->sync_directory(files->directory);
     });
   };
@@ -300,10 +300,10 @@ void snapshots::name_it() {
 }
 
 void snapshots::named() {
-  if (!piece_->outcome) return give_up(piece_->outcome.error());
+  if (!writer_->outcome) return give_up(writer_->outcome.error());
   probe(rare::snapshot_taken);
   phase_ = phase::idle;
-  piece_.reset();
+  writer_.reset();
   ports_.log->write(severity::info, "snapshot_taken",
                     {{"index", now_.id.index.value},
                      {"complete", now_.complete.value},
@@ -317,7 +317,7 @@ void snapshots::give_up(const failure& why) {
   if (stored() != nullptr && why.code == errc::corrupted) throw state_failure{why};
   ports_.log->write(severity::warning, "snapshot_failed", {{"error", why.text}});
   phase_ = phase::idle;
-  piece_.reset();
+  writer_.reset();
   store_->bytes_since_snapshot = at_once;
   const bool full = why.code == errc::disk_full;
   not_before_ = ports_.clock->now() + (full ? retry_when_full_after : retry_after);

@@ -60,7 +60,7 @@ class snapshots {
 
  private:
   enum class phase : unsigned char { idle, until_written, walking, until_durable, naming };
-  struct piece;
+  struct chunk_writer;
   struct ownership {
     snapshots* self;
   };
@@ -103,9 +103,9 @@ class snapshots {
   phase phase_ = phase::idle;
   snapshot_info now_;  ///< being taken
   std::uint32_t slot_ = 0;
-  std::shared_ptr<piece> piece_;
+  std::shared_ptr<chunk_writer> writer_;
   time_point not_before_;
-  time_point piece_begun_;
+  time_point chunk_started_at_;
   time_point wanted_until_{};
 };
 

@@ -72,7 +72,7 @@ constexpr command table[] = {
     {"script", -2, nullptr, 0, 0, 0, 0, "2.6.0", "Tells which scripts are known"},
     {"keys", 2, run::keys, command::readonly | command::walk, 0, 0, 0, "1.0.0",
      "Finds keys by pattern"},
-    {"scan", -2, run::scan, command::readonly | command::piece, 0, 0, 0, "2.8.0",
+    {"scan", -2, run::scan, command::readonly | command::partial_scan, 0, 0, 0, "2.8.0",
      "Walks over all keys"},
     {"dbsize", 1, run::dbsize, read_fast, 0, 0, 0, "1.0.0", "Counts the keys"},
     {"randomkey", 1, run::randomkey, command::readonly | command::walk, 0, 0, 0, "1.0.0",
@@ -222,7 +222,7 @@ std::string unknown_command_text(std::span<const std::string_view> arguments) {
 
 us::service make_service() {
   us::service service{"kv"};
-  service.placed_by(placed_part);
+  service.placed_by(hash_tag);
   service.on<Command, Reply>([](us::records<Value>& records, Command::Reader request,
                                  Reply::Builder reply) { execute(records, request, reply); });
   service.touches<Command>(

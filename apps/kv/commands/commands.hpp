@@ -35,7 +35,7 @@ struct command {
     fast = 4,
     denyoom = 8,
     walk = 16,
-    piece = 32,
+    partial_scan = 32,
     at_once = 64,
     counted_keys = 128,
   };

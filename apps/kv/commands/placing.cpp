@@ -61,7 +61,7 @@ void join(const replies& each, Reply::Builder into) {
 
 }  // namespace
 
-std::string_view placed_part(std::string_view key) {
+std::string_view hash_tag(std::string_view key) {
   const auto open = key.find('{');
   if (open == std::string_view::npos) return key;
   const auto close = key.find('}', open + 1);
@@ -89,7 +89,7 @@ us::touched touched_by(std::span<const std::string_view> arguments) {
 
 us::request_place place_of(std::span<const std::string_view> arguments, std::uint32_t partitions) {
   if (partitions <= 1) return {};
-  return us::place_of(touched_by(arguments), partitions, placed_part);
+  return us::place_of(touched_by(arguments), partitions, hash_tag);
 }
 
 bool later_writes::add_before(std::span<const std::string_view> arguments) {

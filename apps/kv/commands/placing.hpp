@@ -18,7 +18,7 @@
 namespace kv {
 
 /// The part of a key that decides.
-std::string_view placed_part(std::string_view key);
+std::string_view hash_tag(std::string_view key);
 
 /// `arguments`: with the command's name. Of a command that is wrong: nothing.
 us::touched touched_by(std::span<const std::string_view> arguments);

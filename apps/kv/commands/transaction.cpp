@@ -86,7 +86,7 @@ us::request_place transaction::place(std::uint32_t partitions) const {
   for (const auto& [key, mark] : watched_) all.keys.push_back(key);
   each([&](std::span<const std::string_view> arguments) { all.join(touched_by(arguments)); },
        [](std::string_view) {});
-  return us::place_of(all, partitions, placed_part);
+  return us::place_of(all, partitions, hash_tag);
 }
 
 std::size_t transaction::words() const {

@@ -76,7 +76,7 @@ void scan_scheduler::on_outcome(client_id id, const us::outcome& outcome) {
 void scan_scheduler::write_chunk(redis_client& client) {
   bool more = false;
   client.protocol.replies().append_chunk(client.scan_slot, [&](resp_writer& writer) {
-    return more = client.scan->write_part(writer);
+    return more = client.scan->write_chunk(writer);
   });
   if (!more) client.scan.reset();
   clients_.mark_dirty(client);

@@ -13,7 +13,7 @@ namespace kv {
 namespace {
 
 constexpr std::uint32_t side_by_side = 4;  // partitions; one node may lead them all
-constexpr std::size_t part_bytes = 256u << 10;
+constexpr std::size_t chunk_bytes = 256u << 10;
 // Equals the number of keys that a leader examines in one step of a scan.
 constexpr std::string_view keys_at_once = "4096";
 constexpr char unreadable[] = "ERR the keys that were found cannot be read";
@@ -91,17 +91,17 @@ void key_walk::fail(std::string error) {
 
 void key_walk::take_keys(capnp::List<Reply>::Reader keys) {
   if (keys.size() == 0) return;
-  if (parts_.empty() || parts_.back().size() >= part_bytes) parts_.emplace_back();
-  auto& part = parts_.back();
-  const auto before = part.size();
-  resp_writer writer{part, false};  // the same in both versions
+  if (chunks_.empty() || chunks_.back().size() >= chunk_bytes) chunks_.emplace_back();
+  auto& chunk = chunks_.back();
+  const auto before = chunk.size();
+  resp_writer writer{chunk, false};  // the same in both versions
   if (random_) {
     writer.bulk(as_text(keys[static_cast<unsigned>((how_.chance >> 32) % keys.size())].getBulk()));
     return end();
   }
   for (auto key : keys) writer.bulk(as_text(key.getBulk()));
   keys_ += keys.size();
-  bytes_ += part.size() - before;
+  bytes_ += chunk.size() - before;
   if (bytes_ <= how_.reply_bytes_max) return;
   error_ = "ERR the reply would exceed " + std::to_string(how_.reply_bytes_max) +
            " bytes: ask for fewer keys, or use SCAN";
@@ -128,39 +128,39 @@ void key_walk::go_on_randomly(std::uint64_t cursor) {
 void key_walk::end() {
   ended_ = true;
   wanted_.clear();
-  if (!error_.empty()) parts_.clear();
+  if (!error_.empty()) chunks_.clear();
 }
 
-bool key_walk::write_part(resp_writer& to) {
+bool key_walk::write_chunk(resp_writer& to) {
   if (!error_.empty()) {
     to.error(error_);
     return false;
   }
   if (!std::exchange(begun_to_write_, true)) {
-    if (random_ && parts_.empty()) to.nil();
+    if (random_ && chunks_.empty()) to.nil();
     if (!random_) to.array(keys_);
   }
-  if (parts_.empty()) return false;
-  to.out().append(parts_.front());
-  bytes_ -= std::min(bytes_, parts_.front().size());
-  parts_.pop_front();
-  return !parts_.empty();
+  if (chunks_.empty()) return false;
+  to.out().append(chunks_.front());
+  bytes_ -= std::min(bytes_, chunks_.front().size());
+  chunks_.pop_front();
+  return !chunks_.empty();
 }
 
 void key_walk::write(Reply::Builder to) const {
   if (!error_.empty()) return to.setError(error_);
-  if (random_ && parts_.empty()) return to.setNil();
+  if (random_ && chunks_.empty()) return to.setNil();
   if (bytes_ + keys_ * 24 > limits::reply_bytes) return to.setError(text::reply_too_long);
   auto keys = random_ ? capnp::List<Reply>::Builder{} : to.initArray(static_cast<unsigned>(keys_));
   unsigned at = 0;
-  for (std::string_view part : parts_)
-    while (!part.empty()) {  // as resp_writer::bulk() wrote it
+  for (std::string_view chunk : chunks_)
+    while (!chunk.empty()) {  // as resp_writer::bulk() wrote it
       std::size_t length = 0;
       const auto* begin =
-          std::from_chars(part.data() + 1, part.data() + part.size(), length).ptr + 2;
+          std::from_chars(chunk.data() + 1, chunk.data() + chunk.size(), length).ptr + 2;
       const auto key = as_data({begin, length});
       random_ ? to.setBulk(key) : keys[at++].setBulk(key);
-      part.remove_prefix(static_cast<std::size_t>(begin - part.data()) + length + 2);
+      chunk.remove_prefix(static_cast<std::size_t>(begin - chunk.data()) + length + 2);
     }
 }
 

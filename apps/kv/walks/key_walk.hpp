@@ -44,7 +44,7 @@ class key_walk {
   /// All that was sent has its answer, and the reply is there.
   bool over() const { return under_way_ == 0 && wanted_.empty(); }
   /// Once over: writes the next part of the reply. False: that was the last.
-  bool write_part(resp_writer& to);
+  bool write_chunk(resp_writer& to);
   /// The same, as a whole.
   void write(Reply::Builder to) const;
   /// Of the reply, not given out yet.
@@ -72,7 +72,7 @@ class key_walk {
 
   std::string error_;
   std::uint64_t keys_ = 0;
-  std::deque<std::string> parts_;  ///< the keys as RESP
+  std::deque<std::string> chunks_;  ///< the keys as RESP
   std::size_t bytes_ = 0;
   bool begun_to_write_ = false;
 };

@@ -94,10 +94,10 @@ object_states::state kv_states::numbered(prefix p) {
 }
 
 object_states::state kv_states::grown(const prefix& within, std::string_view more) {
-  const auto part = [&](const returned& r) { return r.value.substr(within.length, more.size()); };
+  const auto slice = [&](const returned& r) { return r.value.substr(within.length, more.size()); };
   const auto begin = returned_.begin() + std::max<std::uint32_t>(within.first, 1);
   const auto end = returned_.begin() + within.last;
-  const auto range = std::ranges::equal_range(begin, end, more, {}, part);
+  const auto range = std::ranges::equal_range(begin, end, more, {}, slice);
   return numbered({static_cast<std::uint32_t>(range.begin() - returned_.begin()),
                    static_cast<std::uint32_t>(range.end() - returned_.begin()),
                    within.length + more.size()});

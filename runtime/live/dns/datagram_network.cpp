@@ -253,13 +253,13 @@ void datagram_network::read_errors(const path& from) {
     message.msg_control = control.data();
     message.msg_controllen = control.size();
     if (::recvmsg(from.socket.get(), &message, MSG_ERRQUEUE | MSG_DONTWAIT) < 0) return;
-    for (auto* part = CMSG_FIRSTHDR(&message); part != nullptr;
-         part = CMSG_NXTHDR(&message, part)) {
-      const bool error = (part->cmsg_level == IPPROTO_IP && part->cmsg_type == IP_RECVERR) ||
-                         (part->cmsg_level == IPPROTO_IPV6 && part->cmsg_type == IPV6_RECVERR);
+    for (auto* control_message = CMSG_FIRSTHDR(&message); control_message != nullptr;
+         control_message = CMSG_NXTHDR(&message, control_message)) {
+      const bool error = (control_message->cmsg_level == IPPROTO_IP && control_message->cmsg_type == IP_RECVERR) ||
+                         (control_message->cmsg_level == IPPROTO_IPV6 && control_message->cmsg_type == IPV6_RECVERR);
       if (!error) continue;
       sock_extended_err what{};
-      std::memcpy(&what, CMSG_DATA(part), sizeof what);
+      std::memcpy(&what, CMSG_DATA(control_message), sizeof what);
       // Only "port unreachable" counts, which the other machine itself sends. Without a route to
       // it, its silence tells enough.
       if (what.ee_errno != ECONNREFUSED || what.ee_origin == SO_EE_ORIGIN_LOCAL) continue;

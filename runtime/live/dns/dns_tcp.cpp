@@ -88,11 +88,11 @@ class tcp_responder {
   }
 
   void read(connection& c) {
-    std::array<std::uint8_t, tcp_query_max> piece;
-    const auto count = ::recv(c.socket.get(), piece.data(), piece.size(), 0);
+    std::array<std::uint8_t, tcp_query_max> buffer;
+    const auto count = ::recv(c.socket.get(), buffer.data(), buffer.size(), 0);
     if (count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR)) c.over = true;
     if (count <= 0) return;
-    c.in.insert(c.in.end(), piece.data(), piece.data() + count);
+    c.in.insert(c.in.end(), buffer.data(), buffer.data() + count);
     std::size_t at = 0;
     while (!c.over && c.in.size() - at >= prefix) {
       const std::size_t size = static_cast<std::size_t>(c.in[at] << 8 | c.in[at + 1]);

@@ -50,7 +50,7 @@ class http_loop {
   static constexpr milliseconds accept_pause{100};
   static constexpr milliseconds poll_timeout{1000};
   static constexpr milliseconds shutdown_timeout{1000};
-  static constexpr std::size_t piece_size = 64u << 10;
+  static constexpr std::size_t read_buffer_bytes = 64u << 10;
 
   void poll_once(bool accepting) {
     wait(accepting);
@@ -111,9 +111,9 @@ class http_loop {
   }
 
   std::string_view receive(http_connection& c) {
-    const auto count = ::recv(c.socket.get(), piece_.data(), piece_.size(), 0);
+    const auto count = ::recv(c.socket.get(), read_buffer_.data(), read_buffer_.size(), 0);
     if (count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR)) c.now = phase::over;
-    return {piece_.data(), static_cast<std::size_t>(std::max<ssize_t>(count, 0))};
+    return {read_buffer_.data(), static_cast<std::size_t>(std::max<ssize_t>(count, 0))};
   }
 
   void read(std::uint64_t id, http_connection& c) {
@@ -218,7 +218,7 @@ class http_loop {
   std::vector<std::uint64_t> served_;
   steady_clock::time_point now_{};
   steady_clock::time_point accept_again_{};
-  std::array<char, piece_size> piece_{};
+  std::array<char, read_buffer_bytes> read_buffer_{};
 };
 
 struct http_server::impl {

@@ -10,7 +10,7 @@ void frame_stager::add(frame next) {
     return earlier.what.head().to == next.head().to;
   };
   const bool behind = !next.head().overtakes && std::ranges::any_of(large_, to_same);
-  auto& queue = behind || next.size() > piece_bytes ? large_ : small_;
+  auto& queue = behind || next.size() > fragment_bytes ? large_ : small_;
   queue.push_back({std::move(next), ++added_});
 }
 
@@ -39,8 +39,8 @@ void frame_stager::fill(std::vector<char>& into, std::size_t bytes_max) {
 
 void frame_stager::append_large(std::vector<char>& into) {
   const auto& first = large_.front().what;
-  if (first.size() > piece_bytes) {
-    at_ = append_piece(into, first, at_, piece_bytes);
+  if (first.size() > fragment_bytes) {
+    at_ = append_fragment(into, first, at_, fragment_bytes);
     if (at_ < first.size()) return;
   } else {
     append_frame(into, first);

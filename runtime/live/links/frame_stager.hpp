@@ -17,7 +17,7 @@ namespace us {
 class frame_stager {
  public:
   /// A longer frame is large.
-  static constexpr std::size_t piece_bytes = 64u << 10;
+  static constexpr std::size_t fragment_bytes = 64u << 10;
 
   void add(frame next);
   /// In front of all that has not begun.

@@ -64,11 +64,11 @@ void send_within(const owned_socket& s, std::string_view text, steady_clock::tim
 /// What comes until the other side closes, or the time is over.
 std::string receive_within(const owned_socket& s, steady_clock::time_point until) {
   std::string text;
-  std::array<char, 16384> piece{};
+  std::array<char, 16384> buffer{};
   while (await_socket(s, POLLIN, until)) {
-    const auto count = ::recv(s.get(), piece.data(), piece.size(), 0);
+    const auto count = ::recv(s.get(), buffer.data(), buffer.size(), 0);
     if (count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR)) break;
-    text.append(piece.data(), static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
+    text.append(buffer.data(), static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
   }
   return text;
 }

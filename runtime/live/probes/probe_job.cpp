@@ -62,12 +62,12 @@ class socket_job final : public probe_job {
   }
 
   std::optional<probe_result> read() {
-    std::array<char, 64> piece;
-    const auto count = ::recv(socket_.get(), piece.data(), piece.size(), 0);
+    std::array<char, 64> buffer;
+    const auto count = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
     if (count < 0 && (errno == EAGAIN || errno == EINTR)) return std::nullopt;
     if (count < 0) return bad(text_of(errno));
     if (count == 0) return bad("closed without a status");
-    response_.append(piece.data(), static_cast<std::size_t>(count));
+    response_.append(buffer.data(), static_cast<std::size_t>(count));
     // "HTTP/1.1 200"
     constexpr std::size_t status_at = 9;
     if (response_.size() < status_at + 3) return std::nullopt;

@@ -28,13 +28,13 @@ std::optional<duration> parse_duration(std::string_view text) {
   const auto [end, wrong] = std::from_chars(text.data(), text.data() + text.size(), whole);
   if (wrong != std::errc{}) return std::nullopt;
   text.remove_prefix(static_cast<std::size_t>(end - text.data()));
-  wide part = 0;
+  wide fraction = 0;
   wide scale = 1;
   if (text.starts_with('.')) {
     const auto behind = std::min(text.find_first_not_of("0123456789", 1), text.size());
     if (behind < 2 || behind > 13) return std::nullopt;
     for (const char digit : text.substr(1, behind - 1)) {
-      part = part * 10 + (digit - '0');
+      fraction = fraction * 10 + (digit - '0');
       scale *= 10;
     }
     text.remove_prefix(behind);
@@ -42,7 +42,7 @@ std::optional<duration> parse_duration(std::string_view text) {
   constexpr std::int64_t most = written_duration_max.count();
   const auto* of = std::ranges::find(units, text, &unit::name);
   if (of == units.end() || whole > static_cast<std::uint64_t>(most / of->ns)) return std::nullopt;
-  const auto scaled = (wide{whole} * scale + part) * of->ns;
+  const auto scaled = (wide{whole} * scale + fraction) * of->ns;
   if (scaled % scale != 0 || scaled / scale > most) return std::nullopt;
   return duration{static_cast<std::int64_t>(scaled / scale)};
 }

@@ -33,21 +33,21 @@ class shrinker {
   }
 
   void leave_out() {
-    auto part = std::max<std::size_t>(best_.faults.size() / 2, 1);
+    auto chunk_size = std::max<std::size_t>(best_.faults.size() / 2, 1);
     for (;;) {
       bool smaller = false;
       for (std::size_t at = 0; at < best_.faults.size();) {
         auto candidate = best_;
-        const auto end = std::min(at + part, candidate.faults.size());
+        const auto end = std::min(at + chunk_size, candidate.faults.size());
         candidate.faults.erase(candidate.faults.begin() + static_cast<std::ptrdiff_t>(at),
                                candidate.faults.begin() + static_cast<std::ptrdiff_t>(end));
         if (accept(std::move(candidate)))
           smaller = true;  // what stands at `at` now has not been tried
         else
-          at += part;
+          at += chunk_size;
       }
-      if (runs_left_ == 0 || (part == 1 && !smaller)) return;
-      part = std::max<std::size_t>(part / 2, 1);
+      if (runs_left_ == 0 || (chunk_size == 1 && !smaller)) return;
+      chunk_size = std::max<std::size_t>(chunk_size / 2, 1);
     }
   }
 

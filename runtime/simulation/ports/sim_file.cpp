@@ -36,13 +36,13 @@ std::size_t sparse_bytes::read(std::uint64_t offset, std::span<std::byte> into) 
   for (std::size_t done = 0; done < count;) {
     const auto at = offset + done;
     const auto in_page = static_cast<std::size_t>(at % page_bytes);
-    const auto part = std::min(count - done, page_bytes - in_page);
+    const auto chunk_size = std::min(count - done, page_bytes - in_page);
     const auto& from = pages_[static_cast<std::size_t>(at / page_bytes)];
     if (from)
-      std::memcpy(into.data() + done, from->data() + in_page, part);
+      std::memcpy(into.data() + done, from->data() + in_page, chunk_size);
     else
-      std::memset(into.data() + done, 0, part);
-    done += part;
+      std::memset(into.data() + done, 0, chunk_size);
+    done += chunk_size;
   }
   return count;
 }
@@ -52,12 +52,12 @@ void sparse_bytes::write(std::uint64_t offset, std::span<const std::byte> bytes)
   for (std::size_t done = 0; done < bytes.size();) {
     const auto at = offset + done;
     const auto in_page = static_cast<std::size_t>(at % page_bytes);
-    const auto part = std::min(bytes.size() - done, page_bytes - in_page);
+    const auto chunk_size = std::min(bytes.size() - done, page_bytes - in_page);
     auto& to = pages_[static_cast<std::size_t>(at / page_bytes)];
-    const auto piece = bytes.subspan(done, part);
-    if (!to && !all_zero(piece)) to = std::make_unique<page>();
-    if (to) std::memcpy(to->data() + in_page, piece.data(), part);
-    done += part;
+    const auto chunk = bytes.subspan(done, chunk_size);
+    if (!to && !all_zero(chunk)) to = std::make_unique<page>();
+    if (to) std::memcpy(to->data() + in_page, chunk.data(), chunk_size);
+    done += chunk_size;
   }
 }
 
@@ -65,11 +65,11 @@ void sparse_bytes::zero(std::uint64_t offset, std::uint64_t count) {
   if (offset + count > size_) resize(offset + count);
   while (count > 0) {
     const auto in_page = static_cast<std::size_t>(offset % page_bytes);
-    const auto part = std::min<std::uint64_t>(count, page_bytes - in_page);
+    const auto chunk_size = std::min<std::uint64_t>(count, page_bytes - in_page);
     if (auto& at = pages_[static_cast<std::size_t>(offset / page_bytes)])
-      std::memset(at->data() + in_page, 0, static_cast<std::size_t>(part));
-    offset += part;
-    count -= part;
+      std::memset(at->data() + in_page, 0, static_cast<std::size_t>(chunk_size));
+    offset += chunk_size;
+    count -= chunk_size;
   }
 }
 
@@ -141,16 +141,16 @@ void stored_file::tear(const change& c, random_stream& chance) {
   for (std::uint64_t done = 0; done < size;) {
     // Sectors as they lie on the disk, not as they lie in the write.
     const auto in_sector = (c.offset + done) % sector_bytes;
-    const auto part = std::min(size - done, sector_bytes - in_sector);
+    const auto chunk_size = std::min(size - done, sector_bytes - in_sector);
     if (!chance.chance(0.5)) {
-      done += part;
+      done += chunk_size;
       continue;
     }
     if (c.zeros > 0)
-      durable.zero(c.offset + done, part);
+      durable.zero(c.offset + done, chunk_size);
     else
-      durable.write(c.offset + done, bytes.subspan(done, part));
-    done += part;
+      durable.write(c.offset + done, bytes.subspan(done, chunk_size));
+    done += chunk_size;
   }
 }
 

@@ -81,9 +81,9 @@ bool flat_copy(capnp::AnyStruct::Reader of, std::string& into) {
   const std::uint64_t pointers = of.getPointerSection().size();
   if (data_words + pointers == 0) return false;  // its pointer would read as null
   const auto* begin = reinterpret_cast<const capnp::word*>(data.begin());
-  contiguity_checker walk{begin};
-  if (!walk.structs(1, data_words, pointers)) return false;
-  const auto words = static_cast<std::uint64_t>(walk.end() - begin);
+  contiguity_checker checker{begin};
+  if (!checker.structs(1, data_words, pointers)) return false;
+  const auto words = static_cast<std::uint64_t>(checker.end() - begin);
   // The table of the only segment, and the pointer to the root.
   const std::array<std::uint64_t, 2> head{(words + 1) << 32, data_words << 32 | pointers << 48};
   const auto bytes = sizeof head + words * sizeof(capnp::word);

@@ -250,8 +250,8 @@ std::optional<std::int64_t> role_base::entry_ms(log_index index) const {
 
 std::uint64_t role_base::state_digest() const {
   std::uint64_t sum = 0;
-  walk_budget all{SIZE_MAX};  // of a simulation: nobody waits
-  store_->state->walk(0, all, [&sum](std::string_view key, std::string_view value) {
+  scan_budget all{SIZE_MAX};  // of a simulation: nobody waits
+  store_->state->scan(0, all, [&sum](std::string_view key, std::string_view value) {
     sum += key_hash(key) * 31 ^ key_hash(value);
   });
   return sum;
@@ -259,8 +259,8 @@ std::uint64_t role_base::state_digest() const {
 
 std::uint64_t role_base::record_bytes() const {
   std::uint64_t sum = 0;
-  walk_budget all{SIZE_MAX};
-  store_->state->walk(0, all, [&sum](std::string_view key, std::string_view value) {
+  scan_budget all{SIZE_MAX};
+  store_->state->scan(0, all, [&sum](std::string_view key, std::string_view value) {
     sum += key.size() + value.size();
   });
   return sum;

@@ -91,9 +91,9 @@ void replica_base::check_invariants() const {
 
 std::uint64_t replica_base::state_digest() const {
   std::uint64_t sum = 0;
-  walk_budget all{std::numeric_limits<std::size_t>::max()};
+  scan_budget all{std::numeric_limits<std::size_t>::max()};
   const auto& records = store_->records();
-  (void)records.walk(0, all, [&](std::string_view key, const auto&) {
+  (void)records.scan(0, all, [&](std::string_view key, const auto&) {
     const auto text = std::string{key} + '\0' + records.content(key);
     sum += XXH3_64bits(text.data(), text.size());
   });
@@ -102,9 +102,9 @@ std::uint64_t replica_base::state_digest() const {
 
 std::uint64_t replica_base::record_bytes() const {
   std::uint64_t sum = 0;
-  walk_budget all{std::numeric_limits<std::size_t>::max()};
+  scan_budget all{std::numeric_limits<std::size_t>::max()};
   const auto& records = store_->records();
-  (void)records.walk(0, all, [&](std::string_view key, const auto& shown) {
+  (void)records.scan(0, all, [&](std::string_view key, const auto& shown) {
     constexpr std::size_t head = 16;  // of a record with one version: see versions::records
     const bool one = shown.form == versions::record_form::one;
     sum += key.size() + (one ? head + shown.value->size() : records.content(key).size());

@@ -154,7 +154,7 @@ std::size_t store::copy_some() {
   if (copy_.first.none()) copy_ = {0, next_index(), {}, 0};
   if (copy_.slot == 0) bytes_since_copy_ = 0;
   auto chunk = std::make_shared<std::string>(1, static_cast<char>(log_record_type::copied));
-  walk_budget budget;
+  scan_budget budget;
   copy_.slot = records_.copy(copy_.slot, limits_.chunk_bytes, budget, *chunk);
   const auto bytes = chunk->size();
   copy_.bytes += bytes;
@@ -172,7 +172,7 @@ void store::copy_if_small() {
   std::uint32_t slot = 0;
   do {
     auto chunk = std::make_shared<std::string>(1, static_cast<char>(log_record_type::copied));
-    walk_budget budget;
+    scan_budget budget;
     slot = records_.copy(slot, limits_.chunk_bytes, budget, *chunk);
     bytes += chunk->size();
     chunks.push_back(std::move(chunk));
@@ -204,7 +204,7 @@ void store::forget_copied() {
 std::uint32_t store::copy_for_other(std::uint32_t slot, std::string& to) {
   (void)flush_batch();
   to.push_back(static_cast<char>(log_record_type::received));
-  walk_budget budget;
+  scan_budget budget;
   return records_.copy(slot, limits_.chunk_bytes, budget, to);
 }
 

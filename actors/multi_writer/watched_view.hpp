@@ -32,9 +32,9 @@ class watched_view final : public versions::request_view {
     look_at_all();
     return request_view::size();
   }
-  std::uint32_t walk(std::uint32_t from, walk_budget& budget, const show_record& f) override {
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) override {
     look_at_all();
-    return request_view::walk(from, budget, f);
+    return request_view::scan(from, budget, f);
   }
 
   /// See request_view::reset().

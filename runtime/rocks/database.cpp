@@ -108,11 +108,11 @@ result<std::shared_ptr<database>> database::open(rocksdb::Options options, const
 void database::close() {
   std::lock_guard lock{reading_};
   if (!db_) return;
-  for (auto& each : walks_) end(each);
+  for (auto& each : scans_) end(each);
   db_.reset();
 }
 
-void database::end(walk& which) {
+void database::end(scan_state& which) {
   which.records.reset();
   if (which.at != nullptr) db_->ReleaseSnapshot(std::exchange(which.at, nullptr));
 }
@@ -127,12 +127,12 @@ void database::note_damage(const failure& what) const {
 
 class database::walker final : public record_cursor {
  public:
-  walker(std::shared_ptr<database> over, walk_place place)
+  walker(std::shared_ptr<database> over, scan_handle place)
       : over_(std::move(over)), place_(place) {}
   ~walker() override {
     std::lock_guard lock{over_->reading_};
     if (over_->db_) over_->end(*place_);
-    over_->walks_.erase(place_);
+    over_->scans_.erase(place_);
   }
 
   result<bool> read(std::size_t bytes_max,
@@ -155,12 +155,12 @@ class database::walker final : public record_cursor {
 
  private:
   std::shared_ptr<database> over_;
-  walk_place place_;
+  scan_handle place_;
 };
 
 std::unique_ptr<record_cursor> database::cursor() {
   std::lock_guard lock{reading_};
-  auto place = walks_.emplace(walks_.end());
+  auto place = scans_.emplace(scans_.end());
   place->at = db_->GetSnapshot();
   rocksdb::ReadOptions options;
   options.snapshot = place->at;

@@ -81,16 +81,16 @@ class database {
   void note_damage(const failure& what) const;
 
  private:
-  struct walk {
+  struct scan_state {
     const rocksdb::Snapshot* at = nullptr;
     std::unique_ptr<rocksdb::Iterator> records;
   };
   class walker;
-  using walk_place = std::list<walk>::iterator;
+  using scan_handle = std::list<scan_state>::iterator;
 
   database(std::string path, std::shared_ptr<write_listener> listener)
       : path_(std::move(path)), listener_(std::move(listener)) {}
-  void end(walk& which);
+  void end(scan_state& which);
   std::weak_ptr<database> self_;
 
   std::string path_;
@@ -99,7 +99,7 @@ class database {
   mutable std::mutex noting_;
   mutable std::set<std::string> noted_;  ///< by this opening
   std::mutex reading_;                   ///< of the cursors, and of closing
-  std::list<walk> walks_;
+  std::list<scan_state> scans_;
 };
 
 }  // namespace us::rocks

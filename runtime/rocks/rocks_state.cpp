@@ -42,7 +42,7 @@ std::uint32_t slot_in(const rocksdb::Slice& key) {
 }
 
 /// The slot to go on with, when the budget is spent before the iterator's end.
-std::optional<std::uint32_t> show_until_spent(rocksdb::Iterator& at, walk_budget& budget,
+std::optional<std::uint32_t> show_until_spent(rocksdb::Iterator& at, scan_budget& budget,
                                               const show_record& f) {
   std::vector<std::uint64_t> aligned;
   std::optional<std::uint32_t> slot;
@@ -173,7 +173,7 @@ void rocks_state::apply(std::span<const state_change> changes, const entry_id& o
 
 /// One call to RocksDB passes over all that was deleted before the next record, however much that
 /// is. So each seek is for some slots only: for fewer where much was deleted.
-std::uint32_t rocks_state::walk(std::uint32_t from, walk_budget& budget,
+std::uint32_t rocks_state::scan(std::uint32_t from, scan_budget& budget,
                                 const show_record& f) const {
   std::string end;
   rocksdb::Slice bound;

@@ -34,7 +34,7 @@ class rocks_state final : public state, public stored_records {
   entry_id applied() const override { return applied_; }
   bool ready(log_index synced) override;
   std::uint64_t size() const override { return size_; }
-  std::uint32_t walk(std::uint32_t from, walk_budget& budget, const show_record& f) const override;
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) const override;
   stored_records* stored() override { return this; }
 
   // -- stored_records

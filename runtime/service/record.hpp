@@ -8,7 +8,7 @@
 
 #include "runtime/service/partition.hpp"
 #include "runtime/state/record_bytes.hpp"
-#include "runtime/state/walk_budget.hpp"
+#include "runtime/state/scan_budget.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -42,7 +42,7 @@ class record_view {
   /// Cheaper than the size where many changes wait for their commit.
   virtual bool empty() { return size() == 0; }
   /// As state::walk(). `f` must not change the view.
-  virtual std::uint32_t walk(std::uint32_t from, walk_budget& budget, const show_record& f) = 0;
+  virtual std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) = 0;
   /// Milliseconds since 1970, one value per request. Of a replicated service it is the group's
   /// time, which never goes back, whoever leads.
   virtual std::int64_t now_ms() const = 0;
@@ -244,14 +244,14 @@ class records {
   /// during one, so a walk in one go would stop the service. A record that is there throughout is
   /// shown exactly once.
   template <class F>
-  std::uint32_t walk(std::uint32_t from, F&& f) {
-    walk_budget budget;
-    return walk(from, budget, f);
+  std::uint32_t scan(std::uint32_t from, F&& f) {
+    scan_budget budget;
+    return scan(from, budget, f);
   }
   template <class F>
-  std::uint32_t walk(std::uint32_t from, walk_budget& budget, F&& f) {
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, F&& f) {
     store();
-    return view_.walk(from, budget, [&](std::string_view key, std::string_view bytes) {
+    return view_.scan(from, budget, [&](std::string_view key, std::string_view bytes) {
       capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
       f(key, reader.getRoot<T>());
     });

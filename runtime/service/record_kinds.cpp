@@ -63,29 +63,29 @@ bool kind_view::has(std::string_view whole) const {
   return prefix_.empty() ? !whole.starts_with(name_delimiter) : whole.starts_with(prefix_);
 }
 
-std::uint32_t kind_view::walk(std::uint32_t from, walk_budget& budget, const show_record& f) {
-  return all_.walk(from, budget, [&](std::string_view key, std::string_view bytes) {
+std::uint32_t kind_view::scan(std::uint32_t from, scan_budget& budget, const show_record& f) {
+  return all_.scan(from, budget, [&](std::string_view key, std::string_view bytes) {
     if (has(key)) f(key.substr(prefix_.size()), bytes);
   });
 }
 
-void kind_view::walk_all(const show_record& f) {
+void kind_view::scan_all(const show_record& f) {
   std::uint32_t next = 0;
   do {
-    walk_budget budget;
-    next = walk(next, budget, f);
+    scan_budget budget;
+    next = scan(next, budget, f);
   } while (next != 0);
 }
 
 std::uint64_t kind_view::size() {
   std::uint64_t count = 0;
-  walk_all([&](std::string_view, std::string_view) { ++count; });
+  scan_all([&](std::string_view, std::string_view) { ++count; });
   return count;
 }
 
 void kind_view::clear() {
   std::vector<std::string> keys;
-  walk_all([&](std::string_view key, std::string_view) { keys.emplace_back(key); });
+  scan_all([&](std::string_view key, std::string_view) { keys.emplace_back(key); });
   for (const auto& key : keys) erase(key);
 }
 

@@ -81,7 +81,7 @@ class memory_state final : public state {
   }
   entry_id applied() const override { return applied_; }
   std::uint64_t size() const override { return size_; }
-  std::uint32_t walk(std::uint32_t from, walk_budget& budget, const show_record& f) const override {
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) const override {
     for (auto slot = from; (slot = tables_.next_used(slot)) < slots;) {
       if (const auto* table = known(slot + 2)) table->fetch_cells();
       if (const auto* table = known(slot + 1)) table->fetch_blocks();

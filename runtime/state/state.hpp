@@ -13,7 +13,7 @@
 #include "messages/ids.hpp"
 #include "runtime/error.hpp"
 #include "runtime/state/record_bytes.hpp"
-#include "runtime/state/walk_budget.hpp"
+#include "runtime/state/scan_budget.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -78,7 +78,7 @@ class state {
   /// Calls f for the records of the slot `from` and of those after it, one whole slot at least,
   /// until the budget is spent. Returns the slot to go on with; 0: there are no more.
   /// Values are 8-byte aligned. `f` must not change the state.
-  virtual std::uint32_t walk(std::uint32_t from, walk_budget& budget,
+  virtual std::uint32_t scan(std::uint32_t from, scan_budget& budget,
                              const show_record& f) const = 0;
   /// Records that were cleared, if freeing them may take long: to be destroyed by a thread that
   /// serves nobody. Null: there are none. What nobody takes is freed by the next clearing.

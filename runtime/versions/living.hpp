@@ -66,8 +66,8 @@ class living_records {
   void expect(std::span<const std::uint64_t> hashes) const;
   /// As state::walk(): f(key, what find() gives).
   template <class F>
-  std::uint32_t walk(std::uint32_t from, walk_budget& budget, F&& f) const {
-    return state_->walk(from, budget, [&](std::string_view key, std::string_view bytes) {
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, F&& f) const {
+    return state_->scan(from, budget, [&](std::string_view key, std::string_view bytes) {
       f(key, held_in(bytes));
     });
   }

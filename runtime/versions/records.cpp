@@ -244,8 +244,8 @@ void records::clear(const entry& e, bool all, std::vector<conflict>* conflicts) 
   clears_.cover(e.id);
   if (all) return living_.clear();
   std::vector<std::string> keys;
-  walk_budget whole{std::numeric_limits<std::size_t>::max()};
-  living_.walk(0, whole, [&](std::string_view key, const auto&) { keys.emplace_back(key); });
+  scan_budget whole{std::numeric_limits<std::size_t>::max()};
+  living_.scan(0, whole, [&](std::string_view key, const auto&) { keys.emplace_back(key); });
   const change erase{change_kind::clear, {}, {}, {}};
   for (const auto& key : keys) {
     auto one = erase;
@@ -284,7 +284,7 @@ struct records::decoded_chunk {
   }
 };
 
-std::uint32_t records::copy(std::uint32_t from, std::size_t bytes_max, walk_budget& budget,
+std::uint32_t records::copy(std::uint32_t from, std::size_t bytes_max, scan_budget& budget,
                             std::string& to) {
   ensure(settled() && from < state::slots, from);
   std::string body{std::move(chunk_buffer_)};
@@ -292,7 +292,7 @@ std::uint32_t records::copy(std::uint32_t from, std::size_t bytes_max, walk_budg
   std::uint64_t count = 0;
   std::vector<living> versions;
   living_.begin_chunk(from);
-  const auto next = living_.walk(from, budget, [&](std::string_view key, const auto& found) {
+  const auto next = living_.scan(from, budget, [&](std::string_view key, const auto& found) {
     ++count;
     put_text(key, body);
     versions.clear();
@@ -432,8 +432,8 @@ status records::merge(std::string_view bytes, std::vector<conflict>* conflicts) 
   for (auto& [where, share] : read->taken) taken_.note(std::move(where), share, stable_);
   std::vector<std::string> only_here;
   for (auto slot = read->begin; slot < read->end;) {
-    walk_budget budget;
-    const auto next = living_.walk(slot, budget, [&](std::string_view key, const auto&) {
+    scan_budget budget;
+    const auto next = living_.scan(slot, budget, [&](std::string_view key, const auto&) {
       if (state::slot_of(key) < read->end && !read->all.contains(key)) only_here.emplace_back(key);
     });
     slot = next == 0 ? state::slots : next;

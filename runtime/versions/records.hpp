@@ -81,8 +81,8 @@ class records {
   std::size_t new_origins() const { return living_.new_writers(); }
   /// Scans like state::walk(), and calls f(key, get(key)) for each record.
   template <class F>
-  std::uint32_t walk(std::uint32_t from, walk_budget& budget, F&& f) const {
-    return living_.walk(from, budget, [&](std::string_view key, const living_records::held& found) {
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, F&& f) const {
+    return living_.scan(from, budget, [&](std::string_view key, const living_records::held& found) {
       f(key, shown_of(found));
     });
   }
@@ -117,7 +117,7 @@ class records {
   /// Appends one chunk to `to`. The chunk starts at slot `from`, holds at least one whole slot, and
   /// ends when it reaches `bytes_max` or the budget is spent. Returns the next slot, or 0 after the
   /// last chunk. Requires settled().
-  std::uint32_t copy(std::uint32_t from, std::size_t bytes_max, walk_budget& budget,
+  std::uint32_t copy(std::uint32_t from, std::size_t bytes_max, scan_budget& budget,
                      std::string& to);
   /// Merges a snapshot chunk into the local records. Chunks may arrive in any order, from several
   /// replicas, and more than once. applied() advances once every slot has received a chunk.

@@ -139,10 +139,10 @@ std::uint64_t request_view::size() {
   return count;
 }
 
-std::uint32_t request_view::walk(std::uint32_t from, walk_budget& budget, const show_record& f) {
+std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget, const show_record& f) {
   std::uint32_t next = 0;
   if (!made_.cleared())
-    next = on_.walk(from, budget, [&](std::string_view key, records::shown found) {
+    next = on_.scan(from, budget, [&](std::string_view key, records::shown found) {
       if (made_.find(key) == nullptr) f(key, *look(key, std::move(found)).value);
     });
   made_.each_newest([&](const request_changes::one& each) {
@@ -191,8 +191,8 @@ std::vector<change> request_view::changes(const dot& of, std::vector<change> use
 
 /// What clearing takes of counters has to be said of each.
 void request_view::add_taken(std::vector<change>& to) const {
-  walk_budget whole{std::numeric_limits<std::size_t>::max()};
-  on_.walk(0, whole, [&](std::string_view key, const records::shown& found) {
+  scan_budget whole{std::numeric_limits<std::size_t>::max()};
+  on_.scan(0, whole, [&](std::string_view key, const records::shown& found) {
     if (found.form != record_form::cells) return;
     const auto taken = on_.cells_of(key).taken(on_.ids());
     if (taken.cells.empty()) return;

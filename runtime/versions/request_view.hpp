@@ -34,7 +34,7 @@ class request_view : public request_records {
   void erase(std::string_view key) override;
   void clear() override { made_.clear(); }
   std::uint64_t size() override;
-  std::uint32_t walk(std::uint32_t from, walk_budget& budget, const show_record& f) override;
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) override;
   /// Of a record that is there: the same at every replica that shows the same version.
   std::uint64_t mark(std::string_view key) override;
 

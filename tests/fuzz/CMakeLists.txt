@@ -68,7 +68,7 @@ function(fuzz_target name)
 endfunction()
 
 fuzz_target(frames
-            SOURCES tests/fuzz/frames_fuzz.cpp tests/fuzz/frame_walk.cpp LINK us_messages
+            SOURCES tests/fuzz/frames_fuzz.cpp tests/fuzz/frame_traversal.cpp LINK us_messages
             PRODUCT messages/frame.cpp messages/wire.cpp
             SCHEMAS messages/frame messages/link messages/request messages/leader_follower messages/status
             LIBRARIES -lcapnp -lkj -lxxhash)

@@ -1,7 +1,7 @@
 /// Fuzz target: bytes from a peer. The first byte chooses what the rest is (a stream as it
 /// comes from a socket, or one payload under a valid header), the second in what pieces it arrives.
 #include "messages/wire.hpp"
-#include "tests/fuzz/frame_walk.hpp"
+#include "tests/fuzz/frame_traversal.hpp"
 
 #include <kj/exception.h>
 

@@ -37,7 +37,7 @@ void expect_a_copy_holds_the_same(records& all) {
   std::uint32_t next = 0;
   do {
     std::string piece;
-    us::walk_budget budget;
+    us::scan_budget budget;
     next = all.copy(next, 1 << 20, budget, piece);
     if (!copy.merge(piece)) std::abort();
   } while (next != 0);

@@ -43,7 +43,7 @@ std::string piece(const std::string& of) {
   entry read;
   for (auto more = from.next(read); more && *more; more = from.next(read)) (void)all.apply(read);
   std::string bytes;
-  us::walk_budget budget;
+  us::scan_budget budget;
   (void)all.copy(0, 1 << 20, budget, bytes);
   return bytes;
 }

@@ -1,8 +1,8 @@
 understudy_test(kv_test LABEL unit
-  SOURCES commands_test.cpp connection_test.cpp glob_test.cpp key_walk_test.cpp numbers_test.cpp placing_test.cpp resp_parser_test.cpp
+  SOURCES commands_test.cpp connection_test.cpp glob_test.cpp key_scan_test.cpp numbers_test.cpp placing_test.cpp resp_parser_test.cpp
           resp_writer_test.cpp scripts_test.cpp
   LINK understudy::kv_service)
-understudy_test(kv_walks_sim_test LABEL sim SOURCES walks_sim_test.cpp
+understudy_test(kv_scans_sim_test LABEL sim SOURCES scans_sim_test.cpp
   LINK understudy::kv_service understudy::simulation)
 if(TARGET us_app)
   understudy_test(kv_gateway_test LABEL unit SOURCES fake_replica.cpp gateway_test.cpp

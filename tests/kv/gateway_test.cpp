@@ -81,7 +81,7 @@ TEST_F(Gateway, MakesManyRequestsOfACommandAboutAllKeys) {
   ASSERT_EQ(outcome.kind, us::outcome_kind::done) << outcome.text;
   capnp::FlatArrayMessageReader reply{us::as_words(outcome.reply), us::record_reader_options()};
   EXPECT_EQ(reply.getRoot<Reply>().getArray().size(), count);
-  EXPECT_GE(script_->batches().size() - before, count / us::walk_budget::default_steps);
+  EXPECT_GE(script_->batches().size() - before, count / us::scan_budget::default_steps);
 }
 
 TEST_F(Gateway, TellsWhyOneOfThemWasNotExecuted) {

@@ -17,9 +17,9 @@ class map_view final : public us::record_view {
   void erase(std::string_view key) override { change({us::change_kind::erased, key, {}}); }
   void clear() override { change({us::change_kind::cleared, {}, {}}); }
   std::uint64_t size() override { return state_->size(); }
-  std::uint32_t walk(std::uint32_t from, us::walk_budget& budget,
+  std::uint32_t scan(std::uint32_t from, us::scan_budget& budget,
                      const us::show_record& f) override {
-    return state_->walk(from, budget, [&](std::string_view key, std::string_view value) {
+    return state_->scan(from, budget, [&](std::string_view key, std::string_view value) {
       ++walked;
       f(key, value);
     });

@@ -76,7 +76,7 @@ TEST(RedisEdge, MakesManyRequestsOfACommandAboutAllKeys) {
   const auto second = replies.substr(replies.find("+OK\r\n*2\r\n"));
   EXPECT_NE(second.find("$5\r\nfirst\r\n"), std::string::npos);
   EXPECT_NE(second.find("$4\r\nlast\r\n"), std::string::npos);
-  EXPECT_GT(node.replica().batches().size() - before, 2u * count / us::walk_budget::default_steps);
+  EXPECT_GT(node.replica().batches().size() - before, 2u * count / us::scan_budget::default_steps);
 }
 
 TEST(RedisEdge, GivesAVeryLongListOfKeysOutInParts) {

@@ -313,8 +313,8 @@ TEST_F(Execution, WalksInPiecesOverWhatIsCommittedAndWhatIsNot) {
   std::uint32_t at = 0;
   int pieces = 0;
   do {
-    walk_budget budget{500};
-    at = t.walk(at, budget,
+    scan_budget budget{500};
+    at = t.scan(at, budget,
                 [&](auto key, auto value) { EXPECT_TRUE(seen.emplace(key, value).second) << key; });
     ++pieces;
   } while (at != 0);
@@ -342,8 +342,8 @@ TEST_F(Execution, TransactionsSeeClearsCountsAndSlotsAsTheyWillBe) {
   t.put("c", "3");
   EXPECT_EQ(t.size(), 1u);
   std::vector<std::string> seen;
-  walk_budget budget;
-  EXPECT_EQ(t.walk(0, budget, [&](auto key, auto) { seen.emplace_back(key); }), 0u);
+  scan_budget budget;
+  EXPECT_EQ(t.scan(0, budget, [&](auto key, auto) { seen.emplace_back(key); }), 0u);
   EXPECT_EQ(seen, std::vector<std::string>{"c"});
   for (auto& c : t.take()) ahead->add(c, {2});
   EXPECT_EQ(ahead->size(), 1u);

@@ -300,8 +300,8 @@ std::vector<sim_cluster::replica_end> sim_cluster::ends_of(const std::string& no
 sim_cluster::replica_end sim_cluster::end_of(replica_store& store) {
   store.commit_up_to(store.log->last_index());
   replica_end end{store.applied, {}};
-  walk_budget all{SIZE_MAX};
-  store.state->walk(0, all, [&](auto key, auto value) {
+  scan_budget all{SIZE_MAX};
+  store.state->scan(0, all, [&](auto key, auto value) {
     capnp::FlatArrayMessageReader reader{as_words(value)};
     auto& list = end.lists[std::string{key}];
     for (auto item : reader.template getRoot<Register>().getItems()) list.push_back(item);

@@ -174,7 +174,7 @@ TEST_F(Records, WalkWhatThisRequestChanged) {
   all["a"].edit().setBalance(10);
   all["b"].edit().setBalance(20);
   std::string walked;
-  all.walk(0, [&](std::string_view key, Account::Reader account) {
+  all.scan(0, [&](std::string_view key, Account::Reader account) {
     walked += std::string{key} + std::to_string(account.getBalance());
   });
   EXPECT_EQ(walked, "a10b20");
@@ -195,7 +195,7 @@ TEST_F(Records, KeepABuilderGoodWhileTheyAreCountedAndWalked) {
   auto a = all["a"].edit();
   a.setBalance(1);
   a.setBalance(static_cast<std::int64_t>(all.size()) + 5);
-  all.walk(0, [](auto, auto) {});
+  all.scan(0, [](auto, auto) {});
   a.setOwner("ada");
   all.store();
   EXPECT_EQ(stored("a"), 6);

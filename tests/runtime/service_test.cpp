@@ -180,7 +180,7 @@ TEST_F(SeveralKinds, AreCountedWalkedAndClearedApart) {
                all.clear();
              })
       .every(std::chrono::milliseconds{100}, [&](records<Holder>& all) {
-        (void)all.walk(0, [&](std::string_view key, Holder::Reader) { holders.emplace_back(key); });
+        (void)all.scan(0, [&](std::string_view key, Holder::Reader) { holders.emplace_back(key); });
       });
   for (const auto& each : tested.periodic_tasks()) each.run(view);
   EXPECT_EQ(accounts, 2u);

@@ -161,9 +161,9 @@ class RocksWalk : public RocksState {
     int seen = 0;
     std::uint32_t at = 0;
     do {
-      walk_budget budget;
+      scan_budget budget;
       const auto before = passed_over();
-      at = state->walk(at, budget, [&](auto, auto) { ++seen; });
+      at = state->scan(at, budget, [&](auto, auto) { ++seen; });
       EXPECT_LE(passed_over() - before, 2000u);
     } while (at != 0);
     return seen;

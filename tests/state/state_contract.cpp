@@ -9,8 +9,8 @@ namespace us::test {
 std::map<std::string, std::string> State::scan() const {
   std::map<std::string, std::string> found;
   std::uint32_t slot = 0;
-  walk_budget all{SIZE_MAX};
-  const auto end = state->walk(0, all, [&](std::string_view key, std::string_view value) {
+  scan_budget all{SIZE_MAX};
+  const auto end = state->scan(0, all, [&](std::string_view key, std::string_view value) {
     EXPECT_GE(us::state::slot_of(key), slot);
     slot = us::state::slot_of(key);
     EXPECT_TRUE(found.emplace(key, value).second) << key << " is there twice";
@@ -122,8 +122,8 @@ TEST_P(State, AlignsValuesThatAreWalked) {
   for (std::size_t size = 0; size < 100; ++size)
     put("key" + std::to_string(size), std::string(size, 'v'));
   int seen = 0;
-  walk_budget all{SIZE_MAX};
-  state->walk(0, all, [&](std::string_view, std::string_view value) {
+  scan_budget all{SIZE_MAX};
+  state->scan(0, all, [&](std::string_view, std::string_view value) {
     EXPECT_EQ(reinterpret_cast<std::uintptr_t>(value.data()) % 8, 0u);
     ++seen;
   });
@@ -138,10 +138,10 @@ TEST_P(State, IsWalkedOverInPieces) {
   std::uint32_t at = 0;
   int pieces = 0;
   do {
-    walk_budget budget{steps};
+    scan_budget budget{steps};
     std::size_t seen = 0;
     const auto from = at;
-    at = state->walk(from, budget, [&](std::string_view key, std::string_view) {
+    at = state->scan(from, budget, [&](std::string_view key, std::string_view) {
       EXPECT_GE(us::state::slot_of(key), from);
       ++shown[std::string{key}];
       ++seen;
@@ -156,12 +156,12 @@ TEST_P(State, IsWalkedOverInPieces) {
 }
 
 TEST_P(State, EndsAWalkWhenToldOrWhenThereIsNothing) {
-  walk_budget none{0};
-  EXPECT_EQ(state->walk(us::state::slots, none, [](auto, auto) {}), 0u) << "beyond the last";
+  scan_budget none{0};
+  EXPECT_EQ(state->scan(us::state::slots, none, [](auto, auto) {}), 0u) << "beyond the last";
   for (int i = 0; i < 1000; ++i) put(std::to_string(i), "v");
   int seen = 0;
-  walk_budget budget;
-  const auto next = state->walk(0, budget, [&](auto, auto) {
+  scan_budget budget;
+  const auto next = state->scan(0, budget, [&](auto, auto) {
     if (++seen == 10) budget.end();
   });
   EXPECT_GT(next, 0u);

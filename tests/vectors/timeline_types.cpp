@@ -112,7 +112,7 @@ std::map<std::string, std::int64_t> scores_of(us::record_view& view, const std::
   us::records<recorded::Number> all{view};
   std::uint32_t next = 0;
   do {
-    next = all.walk(next, [&](std::string_view of, recorded::Number::Reader score) {
+    next = all.scan(next, [&](std::string_view of, recorded::Number::Reader score) {
       if (of.starts_with(key + "/"))
         found.emplace(of.substr(key.size() + 1), score.getMillionths());
     });

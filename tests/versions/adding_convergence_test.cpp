@@ -200,7 +200,7 @@ TEST(AddingConvergence, AnAbsentReplicaCostsOneSumForEachCounterThatItHadAddedTo
   EXPECT_LE(most, 20u);
   c.add(shared(0), 3);
   std::string all;
-  walk_budget budget{1 << 20};
+  scan_budget budget{1 << 20};
   ASSERT_EQ(a.records.copy(0, 1 << 20, budget, all), 0u);
   ASSERT_TRUE(c.records.merge(all));
   a.hear(c);

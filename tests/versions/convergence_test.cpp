@@ -75,8 +75,8 @@ class plain_records : public random_replicas {
   void expect_right(const replica& one) override {
     model is;
     std::size_t count = 0;
-    walk_budget budget{1 << 20};
-    one.records.walk(0, budget, [&](std::string_view key, const records::shown& shown) {
+    scan_budget budget{1 << 20};
+    one.records.scan(0, budget, [&](std::string_view key, const records::shown& shown) {
       ++count;
       const auto versions = one.records.all(key);
       EXPECT_EQ(versions.front().value, *shown.value);

@@ -90,7 +90,7 @@ records records_of(std::string_view bundle) {
 
 std::string piece_of(records&& all) {
   std::string piece;
-  walk_budget budget{1 << 20};
+  scan_budget budget{1 << 20};
   EXPECT_EQ(all.copy(0, 1 << 20, budget, piece), 0u);
   return piece;
 }

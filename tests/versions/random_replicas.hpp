@@ -210,7 +210,7 @@ class random_replicas {
     if (to.sender != &from) to.next_slot = 0;
     to.sender = &from;
     std::string piece;
-    walk_budget budget;
+    scan_budget budget;
     to.next_slot = from.records.copy(to.next_slot, 1, budget, piece);
     ASSERT_TRUE(to.records.merge(piece));
     const bool twice = below(4) == 0;

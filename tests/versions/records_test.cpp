@@ -194,7 +194,7 @@ TEST(Records, TellOfWhatMetInAPiece) {
   a.put(2, "k", "of a");
   b.put(3, "k", "of b");
   a.put(4, "only here", "1");
-  walk_budget budget;
+  scan_budget budget;
   std::string piece;
   EXPECT_EQ(b.records.copy(0, 1 << 20, budget, piece), 0u);
   std::vector<conflict> met;
@@ -214,7 +214,7 @@ TEST(Records, OutliveMoreOriginsThanTheyHavePlacesFor) {
   records all;
   const auto copy = [&] {
     std::string piece;
-    walk_budget budget;
+    scan_budget budget;
     EXPECT_EQ(all.copy(0, 1 << 20, budget, piece), 0u);
   };
   const auto write = [&](std::uint64_t origin, const change& made) {
@@ -235,7 +235,7 @@ TEST(Records, OutliveMoreOriginsThanTheyHavePlacesFor) {
 TEST(Records, RefuseAMalformedPiece) {
   auto a = node_a();
   for (int i = 0; i < 20; ++i) a.put(i, std::to_string(i), "some value");
-  walk_budget budget;
+  scan_budget budget;
   std::string piece;
   EXPECT_EQ(a.records.copy(0, 1 << 20, budget, piece), 0u);
   for (std::size_t size = 0; size < piece.size(); ++size) {

@@ -28,8 +28,8 @@ std::map<std::string, std::string> shown_by(record_view& view) {
   std::map<std::string, std::string> all;
   std::uint32_t next = 0;
   do {
-    walk_budget budget;
-    next = view.walk(next, budget, [&](std::string_view key, std::string_view value) {
+    scan_budget budget;
+    next = view.scan(next, budget, [&](std::string_view key, std::string_view value) {
       EXPECT_TRUE(all.emplace(key, value).second) << key;
     });
   } while (next != 0);

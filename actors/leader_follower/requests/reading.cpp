@@ -25,8 +25,8 @@ class read_view final : public request_records {
   void clear() override { wrote_ = true; }
   std::uint64_t size() override { return base_.size(); }
   bool empty() override { return base_.empty(); }
-  std::uint32_t walk(std::uint32_t from, walk_budget& budget, const show_record& f) override {
-    return base_.walk(from, budget, f);
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) override {
+    return base_.scan(from, budget, f);
   }
 
   bool is_read() const { return reads_only() && !wrote_; }

@@ -57,13 +57,13 @@ const speculation::written* speculation::find_write(std::string_view key) const 
 }
 
 /// The state decides how far it goes; without it, a part of the slots is a piece.
-std::uint32_t speculation::walk(std::uint32_t from, walk_budget& budget,
+std::uint32_t speculation::scan(std::uint32_t from, scan_budget& budget,
                                 const show_record& f) const {
   constexpr auto shard_slots = state::slots / shard_count;
   if (from >= state::slots) return 0;
   auto next = (from / shard_slots + 1) * shard_slots % state::slots;
   if (cleared_.none())
-    next = store_.state->walk(from, budget, [&](std::string_view key, std::string_view value) {
+    next = store_.state->scan(from, budget, [&](std::string_view key, std::string_view value) {
       if (find_write(key) == nullptr) f(key, value);
     });
   const auto end = next == 0 ? state::slots : next;
@@ -229,11 +229,11 @@ bool transaction::empty() {
   return made_.empty() ? base_.empty() : size() == 0;
 }
 
-std::uint32_t transaction::walk(std::uint32_t from, walk_budget& budget, const show_record& f) {
+std::uint32_t transaction::scan(std::uint32_t from, scan_budget& budget, const show_record& f) {
   seen_all_ = true;
   std::uint32_t next = 0;
   if (!made_.cleared())
-    next = base_.walk(from, budget, [&](std::string_view key, std::string_view value) {
+    next = base_.scan(from, budget, [&](std::string_view key, std::string_view value) {
       if (made_.find(key) == nullptr) f(key, value);
     });
   made_.each_newest([&](const change& each) {

@@ -37,7 +37,7 @@ class speculation {
   std::uint64_t mark(std::string_view key, bool exists) const { return marks_.of(key, exists); }
   std::uint64_t size() const;  ///< costs a lookup for each key that was written ahead
   bool empty() const;
-  std::uint32_t walk(std::uint32_t from, walk_budget& budget, const show_record& f) const;
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) const;
 
   // -- the sessions as they will be
   bool knows(session_id session) const;
@@ -123,7 +123,7 @@ class transaction final : public request_records {
   void clear() override { made_.clear(); }
   std::uint64_t size() override;
   bool empty() override;
-  std::uint32_t walk(std::uint32_t from, walk_budget& budget, const show_record& f) override;
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) override;
   std::uint64_t mark(std::string_view key) override;
 
   std::vector<change> take() { return made_.take(); }

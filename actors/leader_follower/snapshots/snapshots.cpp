@@ -243,8 +243,8 @@ void snapshots::fill() {
   auto& bytes = writer_->bytes;
   bytes.clear();
   const auto block = begin_block(bytes);
-  walk_budget budget;
-  slot_ = store_->state->walk(slot_, budget, [&](std::string_view key, std::string_view value) {
+  scan_budget budget;
+  slot_ = store_->state->scan(slot_, budget, [&](std::string_view key, std::string_view value) {
     encode_record(key, value, bytes);
     ++writer_->records;
     if (bytes.size() >= limits_.snapshot_chunk_bytes) budget.end();

@@ -4,7 +4,7 @@
 #include "apps/kv/commands/numbers.hpp"
 #include "apps/kv/commands/placing.hpp"
 #include "apps/kv/walks/expiry_sweep.hpp"
-#include "apps/kv/walks/key_walk.hpp"
+#include "apps/kv/walks/key_scan.hpp"
 
 #include <algorithm>
 #include <array>
@@ -70,12 +70,12 @@ constexpr command table[] = {
     {"evalsha", -3, run::evalsha, command::write | command::counted_keys, 3, 3, 1, "2.6.0",
      "Runs a script by its SHA-1"},
     {"script", -2, nullptr, 0, 0, 0, 0, "2.6.0", "Tells which scripts are known"},
-    {"keys", 2, run::keys, command::readonly | command::walk, 0, 0, 0, "1.0.0",
+    {"keys", 2, run::keys, command::readonly | command::full_scan, 0, 0, 0, "1.0.0",
      "Finds keys by pattern"},
     {"scan", -2, run::scan, command::readonly | command::partial_scan, 0, 0, 0, "2.8.0",
      "Walks over all keys"},
     {"dbsize", 1, run::dbsize, read_fast, 0, 0, 0, "1.0.0", "Counts the keys"},
-    {"randomkey", 1, run::randomkey, command::readonly | command::walk, 0, 0, 0, "1.0.0",
+    {"randomkey", 1, run::randomkey, command::readonly | command::full_scan, 0, 0, 0, "1.0.0",
      "Picks a key"},
     {"flushdb", -1, run::flush, command::write, 0, 0, 0, "1.0.0", "Deletes all keys"},
     {"flushall", -1, run::flush, command::write, 0, 0, 0, "1.0.0", "Deletes all keys"},

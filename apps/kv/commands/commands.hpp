@@ -25,7 +25,7 @@ struct limits {
 
 struct command {
   /// `walk`: looks at all keys, as many as there are. The client's node makes it of many requests
-  /// (key_walk.hpp); in one request it is refused when there are too many.
+  /// (key_scan.hpp); in one request it is refused when there are too many.
   /// `piece`: looks at some thousand keys. The frontend ends the batch after it.
   /// `at_once`: also after MULTI, never part of a transaction.
   /// `counted_keys`: the argument before the first key says how many there are.
@@ -34,7 +34,7 @@ struct command {
     write = 2,
     fast = 4,
     denyoom = 8,
-    walk = 16,
+    full_scan = 16,
     partial_scan = 32,
     at_once = 64,
     counted_keys = 128,

@@ -41,7 +41,7 @@ bool live(const call& c, Value::Reader value) {
 
 /// Of KEYS and RANDOMKEY in one request, which clients of the Redis protocol never see: their edge
 /// makes many SCANs of them.
-constexpr std::size_t whole_walk_steps = 4 * us::walk_budget::default_steps;
+constexpr std::size_t full_scan_steps = 4 * us::scan_budget::default_steps;
 constexpr char too_many_keys[] = "ERR too many keys to look at in one request: use SCAN";
 
 struct scan_options {
@@ -86,8 +86,8 @@ std::uint64_t mix(std::uint64_t x) {
 void keys(call& c) {
   const scan_options options{.pattern = c.argument(1)};
   key_list found;
-  us::walk_budget budget{whole_walk_steps};
-  const auto next = c.records.walk(0, budget, [&](std::string_view key, Value::Reader value) {
+  us::scan_budget budget{full_scan_steps};
+  const auto next = c.records.scan(0, budget, [&](std::string_view key, Value::Reader value) {
     if (live(c, value) && options.want(key)) found.add(key);
   });
   if (next != 0) return c.error(too_many_keys);
@@ -107,9 +107,9 @@ void scan(call& c) {
   const auto from = std::max(*cursor, before) - before;
   const bool beyond = from >= us::state::slots;  // all partitions: it has come to the first
   std::uint32_t next = 0;
-  us::walk_budget budget;
+  us::scan_budget budget;
   if (!beyond && !c.records.empty())
-    next = c.records.walk(static_cast<std::uint32_t>(from), budget,
+    next = c.records.scan(static_cast<std::uint32_t>(from), budget,
                           [&](std::string_view key, Value::Reader value) {
                             if (!live(c, value)) return;
                             if (options->want(key)) found.add(key);
@@ -130,15 +130,15 @@ void randomkey(call& c) {
   if (c.records.empty()) return c.nil();
   const auto number = mix(c.chance ^ static_cast<std::uint64_t>(c.now_ms));
   key_list found;
-  us::walk_budget budget{whole_walk_steps};
+  us::scan_budget budget{full_scan_steps};
   const auto look = [&](std::string_view key, Value::Reader value) {
     if (!live(c, value)) return;
     found.add(key);
     budget.end();
   };
   const auto begin = static_cast<std::uint32_t>(number % us::state::slots);
-  auto next = c.records.walk(begin, budget, look);
-  if (next == 0 && found.size() == 0) next = c.records.walk(0, budget, look);
+  auto next = c.records.scan(begin, budget, look);
+  if (next == 0 && found.size() == 0) next = c.records.scan(0, budget, look);
   if (found.size() > 0) return c.bulk(found[static_cast<unsigned>(mix(number) % found.size())]);
   if (next != 0) return c.error(too_many_keys);
   c.nil();

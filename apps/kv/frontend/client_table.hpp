@@ -7,7 +7,7 @@
 
 #include "apps/kv/frontend/client_socket.hpp"
 #include "apps/kv/frontend/protocol/connection.hpp"
-#include "apps/kv/walks/key_walk.hpp"
+#include "apps/kv/walks/key_scan.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -37,7 +37,7 @@ struct redis_client {
   bool throttled = false;
   std::size_t accounted_input_bytes = 0;
   // scan_scheduler
-  std::unique_ptr<key_walk> scan = {};  ///< Set if the client's last command scans all keys.
+  std::unique_ptr<key_scan> scan = {};  ///< Set if the client's last command scans all keys.
   std::uint32_t scan_slot = 0;          ///< The reply slot of that command.
 
   bool detached() const { return socket.current_state() == client_socket::state::detached; }

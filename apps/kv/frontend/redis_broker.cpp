@@ -158,7 +158,7 @@ const char* redis_broker::submit_command(redis_client& client, std::uint32_t slo
                                          std::span<const std::string_view> arguments,
                                          const transaction* executed) {
   if (io_.draining()) return draining_error;
-  if (executed == nullptr && (client.protocol.current_command().flags & command::walk) != 0) {
+  if (executed == nullptr && (client.protocol.current_command().flags & command::full_scan) != 0) {
     scans_.create(client, slot, arguments);
     return nullptr;
   }

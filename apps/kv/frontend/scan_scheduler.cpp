@@ -35,8 +35,8 @@ scan_scheduler::scan_scheduler(broker_context& context, client_table& clients,
 void scan_scheduler::create(redis_client& client, std::uint32_t slot,
                             std::span<const std::string_view> arguments) {
   const auto random = context_.local_node()->ports.random->next();
-  client.scan = std::make_unique<key_walk>(
-      arguments, key_walk::options{partitions_, random, reply_bytes_max_});
+  client.scan = std::make_unique<key_scan>(
+      arguments, key_scan::options{partitions_, random, reply_bytes_max_});
   client.scan_slot = slot;
 }
 

@@ -12,7 +12,7 @@ namespace {
 
 // Each record that is removed is a change that every replica applies.
 constexpr std::size_t removed_max = 256;
-constexpr std::size_t idle_steps = us::walk_budget::default_steps / 16;
+constexpr std::size_t idle_steps = us::scan_budget::default_steps / 16;
 constexpr std::size_t much = 10;  // one in so many has expired
 
 }  // namespace
@@ -20,10 +20,10 @@ constexpr std::size_t much = 10;  // one in so many has expired
 bool expiry_sweep::run(us::records<Value>& records) {
   if (records.empty()) return false;
   const auto now = records.now_ms();
-  us::walk_budget budget{idle_ ? idle_steps : us::walk_budget::default_steps};
+  us::scan_budget budget{idle_ ? idle_steps : us::scan_budget::default_steps};
   std::vector<std::string> expired;
   std::size_t met = 0;
-  at_ = records.walk(at_, budget, [&](std::string_view key, Value::Reader value) {
+  at_ = records.scan(at_, budget, [&](std::string_view key, Value::Reader value) {
     ++met;
     const auto expires_at = value.getExpiresAtMillis();
     if (expires_at == never) return;

@@ -1,6 +1,6 @@
 // KEYS and RANDOMKEY as an edge makes them of SCANs: what they list, and how little each SCAN does.
 #include "apps/kv/commands/placing.hpp"
-#include "apps/kv/walks/key_walk.hpp"
+#include "apps/kv/walks/key_scan.hpp"
 #include "tests/kv/in_process_kv.hpp"
 #include "tests/kv/keys_in.hpp"
 
@@ -13,7 +13,7 @@
 namespace kv::test {
 namespace {
 
-constexpr std::uint64_t shown_max = us::walk_budget::default_steps + 1000;  // and the rest of a slot
+constexpr std::uint64_t shown_max = us::scan_budget::default_steps + 1000;  // and the rest of a slot
 
 class KeyWalk : public testing::TestWithParam<std::uint32_t> {
  protected:
@@ -36,7 +36,7 @@ class KeyWalk : public testing::TestWithParam<std::uint32_t> {
   /// The whole reply; `during` runs before each SCAN.
   std::string walk(const std::vector<std::string_view>& command, std::uint64_t chance = 0,
                    const std::function<void()>& during = {}, std::size_t bytes_max = 1u << 30) {
-    key_walk tested{command, {partitions(), chance, bytes_max}};
+    key_scan tested{command, {partitions(), chance, bytes_max}};
     scans = 0;
     while (!tested.over()) {
       std::deque<std::vector<std::string>> sent;
@@ -118,7 +118,7 @@ TEST_P(KeyWalk, EndsWithAnErrorWhenTheReplyIsTooLong) {
 
 TEST(KeyWalkOf, OneScanWithoutAnAnswerHasThatErrorAsItsReply) {
   const std::vector<std::string_view> keys{"KEYS", "*"};
-  key_walk tested{keys, {.partitions = 3}};
+  key_scan tested{keys, {.partitions = 3}};
   while (tested.next()) {
   }
   tested.fail("TRYAGAIN no leader");

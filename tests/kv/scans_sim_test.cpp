@@ -2,7 +2,7 @@
 // pieces.
 #include "actors/simulation/gtest.hpp"
 #include "apps/kv/commands/call.hpp"
-#include "apps/kv/walks/key_walk.hpp"
+#include "apps/kv/walks/key_scan.hpp"
 #include "tests/kv/keys_in.hpp"
 
 #include <string>
@@ -59,7 +59,7 @@ class lister {
 
  private:
   bool step() {
-    if (!walk_) walk_.emplace(keys_, key_walk::options{});
+    if (!walk_) walk_.emplace(keys_, key_scan::options{});
     std::erase_if(open_, [&](const reply& each) {
       if (!each.ended()) return false;
       each.done() ? walk_->take(each.reply()) : walk_->fail("ERR " + each.text());
@@ -87,7 +87,7 @@ class lister {
 
   us::simulated_cluster& cluster_;
   const std::vector<std::string_view> keys_{"KEYS", "lasting*"};
-  std::optional<key_walk> walk_;
+  std::optional<key_scan> walk_;
   std::vector<reply> open_;
   std::string at_ = "a";
   int lists_ = 0;

@@ -1,4 +1,4 @@
-#include "tests/fuzz/frame_walk.hpp"
+#include "tests/fuzz/frame_traversal.hpp"
 
 #include <capnp/dynamic.h>
 #include <capnp/schema.h>

@@ -1,4 +1,4 @@
-#include "apps/kv/walks/key_walk.hpp"
+#include "apps/kv/walks/key_scan.hpp"
 
 #include "apps/kv/commands/call.hpp"
 #include "apps/kv/commands/numbers.hpp"
@@ -20,30 +20,30 @@ constexpr char unreadable[] = "ERR the keys that were found cannot be read";
 
 class series final : public us::request_series {
  public:
-  series(std::span<const std::string_view> arguments, key_walk::options how)
-      : walk_(arguments, how) {}
+  series(std::span<const std::string_view> arguments, key_scan::options how)
+      : scan_(arguments, how) {}
 
   bool next(capnp::AnyPointer::Builder request) override {
-    const auto scan = walk_.next();
+    const auto scan = scan_.next();
     if (!scan) return false;
     auto into = request.initAs<Command>().initArguments(static_cast<unsigned>(scan->size()));
     for (unsigned at = 0; at < scan->size(); ++at) into.set(at, as_data((*scan)[at]));
     return true;
   }
-  void take(capnp::AnyPointer::Reader reply) override { walk_.take(reply.getAs<Reply>()); }
+  void take(capnp::AnyPointer::Reader reply) override { scan_.take(reply.getAs<Reply>()); }
   std::string reply() override {
     capnp::MallocMessageBuilder whole;
-    walk_.write(whole.initRoot<Reply>());
+    scan_.write(whole.initRoot<Reply>());
     return us::to_bytes(whole);
   }
 
  private:
-  key_walk walk_;
+  key_scan scan_;
 };
 
 }  // namespace
 
-key_walk::key_walk(std::span<const std::string_view> arguments, options how)
+key_scan::key_scan(std::span<const std::string_view> arguments, options how)
     : how_(how), random_(same_word(arguments[0], "RANDOMKEY")) {
   if (random_) {
     begun_at_ = how_.chance % (std::uint64_t{how_.partitions} * us::state::slots);
@@ -55,7 +55,7 @@ key_walk::key_walk(std::span<const std::string_view> arguments, options how)
     wanted_.push_back(std::uint64_t{partitions_begun_++} * us::state::slots);
 }
 
-std::optional<std::span<const std::string_view>> key_walk::next() {
+std::optional<std::span<const std::string_view>> key_scan::next() {
   if (wanted_.empty()) return std::nullopt;
   cursor_ = std::to_string(wanted_.front());
   wanted_.pop_front();
@@ -65,12 +65,12 @@ std::optional<std::span<const std::string_view>> key_walk::next() {
   return scan_;
 }
 
-void key_walk::take(Reply::Reader reply) {
+void key_scan::take(Reply::Reader reply) {
   if (!ended_) read(reply);
   --under_way_;
 }
 
-void key_walk::read(Reply::Reader reply) {
+void key_scan::read(Reply::Reader reply) {
   const auto fields = reply.isArray() ? reply.getArray() : capnp::List<Reply>::Reader{};
   const auto cursor =
       fields.size() == 2 ? parse_cursor(as_text(fields[0].getBulk())) : std::nullopt;
@@ -83,13 +83,13 @@ void key_walk::read(Reply::Reader reply) {
   random_ ? go_on_randomly(*cursor) : go_on(*cursor);
 }
 
-void key_walk::fail(std::string error) {
+void key_scan::fail(std::string error) {
   --under_way_;
   if (!ended_) error_ = std::move(error);
   end();
 }
 
-void key_walk::take_keys(capnp::List<Reply>::Reader keys) {
+void key_scan::take_keys(capnp::List<Reply>::Reader keys) {
   if (keys.size() == 0) return;
   if (chunks_.empty() || chunks_.back().size() >= chunk_bytes) chunks_.emplace_back();
   auto& chunk = chunks_.back();
@@ -109,7 +109,7 @@ void key_walk::take_keys(capnp::List<Reply>::Reader keys) {
 }
 
 /// A cursor at a partition's end is the next one's beginning, which is walked through by itself.
-void key_walk::go_on(std::uint64_t cursor) {
+void key_scan::go_on(std::uint64_t cursor) {
   if (cursor % us::state::slots != 0)
     wanted_.push_back(cursor);
   else if (partitions_begun_ < how_.partitions)
@@ -117,7 +117,7 @@ void key_walk::go_on(std::uint64_t cursor) {
 }
 
 /// Once around, from where it began.
-void key_walk::go_on_randomly(std::uint64_t cursor) {
+void key_scan::go_on_randomly(std::uint64_t cursor) {
   const bool at_end = cursor == 0;
   const bool around = wrapped_ && (at_end || cursor >= begun_at_);
   if (around || (at_end && begun_at_ == 0)) return end();
@@ -125,13 +125,13 @@ void key_walk::go_on_randomly(std::uint64_t cursor) {
   wanted_.push_back(cursor);
 }
 
-void key_walk::end() {
+void key_scan::end() {
   ended_ = true;
   wanted_.clear();
   if (!error_.empty()) chunks_.clear();
 }
 
-bool key_walk::write_chunk(resp_writer& to) {
+bool key_scan::write_chunk(resp_writer& to) {
   if (!error_.empty()) {
     to.error(error_);
     return false;
@@ -147,7 +147,7 @@ bool key_walk::write_chunk(resp_writer& to) {
   return !chunks_.empty();
 }
 
-void key_walk::write(Reply::Builder to) const {
+void key_scan::write(Reply::Builder to) const {
   if (!error_.empty()) return to.setError(error_);
   if (random_ && chunks_.empty()) return to.setNil();
   if (bytes_ + keys_ * 24 > limits::reply_bytes) return to.setError(text::reply_too_long);
@@ -169,10 +169,10 @@ std::unique_ptr<us::request_series> key_series(Command::Reader command, std::uin
   std::vector<std::string_view> arguments;
   for (auto argument : command.getArguments()) arguments.push_back(as_text(argument));
   const auto* what = arguments.empty() ? nullptr : find_command(arguments[0]);
-  if (what == nullptr || (what->flags & command::walk) == 0 || !what->takes(arguments.size()))
+  if (what == nullptr || (what->flags & command::full_scan) == 0 || !what->takes(arguments.size()))
     return nullptr;
   return std::make_unique<series>(arguments,
-                                  key_walk::options{partitions, chance, limits::reply_bytes});
+                                  key_scan::options{partitions, chance, limits::reply_bytes});
 }
 
 }  // namespace kv

@@ -23,7 +23,7 @@
 
 namespace kv {
 
-class key_walk {
+class key_scan {
  public:
   struct options {
     std::uint32_t partitions = 1;
@@ -32,7 +32,7 @@ class key_walk {
   };
 
   /// `arguments`: of a command with the flag `walk`, as many as it takes.
-  key_walk(std::span<const std::string_view> arguments, options how);
+  key_scan(std::span<const std::string_view> arguments, options how);
 
   /// The SCAN to be sent next, valid until the next call; nullopt: none before an answer comes.
   std::optional<std::span<const std::string_view>> next();

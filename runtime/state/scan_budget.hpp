@@ -13,11 +13,11 @@
 
 namespace us {
 
-class walk_budget {
+class scan_budget {
  public:
   static constexpr std::size_t default_steps = 4096;  ///< what others may have to wait for
 
-  explicit walk_budget(std::size_t steps = default_steps) : left_(steps) {}
+  explicit scan_budget(std::size_t steps = default_steps) : left_(steps) {}
 
   void spend(std::size_t steps) { left_ -= std::min(left_, steps); }
   /// The walk ends after its present slot. The function that is shown the records may call this.

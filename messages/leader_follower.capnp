@@ -36,7 +36,7 @@ struct AppendRequest {
   commit @2 :UInt64;
   round @3 :UInt64;          # echoed: confirms leadership to reads that began before it was sent
   entries @4 :List(Data);    # each a LogEntry as a Cap'n Proto stream message, as in the log
-  quiet @5 :Bool;            # nothing is under way: agree, and there are no beats until something is
+  quiesce @5 :Bool;            # nothing is under way: agree, and there are no beats until something is
   witness @6 :Bool;          # the receiver is one: the entries are without what they write
   had @7 :List(DiskHad);     # in beats: who lacks it has lost what it acknowledged
   timeMillis @8 :Int64;      # the group's time
@@ -53,7 +53,7 @@ struct AppendReply {
   asks @7 :Bool;             # recovering: wants to be admitted once it has caught up
   keepsVotes @8 :Bool;       # recovering: only the newest of its entries may be lost
   promiseMicros @9 :UInt32;  # by its clock, from when the request of `round` came: it votes for nobody else
-  quiet @10 :Bool;           # it agrees, and relies on its node's heartbeat monitor
+  quiescent @10 :Bool;           # it agrees, and relies on its node's heartbeat monitor
   run @11 :UInt64;           # another number each time that the replica is opened
   keepsNewestVote @12 :Bool; # though its directory has a new number: it set its log aside, and not its vote
 }

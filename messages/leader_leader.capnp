@@ -25,7 +25,7 @@ struct ReplicaHas {          # at every beat while something is new, and at once
   origin @16 :UInt64;        # of the entries that are made here now; 0: none were yet
   table @17 :UInt64;         # leaderless: as in OwnerState; leader-leader: 0
   stays @18 :Bool;           # leaderless: the sender takes back none of its own entries any more
-  rests @19 :Bool;           # nothing is new anywhere: its next beats come late
+  quiescent @19 :Bool;           # nothing is new anywhere: its next beats come late
   noReserve @20 :Bool;       # leaderless: its disk has no space even for what frees some
   # Leases (actors/multi_writer/leases.hpp), leaderless only:
   number @21 :UInt64;        # of this message, in the run: what an older one says of leases is over

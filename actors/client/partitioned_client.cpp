@@ -45,10 +45,10 @@ std::string seen_by_both(std::string_view first, std::string_view second) {
   constexpr std::size_t mark = 2;
   if (second.size() <= mark || first == second) return std::string{first};
   if (first.substr(0, mark) != second.substr(0, mark)) return std::string{second};
-  auto rest = first.substr(mark);
+  auto first_vector = first.substr(mark);
   auto more = second.substr(mark);
-  if (versions::vector::continues(rest, more)) return std::string{second};
-  auto all = versions::vector::decode(rest);
+  if (versions::vector::continues(first_vector, more)) return std::string{second};
+  auto all = versions::vector::decode(first_vector);
   const auto other = versions::vector::decode(more);
   if (!all || !other) return std::string{second};
   all->merge(*other);

@@ -114,14 +114,14 @@ class runner {
   /// The first run of a combination measures its costs; then come plans and seeds.
   void make(std::size_t number) {
     const auto way = number % ways_.size();
-    const auto rest = number / ways_.size();
-    if (rest == 0) {
+    const auto run_index = number / ways_.size();
+    if (run_index == 0) {
       const auto cost = what_.real ? real_costs(what_, ways_[way], what_.seed)
                                    : simulate_costs(what_, ways_[way], what_.seed);
       return note([&](row& of) { of.all.cost.widen(cost); }, way);
     }
-    const auto plan = (rest - 1) % what_.faults.size();
-    const auto seed = (rest - 1) / what_.faults.size();
+    const auto plan = (run_index - 1) % what_.faults.size();
+    const auto seed = (run_index - 1) / what_.faults.size();
     auto seen = run_one(way, plan, what_.seed + seed);
     const auto counted = count(seen, what_.bound);
     for (auto& each : seen.requests) each.seen = {};  // large, and not needed any more

@@ -27,14 +27,14 @@ class pattern {
       ranges_.push_back(std::move(found));
       from = at + end;
     }
-    rest_ = text.substr(from);
+    suffix_ = text.substr(from);
   }
 
   std::string fill(random_source& chance) const {
     std::string text;
     for (const auto& each : ranges_)
       text += each.before + std::to_string(chance.between(each.least, each.most));
-    return text + rest_;
+    return text + suffix_;
   }
 
  private:
@@ -55,7 +55,7 @@ class pattern {
   }
 
   std::vector<range> ranges_;
-  std::string rest_;
+  std::string suffix_;
 };
 
 std::string names_of(const service& of) {

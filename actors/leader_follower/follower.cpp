@@ -61,14 +61,14 @@ void promise(follower_actor* self) {
 }
 
 /// It has all that the leader has, committed and durable, and the leader's node is heard.
-bool may_rest(follower_actor* self, const appending::content& content, log_index verified) {
+bool can_quiesce(follower_actor* self, const appending::content& content, log_index verified) {
   const auto& store = self->store();
   const auto last = store.log->last_index();
   const bool committed = content.commit == last && store.commit == last && store.applied == last &&
                          store.log->durable_index() == last;
-  return content.quiet && content.entries.empty() && verified == last &&
-         (committed || mutant(bug::rests_uncommitted)) && store.standing.counts() &&
-         listening::may_rest(self);
+  return content.quiesce && content.entries.empty() && verified == last &&
+         (committed || mutant(bug::quiesces_with_uncommitted)) && store.standing.counts() &&
+         listening::can_quiesce(self);
 }
 
 /// Writes the vote of the log that was set aside into the new log. A replica that forgets its vote
@@ -135,7 +135,7 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   store.commit_up_to(std::min(content->commit, known));
   self->look_after_state();
   reading::look(self, s.reads);
-  if (may_rest(self, *content, verified)) s.rests = true;
+  if (can_quiesce(self, *content, verified)) s.quiescent = true;
   if (mutant(bug::acknowledged_before_durable))
     return appending::reply(self, from.node, s.verified, content->round);
   // New entries are acknowledged when they are durable; a beat at once with what is.

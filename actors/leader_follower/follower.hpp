@@ -27,7 +27,7 @@ struct follower_state {
   time_point heard;          ///< the leader, or the start of this role
   time_point deadline;       ///< stands when it passes in silence
   bool timer_waits = false;  ///< for the deadline
-  bool rests = false;        ///< it has agreed to hear no beats, see quiet.hpp
+  bool quiescent = false;        ///< it has agreed to hear no beats, see quiescence.hpp
   std::set<node_id> alive;   ///< nodes, by the heartbeat monitor
   /// What the leader's last append request let us verify, acknowledged as it becomes durable.
   log_index verified;

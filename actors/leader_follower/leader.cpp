@@ -7,7 +7,7 @@
 #include "actors/leader_follower/membership/members.hpp"
 #include "actors/leader_follower/replication/committing.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
-#include "actors/leader_follower/replication/quiet.hpp"
+#include "actors/leader_follower/replication/quiescence.hpp"
 #include "actors/leader_follower/replication/replication.hpp"
 #include "actors/leader_follower/requests/reading.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
@@ -125,7 +125,7 @@ void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
       return self->retire(role::follower, self->name_of(from.node) + " has a newer epoch");
     case replication::reply_effect::advanced: break;
   }
-  quieting::on_append_reply(self, from.node, reply.getQuiet(), reply.getRound());
+  quiescence::on_append_reply(self, from.node, reply.getQuiescent(), reply.getRound());
   committing::advance(self);
   replication::pump(self);
   go_on_with_change(self);
@@ -166,7 +166,7 @@ void schedule_heartbeat(leader_actor* self) {
     go_on_with_change(self);
     if (in_sync::review(self)) committing::release_replies(self);
     marking::look_after(self);
-    if (quieting::rests(self)) return;
+    if (quiescence::try_quiesce(self)) return;
     replication::broadcast_heartbeat(self, true);
     replication::pump(self);
     schedule_heartbeat(self);
@@ -181,7 +181,7 @@ std::optional<periodic_task_result> run_periodic_task(leader_actor* self, const 
   auto& batch = *self->state.batch;
   auto ended = batch.run_periodic_task(work, self->log().last_index().next(), limits);
   if (!batch.empty()) {
-    quieting::wake(self);
+    quiescence::wake(self);
     committing::schedule_flush(self);
   }
   return ended;
@@ -283,15 +283,15 @@ caf::behavior leader(leader_actor* self) {
   committing::propose(self, first_entry(self));
   in_sync::publish(self);
   start_heartbeats(self);
-  quieting::watch(self);
+  quiescence::watch(self);
   keep_up(*self, self->group().service, self->group().name,
           [self](const service::periodic_task& work) { return run_periodic_task(self, work); });
   return self->serve_role(
-      quieting::waking(self, handlers(self)),
-      {.on_member = [self](const member_changed& change) { quieting::hear_of(self, change); },
+      quiescence::waking(self, handlers(self)),
+      {.on_member = [self](const member_changed& change) { quiescence::hear_of(self, change); },
        .on_wind_down =
            [self] {
-             quieting::wake(self);
+             quiescence::wake(self);
              handing::to_anyone(self);
            },
        .on_status = [self](auto status) { replication::fill_status(self, status); }});

@@ -27,7 +27,7 @@
 #include "actors/leader_follower/membership/members.hpp"
 #include "actors/leader_follower/replication/committing.hpp"
 #include "actors/leader_follower/replication/progress.hpp"
-#include "actors/leader_follower/replication/quiet.hpp"
+#include "actors/leader_follower/replication/quiescence.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
 
@@ -60,7 +60,7 @@ struct leader_state {
   std::optional<hand_over> handing_over;
   disk_watch disk;
   us::balance balance{};
-  quietness quiet;
+  quiescence_state quiescence;
 };
 
 caf::behavior leader(leader_actor* self);

@@ -58,7 +58,7 @@ void holding::look() {
   }
   waiting_.insert(waiting_.begin(), std::make_move_iterator(left.begin()),
                   std::make_move_iterator(left.end()));
-  if (!waiting_.empty()) others_.rouse();  // they end in time
+  if (!waiting_.empty()) others_.unquiesce();  // they end in time
 }
 
 }  // namespace us::leader_leader

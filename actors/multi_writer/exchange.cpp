@@ -66,12 +66,12 @@ bool exchange::lately(time_point when) const {
 bool exchange::hears(const peer& from) const {
   if (from.run == 0 || from.heard == time_point{}) return false;
   return lately(from.heard) ||
-         (from.rests && lately(from.heard + rest()) && (resting_ || lately(woke_)));
+         (from.quiescent && lately(from.heard + quiescent_interval()) && (quiescent_ || lately(woke_)));
 }
 
 // -- resting
 
-duration exchange::rest() const {
+duration exchange::quiescent_interval() const {
   return std::max(duration{1s}, duration{self_.node().timing.heartbeat_silence_max} / 3);
 }
 
@@ -87,8 +87,8 @@ bool exchange::calm() const {
   });
 }
 
-bool exchange::rests() const {
-  return resting_ && calm() &&
+bool exchange::is_quiescent() const {
+  return quiescent_ && calm() &&
          std::ranges::none_of(peers_, [this](const peer& each) { return has_news_for(each); });
 }
 
@@ -96,7 +96,7 @@ bool exchange::rests() const {
 
 void exchange::tick() {
   say();
-  if (const bool now = calm(); std::exchange(resting_, now) != now) {
+  if (const bool now = calm(); std::exchange(quiescent_, now) != now) {
     changed_ = heartbeat_;
     woke_ = self_.now();
   }
@@ -144,8 +144,8 @@ void exchange::hear(message::ReplicaHas::Reader has, const sender& from) {
   peer->begun = has.getBegun();
   peer->full = has.getFull();
   peer->no_reserve = has.getNoReserve();
-  peer->rests = has.getRests();
-  const bool waits_for_less = resting_ && !peer->rests;
+  peer->quiescent = has.getQuiescent();
+  const bool waits_for_less = quiescent_ && !peer->quiescent;
   peer->asks = peer->asks || has.getAsks() || waits_for_less;
   peer->origin = {has.getOrigin()};
   if (!has.getOffers())
@@ -201,7 +201,7 @@ void exchange::learn(peer& of, const versions::vector& more) {
   for (const auto& last : more.dots())
     if (!of.has.covers(last)) of.supplied[last.origin] = self_.now();
   of.has.merge(more);
-  of.has.rest_on(store_.records().applied().base());
+  of.has.rebase(store_.records().applied().base());
   const auto own = store_.origin();
   if (own.none() || of.has[own] <= store_.records().applied()[own]) return;
   self_.node().ports.log->write(

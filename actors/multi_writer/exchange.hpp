@@ -45,10 +45,10 @@ class exchange {
   // -- what the seat passes on
   void tick();
   /// Nothing is new, and all others know that the next beat comes after rest().
-  bool rests() const;
-  duration rest() const;
+  bool is_quiescent() const;
+  duration quiescent_interval() const;
   /// Somebody wants something: no rest for a while.
-  void rouse() { moved_ = heartbeat_; }
+  void unquiesce() { moved_ = heartbeat_; }
   void hear(message::ReplicaHas::Reader has, const sender& from);
   /// `f`: EntryBundles.
   void take(const frame& f, const sender& from);
@@ -190,7 +190,7 @@ class exchange {
     bool may_have_cut = false;  ///< the end of its log, when it was opened anew
     bool full = false;
     bool no_reserve = false;  ///< not even for what frees some
-    bool rests = false;
+    bool quiescent = false;
     bool asks = false;           ///< to be told that its newest has come
     bool doubted = false;        ///< it may be dead
     time_point expected{};       ///< it has said elsewhere that it takes requests
@@ -296,7 +296,7 @@ class exchange {
   std::uint64_t heartbeat_ = 0;
   std::uint64_t changed_ = 0;  ///< the first beat that told what is told now
   std::uint64_t moved_ = 0;    ///< the last beat at which something was new here
-  bool resting_ = false;       ///< as the others are told
+  bool quiescent_ = false;       ///< as the others are told
   time_point woke_{};          ///< when it rested last
   std::uint64_t question_ = 0;
   std::uint64_t number_ = 0;  ///< of the newest message

@@ -258,7 +258,7 @@ void exchange::tell(peer& to) {
         has.setTable(group_.table);
         has.setStays(gives_);
         has.setNoReserve(!store_.has_room(reserve_bytes));
-        has.setRests(resting_);
+        has.setQuiescent(quiescent_);
         has.setNumber(++number_);
         has.setWantsLease(leases_.wanted(question_));
         has.setLeaseMicros(static_cast<std::uint32_t>(lease / 1us));

@@ -55,9 +55,9 @@ class log_contents {
   void skip_to(const versions::vector& applied);
 
   /// See versions::vector.
-  void rest_on(const versions::landmark_ptr& base) {
-    held_.rest_on(base);
-    missing_.rest_on(base);
+  void rebase(const versions::landmark_ptr& base) {
+    held_.rebase(base);
+    missing_.rebase(base);
   }
 
   log_index first() const { return first_; }

@@ -169,8 +169,8 @@ void replica_base::tick() {
   begin_if_possible();
   complain();
   may_end();
-  rests_ = phase_ == phase::leading && exchange_->rests();
-  after(rests_ ? exchange_->rest() : duration{node().timing.leader_heartbeat}, [this, number] {
+  quiescent_ = phase_ == phase::leading && exchange_->is_quiescent();
+  after(quiescent_ ? exchange_->quiescent_interval() : duration{node().timing.leader_heartbeat}, [this, number] {
     if (number == tick_count_) tick();
   });
 }
@@ -178,9 +178,9 @@ void replica_base::tick() {
 /// The next beat comes at once if it would come late, and something is new. `asked`: by a client:
 /// there is no rest soon.
 void replica_base::wake(bool asked) {
-  if (asked && exchange_) exchange_->rouse();
-  if (!rests_ || (phase_ == phase::leading && exchange_->rests())) return;
-  rests_ = false;
+  if (asked && exchange_) exchange_->unquiesce();
+  if (!quiescent_ || (phase_ == phase::leading && exchange_->is_quiescent())) return;
+  quiescent_ = false;
   tick();
 }
 

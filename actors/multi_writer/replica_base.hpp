@@ -155,7 +155,7 @@ class replica_base : public node_actor, private inspected {
   leader_watchers watchers_{*this};
   time_point measured_{};
   std::uint64_t tick_count_ = 0;
-  bool rests_ = false;  ///< its beats come late
+  bool quiescent_ = false;  ///< its beats come late
   std::string waits_;   ///< why_waiting(), as people were told
   bool flush_scheduled_ = false;
   bool keeps_up_ = false;  ///< upkeep has begun

@@ -110,7 +110,7 @@ void store::wrote(log_index durable) {
       taken_at_.erase(all);
     }
   }
-  on_disk_.rest_on(records_.applied().base());
+  on_disk_.rebase(records_.applied().base());
   forget_copied();
   calls_.durable();
 }
@@ -247,7 +247,7 @@ store::taken store::take(entry_bytes bundle, std::vector<versions::conflict>& co
         if (*applied == versions::verdict::early) ended.early = id;
         if (*applied == versions::verdict::applied) {
           // The disk works while the other entries are applied.
-          if (all.size() > 1 && records_.will_apply_rest(all))
+          if (all.size() > 1 && records_.can_apply_rest(all))
             append(bundle, {id.origin, id.number, all.back().id.number});
           took(next, place);
           range = {id.origin, range.none() ? id.number : range.first, id.number};

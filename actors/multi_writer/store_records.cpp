@@ -196,7 +196,7 @@ void store::forget_copied() {
   const auto needed = kept_from_.none() ? copied_before_ : std::min(copied_before_, kept_from_);
   log_->compact(needed.previous(), log_->full() ? log_retention{0, {}} : limits_.retain);
   contents_.forget_before(log_->first_index());
-  contents_.rest_on(records_.applied().base());
+  contents_.rebase(records_.applied().base());
 }
 
 // -- given and taken

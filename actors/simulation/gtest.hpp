@@ -43,7 +43,7 @@ inline scenario_outcome judge_expectations(
   scenario_outcome thrown;
   {
     using reporter = testing::ScopedFakeTestPartResultReporter;
-    reporter quiet{reporter::INTERCEPT_ONLY_CURRENT_THREAD, &results};
+    reporter interceptor{reporter::INTERCEPT_ONLY_CURRENT_THREAD, &results};
     thrown = judge(scenario, how);
   }
   std::string text = thrown.value_or("");

@@ -57,11 +57,11 @@ std::vector<std::vector<std::size_t>> rotations(const std::vector<std::uint16_t>
   claims balancer{weights};
   for (auto& order : orders) {
     order.push_back(balancer.next());
-    auto rest = balancer;
-    rest.take(order.front());
+    auto remaining = balancer;
+    remaining.take(order.front());
     while (order.size() < answers) {
-      order.push_back(rest.next());
-      rest.take(order.back());
+      order.push_back(remaining.next());
+      remaining.take(order.back());
     }
   }
   return orders;

@@ -77,7 +77,7 @@ class memory_state final : public state {
     for (const auto hash : hashes) tables_.fetch(slot_of_hash(hash));
     for (const auto hash : hashes) fetch_cells(hash);
     for (const auto hash : hashes) fetch_head(hash);
-    for (const auto hash : hashes) fetch_rest(hash);
+    for (const auto hash : hashes) prefetch_body(hash);
   }
   entry_id applied() const override { return applied_; }
   std::uint64_t size() const override { return size_; }
@@ -110,7 +110,7 @@ class memory_state final : public state {
       if (i < count) tables_.fetch(slot_of_hash(hashes[i]));
       if (const auto at = i - stride; at < count) fetch_cells(hashes[at]);
       if (const auto at = i - 2 * stride; at < count) fetch_head(hashes[at]);
-      if (const auto at = i - 3 * stride; at < count) fetch_rest(hashes[at]);
+      if (const auto at = i - 3 * stride; at < count) prefetch_body(hashes[at]);
       if (const auto at = i - 4 * stride; at < count) then(at);
     }
   }
@@ -120,8 +120,8 @@ class memory_state final : public state {
   void fetch_head(std::uint64_t hash) const {
     if (const auto* table = tables_.find(slot_of_hash(hash))) table->fetch_head(hash);
   }
-  void fetch_rest(std::uint64_t hash) const {
-    if (const auto* table = tables_.find(slot_of_hash(hash))) table->fetch_rest(hash);
+  void prefetch_body(std::uint64_t hash) const {
+    if (const auto* table = tables_.find(slot_of_hash(hash))) table->prefetch_body(hash);
   }
   void make(const state_change& change, std::uint64_t hash) {
     switch (change.kind) {

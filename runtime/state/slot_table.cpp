@@ -110,7 +110,7 @@ void slot_table::fetch_head(std::uint64_t hash) const {
   if (const auto* block = likely(hash)) fetch(block);
 }
 
-void slot_table::fetch_rest(std::uint64_t hash) const {
+void slot_table::prefetch_body(std::uint64_t hash) const {
   constexpr std::size_t line = 64;
   constexpr std::size_t lines_max = 8;
   const auto* block = likely(hash);

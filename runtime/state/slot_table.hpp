@@ -40,7 +40,7 @@ class slot_table {
   /// The next thing that a lookup of this hash will read, once what is before it has come.
   void fetch_cells(std::uint64_t hash) const;
   void fetch_head(std::uint64_t hash) const;
-  void fetch_rest(std::uint64_t hash) const;
+  void prefetch_body(std::uint64_t hash) const;
   /// And of a walk.
   void fetch_cells() const { fetch(cells_.get()); }
   void fetch_blocks() const;

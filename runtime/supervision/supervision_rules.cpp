@@ -22,8 +22,8 @@ duration backoff(const restart_policy& policy, std::size_t attempt, std::uint64_
   for (std::size_t i = 1; i < attempt && full < policy.backoff_max; ++i)
     full = full > policy.backoff_max / 2 ? policy.backoff_max : full * 2;
   const auto half = full / 2;
-  const auto rest = static_cast<std::uint64_t>((full - half).count());
-  return half + duration{static_cast<duration::rep>(chance % (rest + 1))};
+  const auto jitter_max = static_cast<std::uint64_t>((full - half).count());
+  return half + duration{static_cast<duration::rep>(chance % (jitter_max + 1))};
 }
 
 bool restart_window::allows(time_point now) {

@@ -110,7 +110,7 @@ std::string plain_value(const merge_plan& plan, capnp::DynamicStruct::Reader bef
     for (const auto& each : plan.plain)
       if (only(plan, each, before) != only(plan, each, after)) ages->listed[number_of(each)] = {};
   std::string value;
-  put_fixed(ages->rest.value, value);
+  put_fixed(ages->fallback.value, value);
   put_number(ages->listed.size(), value);
   for (const auto& [number, age] : ages->listed) {
     put_number(number, value);

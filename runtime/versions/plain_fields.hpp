@@ -39,12 +39,12 @@ class canonical_message {
 /// When the value of each field was last changed. Fields that this program's schema does not know
 /// keep theirs.
 struct field_ages {
-  stamp rest;                             ///< of all that are not listed
+  stamp fallback;                             ///< of all that are not listed
   std::map<std::uint64_t, stamp> listed;  ///< by the field's number
 
   stamp of(std::uint64_t number) const {
     const auto at = listed.find(number);
-    return at == listed.end() ? rest : at->second;
+    return at == listed.end() ? fallback : at->second;
   }
 };
 

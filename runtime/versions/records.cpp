@@ -127,7 +127,7 @@ result<verdict> records::apply_changes(const entry& next, bool saw_all,
 
 /// Within a batch, the entries of one origin share their node and landmark, and the last entry has
 /// the largest `seen`. Checking the last entry is therefore enough.
-bool records::will_apply_rest(std::span<const entry> bundle) const {
+bool records::can_apply_rest(std::span<const entry> bundle) const {
   const auto merges = [](const change& c) { return c.kind == change_kind::merge; };
   auto id = bundle.front().id;
   if (!settled()) return false;
@@ -202,7 +202,7 @@ void records::add_landmark(const entry& e) {
   auto all = e.seen;
   all.cover(e.id);
   landmarks_.add(std::make_shared<landmark>(landmark{e.id, all.dots()}));
-  applied_.rest_on(landmarks_.best());
+  applied_.rebase(landmarks_.best());
 }
 
 void records::have_all(const vector& everywhere) {
@@ -552,7 +552,7 @@ void records::advance(const decoded_chunk& merged) {
     before = each;
   }
   applied_.merge(common);
-  applied_.rest_on(landmarks_.best());
+  applied_.rebase(landmarks_.best());
   settle();
 }
 

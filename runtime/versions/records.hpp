@@ -104,7 +104,7 @@ class records {
   result<verdict> apply_own(const entry& next) { return apply_changes(next, true, nullptr); }
   /// Returns true if apply() will accept all remaining entries of `bundle`, given that the first
   /// entry is applied. May return false when the check would be expensive.
-  bool will_apply_rest(std::span<const entry> bundle) const;
+  bool can_apply_rest(std::span<const entry> bundle) const;
   /// Sets the stable vector, which every replica has applied. Discards the metadata that only
   /// lagging replicas needed.
   void have_all(const vector& everywhere);

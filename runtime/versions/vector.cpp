@@ -68,7 +68,7 @@ vector vector::beyond(const vector& other) const {
   return more;
 }
 
-void vector::rest_on(const landmark_ptr& base) {
+void vector::rebase(const landmark_ptr& base) {
   if (base == nullptr || base == base_) return;
   if (!std::ranges::all_of(base->last, [this](const dot& each) { return covers(each); })) return;
   last_ = dots();

@@ -83,7 +83,7 @@ class vector {
   /// How many origins it holds beyond its base.
   std::size_t loose() const { return last_.size(); }
   /// Says the same by what is beyond that. No effect unless this covers all of it.
-  void rest_on(const landmark_ptr& base);
+  void rebase(const landmark_ptr& base);
 
   bool empty() const { return last_.empty() && base_ == nullptr; }
   /// The last entry of each origin, by origin.

@@ -15,8 +15,8 @@ TEST(LineSplitter, GivesWholeLinesOnly) {
   EXPECT_EQ(lines.next(), "two");
   EXPECT_EQ(lines.next(), "");
   EXPECT_EQ(lines.next(), std::nullopt);
-  EXPECT_EQ(lines.rest(), "rest");
-  EXPECT_EQ(lines.rest(), "");
+  EXPECT_EQ(lines.take_remainder(), "rest");
+  EXPECT_EQ(lines.take_remainder(), "");
 }
 
 TEST(LineSplitter, CutsALineWithoutEnd) {
@@ -24,7 +24,7 @@ TEST(LineSplitter, CutsALineWithoutEnd) {
   lines.buffer().assign(us::line_splitter::line_max + 5, 'x');
   EXPECT_EQ(lines.next()->size(), us::line_splitter::line_max);
   EXPECT_EQ(lines.next(), std::nullopt);
-  EXPECT_EQ(lines.rest(), "xxxxx");
+  EXPECT_EQ(lines.take_remainder(), "xxxxx");
 }
 
 TEST(Terminal, HoldsABoundedAmountForASlowReader) {

@@ -132,7 +132,7 @@ TEST(Vector, SaysTheSameByALandmark) {
   more.cover({{500}, 1});
   const auto base = mark(old);
   auto small = more;
-  small.rest_on(base);
+  small.rebase(base);
   EXPECT_EQ(small.loose(), 2u);
   EXPECT_EQ(small, more);
   EXPECT_EQ(small[{50}], 70u);
@@ -155,7 +155,7 @@ TEST(Vector, SaysTheSameByALandmark) {
     EXPECT_EQ(from_nothing[{500}], 1u);
   }
   auto lacks_some = many(99);
-  lacks_some.rest_on(base);
+  lacks_some.rebase(base);
   EXPECT_EQ(lacks_some.base(), nullptr) << "it does not cover the landmark";
 }
 

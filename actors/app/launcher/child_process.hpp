@@ -55,7 +55,7 @@ class line_splitter {
   /// The next whole line, without its end; nothing when there is none.
   std::optional<std::string> next();
   /// What is left without an end.
-  std::string rest() { return std::exchange(buffer_, {}); }
+  std::string take_remainder() { return std::exchange(buffer_, {}); }
 
  private:
   std::string buffer_;

@@ -171,7 +171,7 @@ void launcher::drain(member& m) {
     pass_lines(m);
   }
   pass_lines(m);
-  if (auto rest = m.lines.rest(); !rest.empty()) terminal_.line(m.node + " | " + rest);
+  if (auto rest = m.lines.take_remainder(); !rest.empty()) terminal_.line(m.node + " | " + rest);
   if (m.process.ready_fd() >= 0 && m.process.read_ready()) on_ready(m);
 }
 

@@ -48,7 +48,7 @@ std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
   common.made_ms = content.getWallMillis();
   common.lost_ms = node.ports.clock->wall_ms();
   std::vector<loss> all;
-  std::vector<bool> rest(changes.size(), true);
+  std::vector<bool> unclaimed(changes.size(), true);
   for (auto early : content.getEarly()) {
     if (early.getOutcome() >= outcomes.size() || early.getChangesEnd() > changes.size() ||
         early.getChangesBegin() > early.getChangesEnd())
@@ -63,7 +63,7 @@ std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
     std::vector<bool> own(changes.size(), false);
     for (auto i = early.getChangesBegin(); i < early.getChangesEnd(); ++i) {
       own[i] = true;
-      rest[i] = false;
+      unclaimed[i] = false;
     }
     what.keys = keys_of(changes, own);
     what.type = early.getType();
@@ -74,7 +74,7 @@ std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
   std::size_t requests = 0;
   for (auto outcome : outcomes) requests += is_of_name({outcome.getSession()}) ? 0 : 1;
   if (requests == all.size()) return all;
-  common.keys = keys_of(changes, rest);
+  common.keys = keys_of(changes, unclaimed);
   if (!common.keys.empty()) all.push_back(std::move(common));
   return all;
 }

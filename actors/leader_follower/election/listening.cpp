@@ -38,7 +38,7 @@ duration later(follower_actor* self) {
 void timer_fired(follower_actor* self, time_point due) {
   auto& s = self->state;
   s.timer_waits = false;
-  if (self->ending() || s.stopping || s.rests) return;
+  if (self->ending() || s.stopping || s.quiescent) return;
   const auto now = self->now();
   // Fired late: this node was not scheduled, so the silence may be its own. Listen again.
   if (now - due > 3 * duration{self->node().timing.heartbeat}) {
@@ -93,7 +93,7 @@ void heard(follower_actor* self) {
 bool hears_leader(follower_actor* self, node_id asker) {
   const auto& s = self->state;
   if (self->leader().none() || s.leader_suspected) return false;
-  if (s.rests && !mutant(bug::resting_grants_pre_vote))
+  if (s.quiescent && !mutant(bug::quiescent_grants_pre_vote))
     return asker != self->leader() || mutant(bug::quiescent_rejects_former_leader);
   return self->now() - lived(self) < leader_timeout(self);
 }
@@ -134,14 +134,14 @@ void hear_of(follower_actor* self, const member_changed& change) {
   });
 }
 
-bool may_rest(follower_actor* self) {
+bool can_quiesce(follower_actor* self) {
   const auto& s = self->state;
   return self->group().monitor && !s.leader_suspected && s.alive.contains(self->leader());
 }
 
 void wake(follower_actor* self) {
   auto& s = self->state;
-  if (!std::exchange(s.rests, false)) return;
+  if (!std::exchange(s.quiescent, false)) return;
   s.deadline = self->now() + self->election_timeout();
   if (!s.timer_waits) watch_timer(self);
 }

@@ -3,7 +3,7 @@
 /// the heartbeat monitor suspects the leader's node. A leader whose node is at one long piece of
 /// work is not silent (runtime/ports/busy_heartbeat.hpp). Works on the follower's state.
 ///
-/// A follower that rests (see quiet.hpp) hears no beats: then the monitor alone speaks for the
+/// A follower that rests (see quiescence.hpp) hears no beats: then the monitor alone speaks for the
 /// leader.
 
 #include "actors/leader_follower/follower.hpp"
@@ -29,7 +29,7 @@ bool may_stand(follower_actor* self);
 void hear_of(follower_actor* self, const member_changed& change);
 
 /// Whether the leader's node is held for alive, so that its beats may end.
-bool may_rest(follower_actor* self);
+bool can_quiesce(follower_actor* self);
 /// Beats are listened for again.
 void wake(follower_actor* self);
 

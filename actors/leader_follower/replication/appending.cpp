@@ -54,7 +54,7 @@ void report_undone(follower_actor* self) {
 
 std::optional<content> read(message::AppendRequest::Reader request, const frame& from) {
   content found{{request.getPreviousIndex()}, {request.getPreviousEpoch()}, {request.getCommit()},
-                request.getRound(),           request.getQuiet(),           {}};
+                request.getRound(),           request.getQuiesce(),           {}};
   auto expected = found.previous.next();
   auto newest = found.previous_epoch;
   for (auto bytes : request.getEntries()) {
@@ -108,7 +108,7 @@ void reply(follower_actor* self, node_id to, log_index match, std::uint64_t roun
     body.setMatch(match.value);
     body.setRound(round);
     body.setFull(self->log().full());
-    body.setQuiet(self->state.rests);
+    body.setQuiescent(self->state.quiescent);
     fill(self, body);
   });
 }

@@ -40,7 +40,7 @@ struct progress {
   bool replaced = false;          ///< and did so under this leader, with the votes it gave
   std::uint64_t admit_round = 0;  ///< recovering: this round must be confirmed by others first
   log_index admit_index;          ///< and this entry be there
-  std::uint64_t quiet_round = 0;  ///< newest in which it agreed to rest; 0: it does not
+  std::uint64_t quiesce_round = 0;  ///< newest in which it agreed to rest; 0: it does not
   bool suspected = false;         ///< its node is, by the heartbeat monitor
   std::size_t inflight_bytes = 0;
   sync_lag sync;

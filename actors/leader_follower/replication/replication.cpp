@@ -96,7 +96,7 @@ encoded encode(leader_actor* self, log_index previous, std::vector<log_entry> en
         to.setPreviousEpoch(previous_epoch->value);
         to.setCommit(self->store().commit.value);
         to.setRound(self->state.rounds.newest);
-        to.setQuiet(self->state.quiet.asked_since != 0 && entries.empty());
+        to.setQuiesce(self->state.quiescence.asked_since != 0 && entries.empty());
         to.setWitness(follower.witness);
         to.setTimeMillis(self->group_ms());
         if (entries.empty()) return marking::tell(marking::known_to_leader(*self), to);
@@ -367,7 +367,7 @@ void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
     list[i].setInSync(f.sync.in_sync);
     list[i].setRecovering(f.recovering);
     const auto lag = f.sync.lag(std::max(f.heard, self->state.began), self->now());
-    list[i].setLagMillis(self->state.quiet.rests ? 0 : static_cast<std::uint64_t>(lag / 1ms));
+    list[i].setLagMillis(self->state.quiescence.quiescent ? 0 : static_cast<std::uint64_t>(lag / 1ms));
   }
 }
 

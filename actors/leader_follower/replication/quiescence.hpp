@@ -27,23 +27,23 @@
 namespace us {
 
 /// Of a group in which nothing is under way.
-struct quietness {
+struct quiescence_state {
   unsigned idle_heartbeats = 0;        ///< in a row
   std::uint64_t asked_since = 0;  ///< the first round that asks the followers to rest; 0: none does
-  bool rests = false;             ///< all have agreed: there are no beats
+  bool quiescent = false;             ///< all have agreed: there are no beats
 };
 
-namespace quieting {
+namespace quiescence {
 
 /// To be called at the beginning.
 void watch(leader_actor* self);
 
 /// To be called at each beat, before it is sent: looks whether it should ask. True: all have
 /// agreed, and there is no further beat.
-bool rests(leader_actor* self);
+bool try_quiesce(leader_actor* self);
 
 /// A follower has answered.
-void on_append_reply(leader_actor* self, node_id from, bool quiet, std::uint64_t round);
+void on_append_reply(leader_actor* self, node_id from, bool agreed, std::uint64_t round);
 
 /// Something is to be done: beats go on, at once if there were none.
 void wake(leader_actor* self);

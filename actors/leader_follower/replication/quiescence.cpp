@@ -1,4 +1,4 @@
-#include "actors/leader_follower/replication/quiet.hpp"
+#include "actors/leader_follower/replication/quiescence.hpp"
 
 #include "actors/leader_follower/leader.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
@@ -9,7 +9,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us::quieting {
+namespace us::quiescence {
 
 namespace {
 
@@ -23,8 +23,8 @@ bool may_ever(leader_actor* self) {
 bool has_everything(leader_actor* self, const progress& f) {
   const duration recent = 3 * duration{self->node().timing.leader_heartbeat};
   return !f.leaving && !f.recovering && !f.no_space && !f.probing && !f.reading &&
-         (f.match == self->log().last_index() || mutant(bug::rests_uncommitted)) &&
-         (f.inflight_bytes == 0 || mutant(bug::rests_uncommitted)) &&
+         (f.match == self->log().last_index() || mutant(bug::quiesces_with_uncommitted)) &&
+         (f.inflight_bytes == 0 || mutant(bug::quiesces_with_uncommitted)) &&
          self->now() - f.heard <= recent;
 }
 
@@ -37,7 +37,7 @@ bool idle(leader_actor* self) {
   const bool moves = !wanted.none() && wanted != self->node().id && store.chosen != self->epoch();
   const bool committed = store.commit == self->log().last_index();
   return still && !moves && !self->log().full() && self->log().idle() &&
-         (committed || mutant(bug::rests_uncommitted)) && store.applied == store.commit &&
+         (committed || mutant(bug::quiesces_with_uncommitted)) && store.applied == store.commit &&
          store.commit >= s.first_own && std::ranges::all_of(s.followers, [self](const progress& f) {
            return has_everything(self, f);
          });
@@ -49,17 +49,17 @@ void watch(leader_actor* self) {
   if (may_ever(self)) post(self->group().monitor, watch_members{self->handle()});
 }
 
-bool rests(leader_actor* self) {
+bool try_quiesce(leader_actor* self) {
   auto& s = self->state;
-  auto& q = s.quiet;
+  auto& q = s.quiescence;
   if (!may_ever(self) || !idle(self)) {
     q = {};
     return false;
   }
   if (q.asked_since > 0 && std::ranges::all_of(s.followers, [&q](const progress& f) {
-        return f.quiet_round >= q.asked_since;
+        return f.quiesce_round >= q.asked_since;
       })) {
-    q.rests = true;
+    q.quiescent = true;
     probe(rare::group_rested);
     return true;
   }
@@ -68,24 +68,24 @@ bool rests(leader_actor* self) {
   return false;
 }
 
-void on_append_reply(leader_actor* self, node_id from, bool quiet, std::uint64_t round) {
-  const auto& q = self->state.quiet;
-  if (auto* f = self->state.find(from)) f->quiet_round = quiet ? round : 0;
-  if (q.rests && !quiet && round >= q.asked_since) wake(self);
+void on_append_reply(leader_actor* self, node_id from, bool agreed, std::uint64_t round) {
+  const auto& q = self->state.quiescence;
+  if (auto* f = self->state.find(from)) f->quiesce_round = agreed ? round : 0;
+  if (q.quiescent && !agreed && round >= q.asked_since) wake(self);
 }
 
 void wake(leader_actor* self) {
   auto& s = self->state;
   if (self->ending()) return;
-  const bool rested = s.quiet.rests;
-  s.quiet = {};
+  const bool rested = s.quiescence.quiescent;
+  s.quiescence = {};
   if (!rested) return;
   s.disk.since = self->now();
   // Nobody could be heard meanwhile. Whose node is suspected gets no time for it.
   for (auto& f : s.followers) {
     if (f.suspected) continue;
     f.heard = f.acked_round_sent_at = self->now();
-    if (mutant(bug::lease_renewed_by_rest)) f.promised = self->now() + self->promise();
+    if (mutant(bug::lease_renewed_by_quiescence)) f.promised = self->now() + self->promise();
     in_sync::look(self, f);
   }
   start_heartbeats(self);

@@ -81,7 +81,7 @@ struct TransferRequest {     # an operator wants that node to lead; to the leade
 struct TransferReply {
   number @0 :UInt64;
   begun @1 :Bool;            # it is asked to lead; who leads then tells whether it does
-  why @2 :Text;              # not begun
+  reason @2 :Text;              # not begun
 }
 
 struct SnapshotChunk {       # a part of the leader's newest snapshot; without bytes: how far are you?

@@ -13,7 +13,7 @@ struct Loss {
   kind @4 :LossKind;
   from @5 :Text;               # the node that executed it
   node @6 :Text;               # the node whose journal this is
-  why @7 :Text;
+  reason @7 :Text;
   madeMillis @8 :Int64 $Json.name("made_ms");   # wall clock of `from` when it was executed
   lostMillis @9 :Int64 $Json.name("lost_ms");   # wall clock of `node` when it was given up
   session @10 :UInt64;

@@ -113,7 +113,7 @@ struct LeaderChanged {       # a seat tells the clients on its own node
   unharmed @1 :Bool;         # the one before did not die: what it was asked is not to blame for the change
   replicas @2 :List(UInt64);   # leaderless: the client sends its requests to all of these (SubmitBatch.executor); empty:
                              # to its own node's seat
-  why @3 :Text;              # nobody executes requests: whom or what the service waits for, for people
+  reason @3 :Text;              # nobody executes requests: whom or what the service waits for, for people
 }
 
 struct WatchLeader {         # a client asks its node's seat for LeaderChanged, now and on every change

@@ -30,7 +30,7 @@ struct Backend {
   own @2 :Text;              # up | down | unknown: what this node's checks say
   votesUp @3 :UInt32 $Json.name("votes_up");
   votesDown @4 :UInt32 $Json.name("votes_down");
-  why @5 :Text;              # what this node's checks hold against it
+  reason @5 :Text;              # what this node's checks hold against it
 }
 
 struct ServiceStatus {
@@ -50,7 +50,7 @@ struct ServiceStatus {
   losses @13 :UInt64;          # in this node's loss journal: may have been acknowledged, and are lost
   lossesUnacknowledged @14 :UInt64 $Json.name("losses_unacknowledged");
   lossesDropped @15 :UInt64 $Json.name("losses_dropped");  # by the journal's bound
-  why @16 :Text;               # of a group of addresses: why the role is what it is
+  reason @16 :Text;               # of a group of addresses: why the role is what it is
   addresses @17 :List(Text);   # that the active holds
   members @18 :List(Member);   # of the group, as this replica knows them
   membersCommitted @19 :Bool $Json.name("members_committed");

@@ -50,14 +50,14 @@ bool failed(active_actor* self) {
 
 /// The addresses off, then the next role. Says so to the others at once: they need not wait.
 /// `planned`: it has time, and goes on renewing meanwhile.
-void let_go(active_actor* self, role next, std::string why, bool planned = false) {
+void let_go(active_actor* self, role next, std::string reason, bool planned = false) {
   if (self->ending() || self->state.draining) return;
   if (planned)
     self->state.draining = true;
   else
     self->begin_ending();
   self->vip().release(
-      self->handle(), [self, next, planned, why = std::move(why)](const status& how) {
+      self->handle(), [self, next, planned, reason = std::move(reason)](const status& how) {
         auto& view = self->view();
         if (how && planned) view.former.in_order = !failed(self);
         view.last = past_term{self->epoch(), self->state.began, self->now()};
@@ -73,7 +73,7 @@ void let_go(active_actor* self, role next, std::string why, bool planned = false
             self->report_overlap(node, peer);
         if (!self->state.successor.none() && view.last) view.last.reset();
         if (next == role::aside || !view.own.choice.here) self->broadcast_heartbeat(true);
-        self->retire(next, why);
+        self->retire(next, reason);
       });
 }
 
@@ -105,10 +105,10 @@ time_point heartbeat_hold(active_actor* self) {
 
 void check(active_actor* self);
 
-void give_to(active_actor* self, node_id successor, role next, const std::string& why) {
+void give_to(active_actor* self, node_id successor, role next, const std::string& reason) {
   auto& s = self->state;
   s.successor = successor;
-  s.leaving_why = why;
+  s.handover_reason = reason;
   // By value: with a lease it is called after the addresses have gone.
   const auto tell = [self, successor](bool released) {
     const auto epoch = self->view().newest.next();
@@ -120,7 +120,7 @@ void give_to(active_actor* self, node_id successor, role next, const std::string
   if (s.tally || self->group().release_first) {
     // Never two: the addresses go before the other may have them.
     s.draining = true;
-    self->vip().release(self->handle(), [self, next, why, tell](const status& how) {
+    self->vip().release(self->handle(), [self, next, reason, tell](const status& how) {
       if (how) {
         self->view().former.in_order = !failed(self);
         if (self->state.tally)
@@ -130,27 +130,27 @@ void give_to(active_actor* self, node_id successor, role next, const std::string
       }
       self->view().last.reset();
       if (next == role::aside) self->broadcast_heartbeat(true);
-      self->retire(next, why);
+      self->retire(next, reason);
     });
     return;
   }
   // The successor's first beat as active ends this one; until then it goes on answering.
   tell(false);
   const auto number = ++s.hand_overs;
-  self->after(self->timing().silence(), [self, number, next, why] {
+  self->after(self->timing().silence(), [self, number, next, reason] {
     if (self->ending() || self->state.hand_overs != number) return;
     self->state.successor = {};
-    if (next == role::aside) return let_go(self, next, why, true);
+    if (next == role::aside) return let_go(self, next, reason, true);
     check(self);  // what it was told meanwhile
   });
 }
 
 /// To the best that can take over; without one the addresses just go.
-void leave(active_actor* self, role next, const std::string& why) {
+void leave(active_actor* self, role next, const std::string& reason) {
   if (self->ending() || self->state.draining || !self->state.successor.none()) return;
   const auto successor = self->successor();
-  if (successor.none()) return let_go(self, next, why, true);
-  give_to(self, successor, next, why);
+  if (successor.none()) return let_go(self, next, reason, true);
+  give_to(self, successor, next, reason);
 }
 
 void on_hand_over_request(active_actor* self, const us::sender& from) {
@@ -172,7 +172,7 @@ void check(active_actor* self) {
   const auto& own = self->view().own;
   if (const auto problem = self->view().problem(); !problem.empty())
     return leave(self, role::aside, problem);
-  if (!own.choice.here) leave(self, role::passive, own.choice.why);
+  if (!own.choice.here) leave(self, role::passive, own.choice.reason);
 }
 
 std::string name_of_former(active_actor* self) {
@@ -199,7 +199,7 @@ void on_heartbeat(active_actor* self, node_id from, const peer_view& peer) {
     const auto problem = self->view().problem();
     const bool planned = s.successor == from;
     return let_go(self, problem.empty() ? role::passive : role::aside,
-                  planned ? s.leaving_why : name + " is active with a newer claim");
+                  planned ? s.handover_reason : name + " is active with a newer claim");
   }
   if (std::exchange(s.rival, from) != from)
     self->log_event(name + " is active too, and will let go: the claim of " + self->node().name +
@@ -228,9 +228,9 @@ void assume(active_actor* self);
 
 void on_address(active_actor* self, const address_event& event) {
   switch (event.kind) {
-    case address_event_kind::expired: return let_go(self, role::passive, event.why);
+    case address_event_kind::expired: return let_go(self, role::passive, event.reason);
     case address_event_kind::taken:
-      self->log_event(event.why + "; " + self->node().name + " adds it again");
+      self->log_event(event.reason + "; " + self->node().name + " adds it again");
       return assume(self);
     case address_event_kind::duplicate: {
       if (self->view().is_member(event.who)) return;
@@ -239,7 +239,7 @@ void on_address(active_actor* self, const address_event& event) {
           ->make_counter("understudy_vip_duplicates_total",
                          "A stranger said that it has the address", {{"group", self->group().name}})
           .add();
-      self->log_event("duplicate address: " + event.why + ", which is no member; " +
+      self->log_event("duplicate address: " + event.reason + ", which is no member; " +
                       self->node().name + " announces it again");
       return self->vip().announce();
     }

@@ -29,7 +29,7 @@ rules::lease_tally new_tally(role_base* self) {
 namespace {
 
 /// Passive again; the next claim not before a while that other claimants do not share.
-void give_up(claimant_actor* self, std::string why) {
+void give_up(claimant_actor* self, std::string reason) {
   const auto silence = static_cast<std::uint64_t>(self->timing().silence().count());
   const auto wait = self->node().ports.random->between(silence / 2, silence * 2);
   self->view().claims_from = self->now() + duration{static_cast<duration::rep>(wait)};
@@ -37,19 +37,19 @@ void give_up(claimant_actor* self, std::string why) {
     self->broadcast<message::LeaseRelease>(
         self->epoch(), [](auto) {}, true);
   const auto problem = self->view().problem();
-  self->retire(problem.empty() ? role::passive : role::aside, problem.empty() ? why : problem);
+  self->retire(problem.empty() ? role::passive : role::aside, problem.empty() ? reason : problem);
 }
 
 void check(claimant_actor* self) {
   const auto& choice = self->view().own.choice;
-  if (!self->view().problem().empty() || !choice.here) give_up(self, choice.why);
+  if (!self->view().problem().empty() || !choice.here) give_up(self, choice.reason);
 }
 
 void become_active(claimant_actor* self) {
   term with = self->term();
   with.epoch = self->epoch();
   if (self->state.tally) with.held_until = self->state.tally->held_until();
-  self->retire(role::active, self->why(), with);
+  self->retire(role::active, self->transition_reason(), with);
 }
 
 void fence(claimant_actor* self) {
@@ -59,10 +59,10 @@ void fence(claimant_actor* self) {
   const auto& victim = self->node().name_of(t.former);
   self->log_event(self->node().name + " has " + victim + " fenced, epoch " +
                   to_string(self->epoch()));
-  self->group().fence({self->group().name, victim, self->epoch(), self->why()}, self->handle(),
-                      [self, victim](bool well, const std::string& why) {
+  self->group().fence({self->group().name, victim, self->epoch(), self->transition_reason()}, self->handle(),
+                      [self, victim](bool well, const std::string& reason) {
                         if (self->ending()) return;
-                        if (!well) return give_up(self, "fencing " + victim + " failed: " + why);
+                        if (!well) return give_up(self, "fencing " + victim + " failed: " + reason);
                         // It may have taken longer than the lease that was there before it.
                         if (self->state.tally && self->state.tally->held_until() <= self->now())
                           return give_up(self, "the lease ended while fencing " + victim);

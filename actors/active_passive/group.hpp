@@ -42,9 +42,9 @@ struct fence_request {
   std::string group;
   std::string victim;  ///< a node's name
   us::epoch epoch;     ///< of the one that takes over
-  std::string why;
+  std::string reason;
 };
-using fence_callback = std::function<void(bool well, const std::string& why)>;
+using fence_callback = std::function<void(bool well, const std::string& reason)>;
 using fence_function =
     std::function<void(const fence_request&, caf::actor receiver, fence_callback then)>;
 

@@ -72,15 +72,15 @@ void look_again(passive_actor* self) {
 void take_over(passive_actor* self) {
   const auto* active = last_active(self->view());
   term with;
-  std::string why = "nobody is active";
+  std::string reason = "nobody is active";
   if (active != nullptr) {
     const auto& [node, peer] = *active;
     const auto& name = self->node().name_of(node);
     with.former = node;
-    why = peer.gone ? name + " is gone"
+    reason = peer.gone ? name + " is gone"
                     : name + " was not heard for " + ms_text(self->now() - *peer.heard);
   }
-  self->retire(role::claimant, self->reason(why), with);
+  self->retire(role::claimant, self->reason(reason), with);
 }
 
 void look(passive_actor* self) {

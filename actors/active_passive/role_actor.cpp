@@ -38,9 +38,9 @@ node_id role_base::successor() {
   return {};
 }
 
-std::string role_base::reason(const std::string& why) const {
-  const auto& chosen = view_->own.choice.why;
-  return chosen.empty() ? why : chosen + "; " + why;
+std::string role_base::reason(const std::string& reason) const {
+  const auto& chosen = view_->own.choice.reason;
+  return chosen.empty() ? reason : chosen + "; " + reason;
 }
 
 std::string role_base::find_address_conflict(const std::vector<hardware_address>& found) {
@@ -151,11 +151,11 @@ void role_base::report_overlap(node_id rival, const peer_view& heard) {
       .add();
 }
 
-void role_base::retire(role next, std::string why, us::active_passive::term with) {
+void role_base::retire(role next, std::string reason, us::active_passive::term with) {
   if (!view_) return;
   begin_ending();
   auto box = std::make_shared<std::unique_ptr<group_view>>(std::move(view_));
-  post(start_.supervisor, retired{next, std::move(why), with, std::move(box), unheard_});
+  post(start_.supervisor, retired{next, std::move(reason), with, std::move(box), unheard_});
 }
 
 void role_base::begin_ending() {

@@ -21,7 +21,7 @@ struct role_start {
   group_ptr group;
   caf::actor supervisor;
   view_box view;
-  std::string why;  ///< why the role before it ended
+  std::string reason;  ///< why the role before it ended
   us::active_passive::term term;
 };
 
@@ -43,7 +43,7 @@ class role_base : public node_actor {
   const us::active_passive::group& group() const { return *group_; }
   const group_timing& timing() const { return group_->timing; }
   vip_manager& vip() { return *group_->vip; }
-  const std::string& why() const { return start_.why; }
+  const std::string& transition_reason() const { return start_.reason; }
   const us::active_passive::term& term() const { return start_.term; }
   rules::takeover_timing takeover_timing() const { return {timing().heartbeat, timing().missed_max}; }
   bool ending() const { return ending_; }
@@ -75,7 +75,7 @@ class role_base : public node_actor {
   void active_since(time_point when) { active_since_ = when; }
 
   /// Why it takes over: who chose it, if anybody, and what happened.
-  std::string reason(const std::string& why) const;
+  std::string reason(const std::string& reason) const;
   /// What a probe found that is no member: "the address is in use by ..."; empty: nothing.
   std::string find_address_conflict(const std::vector<hardware_address>& found);
   void log_event(const std::string& text);
@@ -83,7 +83,7 @@ class role_base : public node_actor {
   void report_overlap(node_id rival, const peer_view& heard);
 
   /// Gives the view back, and ends once the seat sends nothing more. No role speaks after it.
-  void retire(role next, std::string why, us::active_passive::term with = {});
+  void retire(role next, std::string reason, us::active_passive::term with = {});
   /// No further ticks, and no messages but the answers to what is under way.
   void begin_ending();
   /// The next role handles this first.

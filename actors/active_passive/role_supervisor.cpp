@@ -102,14 +102,14 @@ void role_supervisor::opened(const result<kept_promise>& kept) {
         {});
 }
 
-void role_supervisor::start(role next, view_box view, std::string why, const term& with) {
+void role_supervisor::start(role next, view_box view, std::string reason, const term& with) {
   (*view)->own = own_;
   epoch_ = std::max((*view)->newest, with.epoch);
-  role_start start{shared_node(), group_, handle(), std::move(view), why, with};
+  role_start start{shared_node(), group_, handle(), std::move(view), reason, with};
   role_now_ = next;
-  why_ = why;
+  transition_reason_ = reason;
   node().ports.log->write(severity::info, "role_started",
-                          {{"group", group_->name}, {"role", to_string(next)}, {"why", why}});
+                          {{"group", group_->name}, {"role", to_string(next)}, {"why", reason}});
   switch (next) {
     case role::passive: role_ = system().spawn<passive_actor>(std::move(start), passive); break;
     case role::claimant: role_ = system().spawn<claimant_actor>(std::move(start), claimant); break;
@@ -117,23 +117,23 @@ void role_supervisor::start(role next, view_box view, std::string why, const ter
       if (group_->safety == safety::heartbeat) granter_->remember(epoch_);
       node().ports.log->write(severity::event, group_->name + ": " + node().name +
                                                    " is active, epoch " + to_string(epoch_) + ": " +
-                                                   why);
+                                                   reason);
       role_ = system().spawn<active_actor>(std::move(start), active);
       break;
     case role::aside:
       if (!group_->witness)
         node().ports.log->write(severity::event,
-                                group_->name + ": " + node().name + " stands aside: " + why);
+                                group_->name + ": " + node().name + " stands aside: " + reason);
       role_ = system().spawn<aside_actor>(std::move(start), aside);
       break;
   }
   monitor(role_);
-  tell_listener(why);
+  tell_listener(reason);
   for (auto& news : std::exchange(kept_, {})) post(role_, std::move(news));
 }
 
-void role_supervisor::tell_listener(const std::string& why) {
-  if (group_->listener) post(group_->listener, duty_changed{group_->name, role_now_, epoch_, why});
+void role_supervisor::tell_listener(const std::string& reason) {
+  if (group_->listener) post(group_->listener, duty_changed{group_->name, role_now_, epoch_, reason});
 }
 
 void role_supervisor::on_retired(const retired& last) {
@@ -156,13 +156,13 @@ void role_supervisor::on_role_down(const caf::down_msg& down) {
   for (auto& news : std::exchange(kept_, std::move(*last.unheard))) keep(kept_, std::move(news));
   if (role_now_ == role::active)
     node().ports.log->write(
-        severity::event, group_->name + ": " + node().name + " is no longer active: " + last.why);
-  start(last.next, std::move(last.view), std::move(last.why), last.term);
+        severity::event, group_->name + ": " + node().name + " is no longer active: " + last.reason);
+  start(last.next, std::move(last.view), std::move(last.reason), last.term);
 }
 
 void role_supervisor::on_address(const address_event& event) {
   if (event.kind == address_event_kind::link_down)
-    change([&](conditions& c) { c.link_down = event.why; });
+    change([&](conditions& c) { c.link_down = event.reason; });
   else if (event.kind == address_event_kind::link_up)
     change([](conditions& c) { c.link_down.clear(); });
   else
@@ -226,7 +226,7 @@ void role_supervisor::reply_status(const us::sender& from) {
         status.setEpoch(epoch_.value);
         const auto active = role_now_ == role::active ? node().id : active_;
         if (!active.none()) status.setLeader(node().name_of(active));
-        status.setWhy(own_.choice.why.empty() || role_now_ == role::aside ? why_ : own_.choice.why);
+        status.setReason(own_.choice.reason.empty() || role_now_ == role::aside ? transition_reason_ : own_.choice.reason);
         if (!group_->vip || group_->vip->addresses().empty()) return;
         const auto& held = group_->vip->addresses();
         auto addresses = status.initAddresses(static_cast<unsigned>(held.size()));

@@ -37,7 +37,7 @@ class role_supervisor final : public node_actor {
  private:
   void open();
   void opened(const result<kept_promise>& kept);
-  void start(role next, view_box view, std::string why, const term& with);
+  void start(role next, view_box view, std::string reason, const term& with);
   void on_retired(const retired& last);
   void on_role_down(const caf::down_msg& down);
   void on_address(const address_event& event);
@@ -47,7 +47,7 @@ class role_supervisor final : public node_actor {
   void track_heartbeat(const frame& f);
   void watch_members();
   void reply_status(const us::sender& from);
-  void tell_listener(const std::string& why);
+  void tell_listener(const std::string& reason);
 
   group_ptr group_;
   std::optional<lease_granter> granter_;
@@ -56,7 +56,7 @@ class role_supervisor final : public node_actor {
   us::active_passive::role role_now_ = role::passive;
   us::epoch epoch_;  ///< of the present term as active, else the newest known
   node_id active_;   ///< as last heard from beats that passed here
-  std::string why_;
+  std::string transition_reason_;
   std::map<node_id, member_info> members_;
   std::optional<retired> next_;
   message_list kept_;  ///< for the next role

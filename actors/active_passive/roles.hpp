@@ -68,7 +68,7 @@ inline void keep(message_list& in, local_message news) {
 /// the role any more: it is added to `unheard`, and the next role gets it.
 struct retired {
   role next;
-  std::string why;  ///< plain words: "a was not heard for 63 ms"
+  std::string reason;  ///< plain words: "a was not heard for 63 ms"
   us::active_passive::term term;
   view_box view;
   std::shared_ptr<message_list> unheard;
@@ -78,7 +78,7 @@ struct retired {
 /// group::chosen_by).
 struct choice {
   bool here = true;
-  std::string why;  ///< plain words: "b leads kv, epoch 7"
+  std::string reason;  ///< plain words: "b leads kv, epoch 7"
   friend bool operator==(const choice&, const choice&) = default;
 };
 
@@ -124,7 +124,7 @@ struct duty_changed {
   std::string group;
   role now = role::passive;
   us::epoch epoch;
-  std::string why;
+  std::string reason;
 };
 /// understudy_vip_active, understudy_vip_epoch and understudy_vip_takeovers_total of the group.
 void count_duty(metrics& into, const duty_changed& duty);

@@ -35,11 +35,11 @@ void members_client::send(std::uint64_t number) {
   if (at == calls_.end()) return;
   auto& call = at->second;
   if (node_->ports.clock->now() >= call.until) {
-    const auto why = call.last.empty() ? std::string{"nobody has answered"} : call.last;
+    const auto reason = call.last.empty() ? std::string{"nobody has answered"} : call.last;
     if (call.unanswered.empty())
-      return end(number, {change_outcome::kind::rejected, "not done in time: " + why});
+      return end(number, {change_outcome::kind::rejected, "not done in time: " + reason});
     return end(number, {change_outcome::kind::unknown,
-                        "it may or may not have been done, or be done later (" + why +
+                        "it may or may not have been done, or be done later (" + reason +
                             "): list the members, or ask for the same again"});
   }
   const auto nonce = ++nonces_;

@@ -161,7 +161,7 @@ void service_client::watch_leader() {
 }
 
 void service_client::on_leader_changed(message::LeaderChanged::Reader notice) {
-  no_leader_reason_ = notice.getWhy().cStr();
+  no_leader_reason_ = notice.getReason().cStr();
   coordinator_.update_replicas(notice);
   const node_id leader{notice.getLeader()};
   const bool changed = leader != leader_;

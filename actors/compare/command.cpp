@@ -62,11 +62,11 @@ std::string told(const clients_options& how) {
 
 /// Leaves out the plans that `why_not` gives a reason against, and tells it.
 void leave_out(std::vector<named_plan>& plans,
-               const std::function<std::string(const fault_plan&)>& why_not) {
+               const std::function<std::string(const fault_plan&)>& skip_reason) {
   std::erase_if(plans, [&](const named_plan& each) {
-    const auto why = why_not(each.plan);
-    if (!why.empty()) std::cerr << each.name << " is left out: " << why << "\n";
-    return !why.empty();
+    const auto reason = skip_reason(each.plan);
+    if (!reason.empty()) std::cerr << each.name << " is left out: " << reason << "\n";
+    return !reason.empty();
   });
 }
 
@@ -99,7 +99,7 @@ experiment chosen(const options& how, experiment what) {
   // The plans that come with the lab are for three nodes; a single plan is meant as it is.
   if (what.faults.size() > 1)
     leave_out(what.faults,
-              [&](const fault_plan& plan) { return why_not_played(plan, what.nodes); });
+              [&](const fault_plan& plan) { return validate_plan(plan, what.nodes); });
   return what;
 }
 
@@ -113,10 +113,10 @@ void print_progress(std::size_t done, std::size_t all) {
 
 /// The same with processes, as far as that is possible.
 comparison compare_for_real(experiment what) {
-  leave_out(what.faults, [](const fault_plan& plan) { return why_not_real(plan); });
+  leave_out(what.faults, [](const fault_plan& plan) { return real_skip_reason(plan); });
   for (const auto& each : real_combinations())
-    if (const auto why = why_not_real(each); !why.empty())
-      std::cerr << each.name() << " is left out: " << why << "\n";
+    if (const auto reason = real_skip_reason(each); !reason.empty())
+      std::cerr << each.name() << " is left out: " << reason << "\n";
   if (what.faults.empty()) throw std::invalid_argument{"no plan is left for --real"};
   what.real = true;
   return run(what);

@@ -23,7 +23,7 @@ std::vector<combination> chosen(const experiment& what) {
   std::vector<combination> found;
   for (const auto& each : what.real ? real_combinations() : combinations()) {
     if (!(each.keeps_records() ? what.service : what.stateless)) continue;
-    if (what.real && !why_not_real(each).empty()) continue;
+    if (what.real && !real_skip_reason(each).empty()) continue;
     const auto named = [&](const std::string& filter) {
       return each.name().find(filter) != std::string::npos;
     };
@@ -105,10 +105,10 @@ class runner {
   }
 
   /// Another system may fail alone. Within a handler of the exception.
-  void give_up(std::size_t way, const std::string& why) {
+  void give_up(std::size_t way, const std::string& reason) {
     if (find_peer(ways_[way]) == nullptr) return end();
     failed_.insert(way);
-    seen_.left_out.push_back(ways_[way].name() + " is left out: " + why.substr(0, why.find('\n')));
+    seen_.left_out.push_back(ways_[way].name() + " is left out: " + reason.substr(0, reason.find('\n')));
   }
 
   /// The first run of a combination measures its costs; then come plans and seeds.
@@ -168,8 +168,8 @@ void check(const experiment& what) {
   if (what.faults.empty())
     throw std::invalid_argument{"there is no fault plan; \"nothing\" is one without faults"};
   for (const auto& each : what.faults)
-    if (const auto why = why_not_played(each.plan, what.nodes); !why.empty())
-      throw std::invalid_argument{each.name + ": " + why};
+    if (const auto reason = validate_plan(each.plan, what.nodes); !reason.empty())
+      throw std::invalid_argument{each.name + ": " + reason};
   const auto asks = [](const std::function<us::service()>& make, const workload& load) {
     return !make || !load.questions().empty();
   };

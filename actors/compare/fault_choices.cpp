@@ -60,7 +60,7 @@ result<named_plan> load_named_plan(const std::string& file) {
   return read_named_plan(*text, file);
 }
 
-std::string why_not_played(const fault_plan& plan, std::size_t nodes) {
+std::string validate_plan(const fault_plan& plan, std::size_t nodes) {
   const auto length = std::max(plan.length, plan.generate ? plan.generate->length : duration{0});
   if (length <= duration{0}) return "the plan takes no time: give it a `length`";
   for (const auto& each : plan.faults) {

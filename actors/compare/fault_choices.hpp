@@ -21,6 +21,6 @@ const std::vector<named_plan>& named_plans();
 result<named_plan> load_named_plan(const std::string& file);
 
 /// Why so many nodes, "a", "b", ..., cannot play it as it is meant: one line; empty: they can.
-std::string why_not_played(const fault_plan& plan, std::size_t nodes);
+std::string validate_plan(const fault_plan& plan, std::size_t nodes);
 
 }  // namespace us::compare

@@ -38,7 +38,7 @@ class zone_keeper final : public node_actor {
 
   zone_keeper_setup setup_;
   shared_view view_;
-  std::vector<std::string> why_;
+  std::vector<std::string> down_reasons_;
   std::vector<bool> living_;
   std::vector<metrics::gauge> alive_;
   bool begun_ = false;
@@ -67,7 +67,7 @@ zone_keeper::zone_keeper(caf::actor_config& config, node_ptr with, zone_keeper_s
     : node_actor(config, std::move(with)),
       setup_(std::move(setup)),
       view_(setup_.targets.size(), node().timing.heartbeat_silence_max),
-      why_(setup_.targets.size()),
+      down_reasons_(setup_.targets.size()),
       living_(setup_.targets.size(), true) {
   std::chrono::milliseconds longest{0};
   for (const auto& target : setup_.targets) {
@@ -108,7 +108,7 @@ void zone_keeper::changed(const check_changed& change) {
   const auto at = index_of(change.target);
   if (at == setup_.targets.size()) return;
   view_.set_own(at, change.state);
-  why_[at] = change.why;
+  down_reasons_[at] = change.reason;
   publish();
   decide();
 }
@@ -194,7 +194,7 @@ void zone_keeper::tell(std::size_t backend, const tally& votes) const {
   auto text = "backend " + setup_.targets[backend].name + " is " + (votes.lives() ? "up" : "down") +
               ": " + std::to_string(votes.lives() ? votes.up : votes.down) + " of " +
               std::to_string(all) + (all == 1 ? " node says so" : " nodes say so");
-  if (!votes.lives() && !why_[backend].empty()) text += " (" + why_[backend] + ")";
+  if (!votes.lives() && !down_reasons_[backend].empty()) text += " (" + down_reasons_[backend] + ")";
   node().ports.log->write(severity::event, text);
 }
 
@@ -202,7 +202,7 @@ void zone_keeper::fill_table(const std::vector<tally>& votes) const {
   std::vector<backend_info> backends;
   for (std::size_t i = 0; i < votes.size(); ++i)
     backends.push_back(
-        {setup_.targets[i].name, votes[i].lives(), view_.own()[i], votes[i], why_[i]});
+        {setup_.targets[i].name, votes[i].lives(), view_.own()[i], votes[i], down_reasons_[i]});
   setup_.table->put(std::move(backends));
 }
 

@@ -30,7 +30,7 @@ struct backend_info {
   bool healthy = true;  ///< it stands in the answers, as far as it goes by health
   check_state own = check_state::unknown;  ///< what this node's checks say
   tally votes;
-  std::string why;  ///< the result that turned the own state down
+  std::string reason;  ///< the result that turned the own state down
 };
 
 /// What a node knows of its backends, for the status page. Thread-safe: the zone keeper writes,

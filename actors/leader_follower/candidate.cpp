@@ -47,10 +47,10 @@ bool sure(candidate_actor* self) {
 void won(candidate_actor* self) {
   const auto& votes = self->state.tally;
   if (votes.unsure() > 0) probe(rare::unsure_vote_counted);
-  if (votes.sure_enough()) return self->retire(role::leader, self->why());
+  if (votes.sure_enough()) return self->retire(role::leader, self->start_reason());
   probe(rare::majority_lost_power);
   self->store().elected_after_loss = self->epoch();
-  self->retire(role::leader, self->why() +
+  self->retire(role::leader, self->start_reason() +
                                  "; too many replicas have lost power, or were put back from a "
                                  "copy, at once: acknowledged writes that none of them has any "
                                  "more are lost");
@@ -157,8 +157,8 @@ caf::behavior candidate(candidate_actor* self) {
     ask_when_free(self);
   return self->serve_role(std::move(table),
                           {.on_status = [self](message::ServiceStatus::Builder status) {
-                            if (const auto why = surveying::why_not_elected(*self); !why.empty())
-                              status.setWhy(why);
+                            if (const auto reason = surveying::no_leader_reason(*self); !reason.empty())
+                              status.setReason(reason);
                           }});
 }
 

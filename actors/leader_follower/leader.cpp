@@ -193,8 +193,8 @@ void handle_transfer(leader_actor* self, message::TransferRequest::Reader reques
   const node_id to{request.getNode()};
   const bool stays = to == self->node().id && lead_balancing::chooses(*self);
   if (stays) lead_balancing::stay(self);
-  const auto why = stays ? std::string{} : handing::to_node(self, to, true);
-  send_transfer_reply(self, request.getNumber(), why, from);
+  const auto reason = stays ? std::string{} : handing::to_node(self, to, true);
+  send_transfer_reply(self, request.getNumber(), reason, from);
 }
 
 std::vector<typed_handler> handlers(leader_actor* self) {

@@ -217,7 +217,7 @@ class first_look {
   result<std::unique_ptr<replica_store>> look() try {
     return opening{with_, directory_, limits_, engine_}.run();
   } catch (const state_failure& e) {
-    return e.why();
+    return e.error();
   }
 
   result<std::unique_ptr<replica_store>> with_standing(std::unique_ptr<replica_store> store,
@@ -241,7 +241,7 @@ class first_look {
   }
 
   /// It votes for nobody before anything of the old is touched.
-  result<std::unique_ptr<replica_store>> rebuild(const std::string& why, bool set_aside) {
+  result<std::unique_ptr<replica_store>> rebuild(const std::string& reason, bool set_aside) {
     probe(rare::data_damaged);
     us::standing next{
         .kind = standing_kind::recovering, .disk = new_number(), .initial_members = {}, .boot = boot_};
@@ -251,7 +251,7 @@ class first_look {
         severity::event,
         "data is damaged and will be rebuilt from the other replicas" +
             std::string{set_aside ? "; the old is kept under names ending in .damaged" : ""} +
-            ": " + why);
+            ": " + reason);
     if (set_aside)
       for (const auto& name : {directory_, snapshot_directory(directory_)})
         if (auto moved = us::set_aside(*with_.disk, name); !moved) return moved.error();

@@ -119,10 +119,10 @@ void role_base::store_vote(const vote& v, std::function<void()> then) {
   });
 }
 
-void role_base::retire(role next, std::string why, frame pending, bool transfer) {
+void role_base::retire(role next, std::string reason, frame pending, bool transfer) {
   if (ending_) return;
   ending_ = true;
-  ending_as_ = retired{next, std::move(why), transfer, {}, nullptr};
+  ending_as_ = retired{next, std::move(reason), transfer, {}, nullptr};
   if (!pending.empty()) ending_as_->pending.push_back(std::move(pending));
   hand_on(ending_as_->pending);
   attach_log([this] { finish_when_idle(); });
@@ -169,13 +169,13 @@ void role_base::look_after_state() {
         task{});
 }
 
-void role_base::announce(node_id leader, std::string why) {
+void role_base::announce(node_id leader, std::string reason) {
   leader_ = leader;
   if (!leader.none()) {
     store_->led = epoch();
     store_->vote_took = {};
   }
-  post(start_.supervisor, leads{leader, epoch(), std::move(why)});
+  post(start_.supervisor, leads{leader, epoch(), std::move(reason)});
 }
 
 void role_base::attach_losses() {
@@ -295,11 +295,11 @@ void role_base::fill_members(message::ServiceStatus::Builder status) const {
   status.setMembersCommitted(now.index() <= store_->commit);
   const bool waits = !store_->standing.counts() && (now.index().none() || leader_.none());
   if (removed())
-    status.setWhy(removed_text());
+    status.setReason(removed_text());
   else if (now.find(node().id) == nullptr)
-    status.setWhy(node().name + " is no member of the group: add it with `members add`");
+    status.setReason(node().name + " is no member of the group: add it with `members add`");
   else if (waits)
-    status.setWhy(now.index().none()
+    status.setReason(now.index().none()
                       ? "no leader sends the log. If " + node().name +
                             " is new, add it with `members add`; else start the other nodes"
                       : "no leader sends " + node().name +

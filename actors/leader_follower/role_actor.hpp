@@ -25,7 +25,7 @@ struct role_start {
   group_ptr group;
   caf::actor supervisor;
   std::shared_ptr<std::unique_ptr<replica_store>> store;
-  std::string why;        ///< why the role before it ended
+  std::string reason;        ///< why the role before it ended
   bool transfer = false;  ///< candidate: the leader asked for this election
 };
 
@@ -51,7 +51,7 @@ class role_base : public node_actor, public inspected {
   change_log& log() { return *store_->log; }
   us::epoch epoch() const { return store_->epoch(); }
   const us::group& group() const { return *group_; }
-  const std::string& why() const { return start_.why; }
+  const std::string& start_reason() const { return start_.reason; }
   bool transfer() const { return start_.transfer; }
   bool ending() const { return ending_; }
   /// As announced last; none: nobody is known to lead.
@@ -111,13 +111,13 @@ class role_base : public node_actor, public inspected {
 
   /// Ends this role: hands the store back once nothing waits for the disk, then quits.
   /// `pending`: a frame that the next role should handle first.
-  void retire(role next, std::string why, frame pending = {}, bool transfer = false);
+  void retire(role next, std::string reason, frame pending = {}, bool transfer = false);
 
   /// To be called when something was applied or became durable.
   void look_after_state();
 
   /// Tells the seat who leads, or why nobody does; it tells the clients on this node.
-  void announce(node_id leader, std::string why = {});
+  void announce(node_id leader, std::string reason = {});
 
   /// The behavior of a role: its own handlers, and what every role answers. A message of the group
   /// that the role has no handler for is dropped: whoever waits for an answer asks again.

@@ -52,7 +52,7 @@ caf::behavior role_supervisor::make_behavior() {
   listen_as(group_->replica);
   open();
   dispatch_table table{{on<message::WatchLeader>([this](auto, const us::sender& from) {
-    watchers_.add(from, {.leader = leader_.leader, .epoch = leader_.epoch, .why = leader_.why});
+    watchers_.add(from, {.leader = leader_.leader, .epoch = leader_.epoch, .reason = leader_.reason});
   })}};
   return serve(std::move(table),
                {[this](const retired& last) { on_retired(last); },
@@ -101,12 +101,12 @@ void role_supervisor::opened(result<std::unique_ptr<replica_store>> store) {
         false);
 }
 
-void role_supervisor::start(role next, store_box store, std::string why, bool transfer) {
-  role_start with{shared_node(), group_, handle(), std::move(store), std::move(why), transfer};
+void role_supervisor::start(role next, store_box store, std::string reason, bool transfer) {
+  role_start with{shared_node(), group_, handle(), std::move(store), std::move(reason), transfer};
   role_now_ = next;
   node().ports.log->write(
       severity::info, "role_started",
-      {{"service", group_->name}, {"role", to_string(next)}, {"why", with.why}});
+      {{"service", group_->name}, {"role", to_string(next)}, {"why", with.reason}});
   switch (next) {
     case role::bootstrap: role_ = system().spawn<bootstrap_actor>(std::move(with), bootstrap); break;
     case role::follower: role_ = system().spawn<follower_actor>(std::move(with), follower); break;
@@ -118,7 +118,7 @@ void role_supervisor::start(role next, store_box store, std::string why, bool tr
           group_->of_changes(),
           node().name + " is leader" +
               (group_->partition.only() && group_->alone ? "" : " of " + group_->name) +
-              ", epoch " + to_string((*with.store)->epoch()) + ": " + with.why);
+              ", epoch " + to_string((*with.store)->epoch()) + ": " + with.reason);
       role_ = system().spawn<leader_actor>(std::move(with), leader);
       break;
   }
@@ -141,7 +141,7 @@ void role_supervisor::on_role_down(const caf::down_msg& down) {
   role_ = nullptr;
   if (!next_ || !next_->store) {
     if (stopping()) return quit();
-    if (next_) return fail("the replica is opened anew: " + next_->why);
+    if (next_) return fail("the replica is opened anew: " + next_->reason);
     node().ports.log->write(severity::error, "role_crashed",
                             {{"service", group_->name},
                              {"role", to_string(role_now_)},
@@ -152,7 +152,7 @@ void role_supervisor::on_role_down(const caf::down_msg& down) {
   next_.reset();
   if (stopping()) return close(std::move(*last.store));
   kept_.insert(kept_.begin(), last.pending.begin(), last.pending.end());
-  start(last.next, std::move(last.store), std::move(last.why), last.transfer);
+  start(last.next, std::move(last.store), std::move(last.reason), last.transfer);
 }
 
 void role_supervisor::wind_down_role() {
@@ -190,7 +190,7 @@ void role_supervisor::pass(const frame& f) {
 void role_supervisor::on_leads(const leads& now) {
   leader_ = now;
   count_led(now.leader == node().id);
-  watchers_.tell({.leader = now.leader, .epoch = now.epoch, .why = now.why});
+  watchers_.tell({.leader = now.leader, .epoch = now.epoch, .reason = now.reason});
 }
 
 void role_supervisor::count_led(bool leading) {

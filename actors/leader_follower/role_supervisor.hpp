@@ -36,7 +36,7 @@ class role_supervisor final : public node_actor {
 
   void open();
   void opened(result<std::unique_ptr<replica_store>> store);
-  void start(role next, store_box store, std::string why, bool transfer);
+  void start(role next, store_box store, std::string reason, bool transfer);
   void on_retired(const retired& last);
   void on_role_down(const caf::down_msg& down);
   void on_leads(const leads& now);

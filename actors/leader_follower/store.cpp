@@ -83,7 +83,7 @@ bool replica_store::applies(const log_entry& entry) try {
   apply(entry);
   return true;
 } catch (const state_failure& e) {
-  if (e.why().code != errc::disk_full) throw;
+  if (e.error().code != errc::disk_full) throw;
   return false;
 }
 

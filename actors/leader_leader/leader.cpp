@@ -39,16 +39,16 @@ void leader::check_for_foreign_nodes() {
   const auto unmet = others().unmet();
   if (unmet.size() + 1 < of().replicas.size()) return apart_.clear();
   std::size_t foreign_nodes = 0;
-  std::string why;
+  std::string reason;
   for (const auto each : unmet) {
     auto one = node().identity->foreign_reason(each, now());
     if (one.empty()) continue;
     ++foreign_nodes;
-    why = std::move(one);
+    reason = std::move(one);
   }
   if (foreign_nodes == 0) return apart_.clear();
   if (!apart_.empty() || foreign_nodes < (takes_requests() ? of().majority() : 1)) return;
-  apart_ = std::move(why);
+  apart_ = std::move(reason);
   if (takes_requests()) step_back();
 }
 

@@ -29,7 +29,7 @@ class leader final : public multi_writer::replica_base {
   node_id leader() const override;
   bool may_begin(const multi_writer::exchange::standing& others, duration waited) const override;
   bool keeps_up() const override;
-  std::string why_staying_out() const override { return apart_; }
+  std::string not_serving_reason() const override { return apart_; }
   void heard() override;
   void beaten() override;
   void check_for_foreign_nodes();

@@ -28,7 +28,7 @@ void asking::take(const frame& request, const sender& from) {
     return execute_(request, from,
                     rejection{message::Reason::OVERLOADED,
                             "too many requests wait for the other owners, try again"});
-  if (const auto why = too_few()) return execute_(request, from, why);
+  if (const auto reason = too_few()) return execute_(request, from, reason);
   bytes_ += request.size();
   next_.push_back({request, from, self_.now()});
   if (std::exchange(collects_, true)) return;
@@ -158,11 +158,11 @@ void asking::tick() {
   for (auto& each : asked_) forget(each.requests);
   forget(next_);
   if (others_.serving() + 1 >= needed_) served_ = now;
-  const auto why = too_few();
-  if (!why) return heard();  // an owner that had to answer may have fallen silent
+  const auto reason = too_few();
+  if (!reason) return heard();  // an owner that had to answer may have fallen silent
   for (const auto& question : std::exchange(asked_, {}))
-    for (const auto& each : question.requests) end(each, why);
-  for (const auto& each : std::exchange(next_, {})) end(each, why);
+    for (const auto& each : question.requests) end(each, reason);
+  for (const auto& each : std::exchange(next_, {})) end(each, reason);
 }
 
 std::vector<asking::waiting> asking::drop() {

@@ -218,7 +218,7 @@ bool replica::may_begin(const multi_writer::exchange::standing& known, duration 
   return others().heard() + 1 < of().majority() && patient;
 }
 
-std::string replica::why_staying_out() const {
+std::string replica::not_serving_reason() const {
   if (own().begun()) return {};
   if (const auto other = tracker_.of_another_table(); !other.none())
     return "the configuration files of " + node().name + " and " + node().name_of(other) +
@@ -294,7 +294,7 @@ replica_tracker::ability replica::able() const {
   return can ? replica_tracker::ability::EXECUTES : replica_tracker::ability::REJECTING;
 }
 
-std::string replica::why_refusing() const {
+std::string replica::rejection_reason() const {
   const auto reached = others().serving() + 1;
   return reached < of().majority() ? too_few_text(of().majority(), of(), reached) : std::string{};
 }
@@ -345,7 +345,7 @@ caf::behavior proxy::make_behavior() {
 known_leader proxy::leading() const {
   const auto executes = tracker_.executor();
   return {.leader = executes,
-          .why = executes.none() ? no_replica_text : "",
+          .reason = executes.none() ? no_replica_text : "",
           .unharmed = tracker_.former_lives(),
           .replicas = sent_by_clients_of(group_, tracker_)};
 }
@@ -370,7 +370,7 @@ void proxy::report(const us::sender& to) {
         status.setRole("no owner");
         const auto now = tracker_.executor();
         if (now.none())
-          status.setWhy(no_replica_text);
+          status.setReason(no_replica_text);
         else
           status.setLeader(node().name_of(now));
       },

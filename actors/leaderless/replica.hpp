@@ -49,8 +49,8 @@ class replica final : public multi_writer::replica_base {
   node_id leader() const override { return tracker_.executor(); }
   std::vector<node_id> sent_by_clients() const override;
   bool may_begin(const multi_writer::exchange::standing& others, duration waited) const override;
-  std::string why_staying_out() const override;
-  std::string why_refusing() const override;
+  std::string not_serving_reason() const override;
+  std::string rejection_reason() const override;
   bool keeps_up() const override { return leader() == node().id; }
   void heard() override;
   void disk_has_more() override;

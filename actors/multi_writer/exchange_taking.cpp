@@ -37,10 +37,10 @@ void exchange::take(const frame& f, const sender& from) {
   retry_early();
   for (auto& each : peers_) settle(each);
   for (const auto& each : std::exchange(conflicts_, {})) calls_.conflict(each);
-  if (const auto why = std::exchange(rejection_reason_, {}); !why.empty())
+  if (const auto reason = std::exchange(rejection_reason_, {}); !reason.empty())
     self_.node().ports.log->write(
         severity::error, "entries_refused",
-        {{"service", group_.name()}, {"from", self_.node().name_of(from.node)}, {"why", why}});
+        {{"service", group_.name()}, {"from", self_.node().name_of(from.node)}, {"why", reason}});
   if (entries.getWaits()) asked_.emplace_back(from.node, store_.log().last_index());
   durable();
 }

@@ -283,7 +283,7 @@ std::vector<loss> losing::lost_in(const std::string& key, contest& one) const {
   return lost;
 }
 
-loss losing::loss_of(const contender& lost, std::vector<std::string> keys, std::string why) const {
+loss losing::loss_of(const contender& lost, std::vector<std::string> keys, std::string reason) const {
   const auto request = read_notes(lost.notes).value_or(request_notes{});
   return {.key = {{lost.id.origin.value}, {lost.id.number}, 0},
           .kind = loss_kind::ACKNOWLEDGED,
@@ -291,7 +291,7 @@ loss losing::loss_of(const contender& lost, std::vector<std::string> keys, std::
           .partition = group_.partition,
           .from = lost.node,
           .node = self_.node().name,
-          .why = std::move(why),
+          .reason = std::move(reason),
           .made_ms = lost.stamp.ms(),
           .lost_ms = self_.node().ports.clock->wall_ms(),
           .session = request.session,

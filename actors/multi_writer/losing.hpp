@@ -58,7 +58,7 @@ class losing {
   void know_living(std::string_view key, contest& in) const;
   void judge();
   std::vector<loss> lost_in(const std::string& key, contest& one) const;
-  loss loss_of(const contender& lost, std::vector<std::string> keys, std::string why) const;
+  loss loss_of(const contender& lost, std::vector<std::string> keys, std::string reason) const;
   void unreadable(const versions::entry& lost);
   /// `then`: whether they are in the journal.
   using noted = salvage::noted;

@@ -64,7 +64,7 @@ caf::behavior replica_base::make_behavior() {
          (void)send_frame<message::TransferReply>(
              from.where(), {}, [&](message::TransferReply::Builder reply) {
                reply.setNumber(request.getNumber());
-               reply.setWhy(name_ + " " + std::string{group_.words.not_chosen});
+               reply.setReason(name_ + " " + std::string{group_.words.not_chosen});
              });
        }),
        on<message::MembersRequest>([this](auto request, const us::sender& from) {
@@ -107,7 +107,7 @@ void replica_base::opened(result<std::unique_ptr<multi_writer::store>> store) {
   }
   store_ = std::move(*store);
   store_->attach(handle(),
-                 {[this] { disks_have_more(); }, [this](const failure& why) { fail(why.text); }});
+                 {[this] { disks_have_more(); }, [this](const failure& reason) { fail(reason.text); }});
   exchange_ = std::make_unique<exchange>(
       *this, group_, *store_,
       exchange::callbacks{[this](const versions::conflict& met) { conflict(met); },
@@ -238,9 +238,9 @@ void replica_base::begin() {
 }
 
 /// One that may lack what it had confirmed would break the promise of every majority with it.
-void replica_base::count_as_new(const std::string& why) {
+void replica_base::count_as_new(const std::string& reason) {
   node().ports.log->write(
-      severity::event, node().name + " may lack what its disk once had of " + name_ + ": " + why +
+      severity::event, node().name + " may lack what its disk once had of " + name_ + ": " + reason +
                            ". It takes part again once it has what the others have");
   store_->begin_again();
 }
@@ -299,10 +299,10 @@ void replica_base::take_records(message::RecordsSnapshotChunk::Reader chunk, con
 
 // -- leading
 
-void replica_base::cut_log(log_index first, const std::string& why) {
+void replica_base::cut_log(log_index first, const std::string& reason) {
   if (!store_->log().idle()) return;
   store_->log().truncate_after(first.previous());
-  fail(name_ + " begins anew on " + node().name + ": " + why);
+  fail(name_ + " begins anew on " + node().name + ": " + reason);
 }
 
 void replica_base::execute(const frame& f, const us::sender& from, const requests::terms& how) {

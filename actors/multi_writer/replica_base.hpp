@@ -65,11 +65,11 @@ class replica_base : public node_actor, private inspected {
   virtual local_handlers more_handlers() { return {}; }
 
   /// Why it takes no requests although it has what the others have; empty: it does.
-  virtual std::string why_staying_out() const { return {}; }
+  virtual std::string not_serving_reason() const { return {}; }
   /// Why it refuses every request now; empty: it does not.
-  virtual std::string why_refusing() const { return {}; }
+  virtual std::string rejection_reason() const { return {}; }
   /// What has to happen before it takes requests, if it is not on its way there by itself.
-  std::string why_waiting() const;
+  std::string waiting_reason() const;
 
   // -- what it decides about
   const group& of() const { return group_; }
@@ -83,7 +83,7 @@ class replica_base : public node_actor, private inspected {
   void doubt_disk();
   /// Removes the log's entries from there on, and ends: the seat is opened anew on what is left. No
   /// effect while something is on the way to the disk.
-  void cut_log(log_index first, const std::string& why);
+  void cut_log(log_index first, const std::string& reason);
   exchange& others() { return *exchange_; }
   const exchange& others() const { return *exchange_; }
   const multi_writer::store& own() const { return *store_; }
@@ -106,7 +106,7 @@ class replica_base : public node_actor, private inspected {
  private:
   known_leader leading(bool unharmed = false) const {
     return {.leader = leader(),
-            .why = why_waiting(),
+            .reason = waiting_reason(),
             .unharmed = unharmed,
             .replicas = sent_by_clients()};
   }
@@ -123,7 +123,7 @@ class replica_base : public node_actor, private inspected {
   void found(const exchange::standing& others);
   void complain();
   void begin();
-  void count_as_new(const std::string& why);
+  void count_as_new(const std::string& reason);
   void copy_records();
   void take_records(message::RecordsSnapshotChunk::Reader chunk, const us::sender& from);
   void schedule_flush();

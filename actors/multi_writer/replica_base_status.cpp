@@ -11,9 +11,9 @@
 
 namespace us::multi_writer {
 
-std::string replica_base::why_waiting() const {
+std::string replica_base::waiting_reason() const {
   if (phase_ != phase::catching_up) return {};
-  if (auto why = why_staying_out(); !why.empty()) return why;
+  if (auto reason = not_serving_reason(); !reason.empty()) return reason;
   if (store_->begun()) return {};
   const bool new_here = store_->log().last_index().none();
   std::vector<std::string> missing;
@@ -32,12 +32,12 @@ std::string replica_base::why_waiting() const {
 /// Not at once: when a cluster starts, the others come in a moment.
 void replica_base::complain() {
   constexpr duration timeout = std::chrono::seconds{3};
-  const auto why = why_waiting();
-  if (why == waits_ || now() - since_ < timeout) return;
-  waits_ = why;
+  const auto reason = waiting_reason();
+  if (reason == waits_ || now() - since_ < timeout) return;
+  waits_ = reason;
   // A node's partitions find the same: one of them tells people.
-  if (!why.empty() && group_.partition.index == 0)
-    node().ports.log->write(severity::event, node().name + ": " + why);
+  if (!reason.empty() && group_.partition.index == 0)
+    node().ports.log->write(severity::event, node().name + ": " + reason);
 }
 
 void replica_base::report(const us::sender& to) {
@@ -45,7 +45,7 @@ void replica_base::report(const us::sender& to) {
       to.where(), {},
       [this](message::ServiceStatus::Builder status) {
         fill_settings(status, node(), group_);
-        const auto rejection_text = phase_ == phase::leading ? why_refusing() : std::string{};
+        const auto rejection_text = phase_ == phase::leading ? rejection_reason() : std::string{};
         const auto executes = rejection_text.empty() ? leader() : node_id{};
         const auto& words = group_.words;
         status.setRole(phase_ == phase::opening   ? "opening"
@@ -54,8 +54,8 @@ void replica_base::report(const us::sender& to) {
                        : !rejection_text.empty()
                            ? "refusing"
                            : std::string{executes == node().id ? words.executing : words.replica});
-        const auto why = phase_ == phase::damaged ? damage_ : rejection_text + why_waiting();
-        if (!why.empty()) status.setWhy(why);
+        const auto reason = phase_ == phase::damaged ? damage_ : rejection_text + waiting_reason();
+        if (!reason.empty()) status.setReason(reason);
         if (!executes.none()) status.setLeader(node().name_of(executes));
         if (!store_) return;
         fill_state(status, node(), *store_, *exchange_);

@@ -77,7 +77,7 @@ void requests::send_ready_replies() {
 void requests::give_up(const held& what) {
   held_bytes_ -= what.bytes;
   if (!group_.strict || what.wrote.none()) return;
-  const auto why = replica_acks_text(holders(what.wrote, what.needs), group_.disks(what.when));
+  const auto reason = replica_acks_text(holders(what.wrote, what.needs), group_.disks(what.when));
   for (const auto& each : what.frames) {
     opened_frame opened{each};
     const auto batch = opened.body<message::ReplyBatch>();
@@ -86,7 +86,7 @@ void requests::give_up(const held& what) {
       open.push_back({.sequence = {reply.getSequence()},
                       .outcome = message::Outcome::UNKNOWN,
                       .reason = message::Reason::TIMED_OUT,
-                      .text = why,
+                      .text = reason,
                       .body = {}});
     const sender client{what.to.node, what.to.actor, {}};
     for (const auto& frame :

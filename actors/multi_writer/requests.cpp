@@ -21,10 +21,10 @@ namespace {
 using standing = known_requests::standing;
 
 /// Returns the entry that a refused request makes: none.
-versions::dot reject(request_reply& reply, rejection why) {
+versions::dot reject(request_reply& reply, rejection reason) {
   reply.outcome = message::Outcome::REJECTED;
-  reply.reason = why.reason;
-  reply.text = std::move(why.text);
+  reply.reason = reason.reason;
+  reply.text = std::move(reason.text);
   return {};
 }
 

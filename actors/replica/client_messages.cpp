@@ -54,12 +54,12 @@ void tell_leader(node_actor& self, const address& client, const known_leader& no
       [&](message::LeaderChanged::Builder told) {
         told.setLeader(now.leader.value);
         told.setUnharmed(now.unharmed);
-        if (!now.why.empty()) told.setWhy(now.why);
+        if (!now.reason.empty()) told.setReason(now.reason);
         if (now.replicas.empty()) return;
         auto all = told.initReplicas(static_cast<unsigned>(now.replicas.size()));
         for (unsigned i = 0; i < all.size(); ++i) all.set(i, now.replicas[i].value);
       },
-      8 + now.replicas.size() + now.why.size() / 8);
+      8 + now.replicas.size() + now.reason.size() / 8);
 }
 
 void leader_watchers::add(const sender& client, const known_leader& now) {

@@ -33,7 +33,7 @@ acknowledgement when_of(message::SubmitBatch::Reader batch, acknowledgement usua
 struct known_leader {
   node_id leader = {};  ///< none: nobody yet
   us::epoch epoch = {};
-  std::string why = {};  ///< nobody does
+  std::string reason = {};  ///< nobody does
   /// The one before did not die, so the client's requests may go to any number of others.
   bool unharmed = false;
   std::vector<node_id> replicas = {};

@@ -18,12 +18,12 @@ void go_on(node_actor& self, const std::shared_ptr<kept_up>& what, bool more) {
   self.after(what->work.pause(more), [&self, what] {
     const auto ended = what->run(what->work);
     if (!ended) return;
-    auto why = ended->error ? ended->error->text : std::string{};
-    if (!why.empty() && why != what->said)
+    auto reason = ended->error ? ended->error->text : std::string{};
+    if (!reason.empty() && reason != what->said)
       self.node().ports.log->write(severity::error, self.node().name + ": the upkeep of " +
                                                         what->group +
-                                                        " failed and changed nothing: " + why);
-    what->said = std::move(why);
+                                                        " failed and changed nothing: " + reason);
+    what->said = std::move(reason);
     go_on(self, what, ended->more);
   });
 }

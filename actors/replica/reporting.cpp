@@ -4,10 +4,10 @@
 
 namespace us {
 
-std::string waits_text(const std::vector<std::string>& missing, const std::string& why) {
+std::string waits_text(const std::vector<std::string>& missing, const std::string& reason) {
   std::string text = "waits for ";
   for (std::size_t i = 0; i < missing.size(); ++i) text += (i > 0 ? ", " : "") + missing[i];
-  return text + ": " + why;
+  return text + ": " + reason;
 }
 
 std::string no_data_text(const std::string& service) {

@@ -16,7 +16,7 @@ namespace us {
 
 /// What is said of a service that has no data yet. `missing`: nodes that were not reached, by name.
 std::string waits_text(const std::vector<std::string>& missing,
-                       const std::string& why = "a new cluster begins once all nodes were reached");
+                       const std::string& reason = "a new cluster begins once all nodes were reached");
 /// `existing = true`: it never begins empty.
 std::string no_data_text(const std::string& service);
 std::string begins_empty_text(const std::string& service);

@@ -78,39 +78,39 @@ void host::assume(std::shared_ptr<us::tenure> with, completion then) {
   tenure_ = std::move(with);
   look_at_time(++generation_);
   const auto& former = term_->former;
-  const auto why = former.node.none() ? start_reason::first
+  const auto reason = former.node.none() ? start_reason::first
                    : former.in_order  ? start_reason::takeover
                                       : start_reason::failover;
-  start(why, former.node);
+  start(reason, former.node);
   tell(then, us::done{});
 }
 
-void host::start(start_reason why, node_id from) {
+void host::start(start_reason reason, node_id from) {
   started_at_ = now();
   present_ = std::make_shared<episode>();
   present_->number = node().ports.random->next() | 1;
   present_->epoch = term_->epoch;
   try {
     instance_ = singleton_.start(
-        system(), {shared_node(), singleton_.name, why, from, term_->epoch, tenure_});
+        system(), {shared_node(), singleton_.name, reason, from, term_->epoch, tenure_});
   } catch (const std::exception& e) {
     return crashed(std::string{"it did not start: "} + e.what());
   }
   if (!instance_) return crashed("it did not start: its factory made no actor");
-  started(why, from);
+  started(reason, from);
 }
 
-void host::started(start_reason why, node_id from) {
+void host::started(start_reason reason, node_id from) {
   monitor(instance_);
   node().directory->add(instance_key(singleton_.name), instance_);
   const auto whose = from.none() ? "" : " from " + node().name_of(from);
   node().ports.log->write(severity::event, singleton_.name + ": lives on " + node().name +
                                                ", epoch " + to_string(term_->epoch) + ": " +
-                                               to_string(why) + whose);
+                                               to_string(reason) + whose);
   node()
       .metrics
       ->make_counter("understudy_singleton_starts_total", "Instances started on this node",
-                     {{"singleton", singleton_.name}, {"why", to_string(why)}})
+                     {{"singleton", singleton_.name}, {"why", to_string(reason)}})
       .add();
   announce(true);
   announce_again(present_->number);
@@ -159,14 +159,14 @@ void host::ended() {
     assume(std::move(next->first), std::move(next->second));
 }
 
-void host::crashed(const std::string& why) {
-  if (!window_.allows(now())) return give_up(why);
+void host::crashed(const std::string& reason) {
+  if (!window_.allows(now())) return give_up(reason);
   const auto attempt = streak_.failed(singleton_.restarts, started_at_, now());
   const auto delay =
       supervision::backoff(singleton_.restarts, attempt, node().ports.random->next());
   node().ports.log->write(severity::warning, "singleton_crashed",
                           {{"singleton", singleton_.name},
-                           {"why", why},
+                           {"why", reason},
                            {"restart_in_ms", delay / std::chrono::milliseconds{1}}});
   after(delay, [this, generation = generation_] {
     if (generation == generation_ && tenure_ && tenure_->holds(now()) && !instance_)
@@ -175,12 +175,12 @@ void host::crashed(const std::string& why) {
 }
 
 /// The seat lets another node have it. Later this one may try again.
-void host::give_up(const std::string& why) {
+void host::give_up(const std::string& reason) {
   const auto report_health = [this](std::string failing) {
     if (auto group_supervisor = node().directory->find(replica_key(singleton_.name)))
       post(group_supervisor, active_passive::health_changed{std::move(failing)});
   };
-  report_health("its instance crashes too often: " + why);
+  report_health("its instance crashes too often: " + reason);
   window_ = supervision::restart_window{singleton_.restarts};
   after(singleton_.cool_down, [report_health] { report_health({}); });
 }

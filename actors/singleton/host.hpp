@@ -68,11 +68,11 @@ class host final : public node_actor {
   };
 
   // life
-  void start(start_reason why, node_id from);
-  void started(start_reason why, node_id from);
+  void start(start_reason reason, node_id from);
+  void started(start_reason reason, node_id from);
   void on_down(const caf::down_msg& down);
-  void crashed(const std::string& why);
-  void give_up(const std::string& why);
+  void crashed(const std::string& reason);
+  void give_up(const std::string& reason);
   void end_instance(bool at_once);
   void ended();
   void look_at_time(std::uint64_t generation);

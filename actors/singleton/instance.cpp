@@ -9,8 +9,8 @@
 
 namespace us {
 
-std::string to_string(start_reason why) {
-  switch (why) {
+std::string to_string(start_reason reason) {
+  switch (reason) {
     case start_reason::first: return "first";
     case start_reason::failover: return "failover";
     case start_reason::takeover: return "takeover";

@@ -27,7 +27,7 @@ enum class start_reason : unsigned char {
   takeover,  ///< the instance on `from` was ended in order, to be followed by this one
   restart,   ///< the instance before it crashed here, in the same epoch
 };
-std::string to_string(start_reason why);
+std::string to_string(start_reason reason);
 
 /// The time until which an instance may act, by its node's clock. The host writes it. The instance
 /// reads it before it handles anything, so an instance that was not scheduled in time does nothing
@@ -54,7 +54,7 @@ class tenure {
 struct singleton_start {
   node_ptr node;
   std::string name;  ///< of the singleton
-  start_reason why = start_reason::first;
+  start_reason reason = start_reason::first;
   node_id from;  ///< where the instance before it lived; none: first
   us::epoch epoch;
   std::shared_ptr<const us::tenure> tenure;  ///< until when it may act

@@ -64,7 +64,7 @@ void add_status(const shared_ptr& app, const us::node_context& node,
     list[i].setOwn(to_string(each.own));
     list[i].setVotesUp(static_cast<std::uint32_t>(each.votes.up));
     list[i].setVotesDown(static_cast<std::uint32_t>(each.votes.down));
-    list[i].setWhy(each.why);
+    list[i].setReason(each.reason);
   }
 }
 

@@ -21,16 +21,16 @@ using us::active_passive::role;
 /// What a hook is told, as arguments and as environment: event, group, epoch, reason.
 us::command_line hook_line(const us::node_context& node, const config& settings,
                            std::vector<std::string> words, const std::string& event,
-                           us::epoch epoch, const std::string& why) {
+                           us::epoch epoch, const std::string& reason) {
   std::string addresses;
   for (const auto& address : settings.addresses)
     addresses += (addresses.empty() ? "" : " ") + us::address_text(address);
   us::command_line line;
   line.environment = {"UNDERSTUDY_EVENT=" + event,    "UNDERSTUDY_GROUP=" + std::string{group_name},
                       "UNDERSTUDY_NODE=" + node.name, "UNDERSTUDY_EPOCH=" + to_string(epoch),
-                      "UNDERSTUDY_REASON=" + why,     "UNDERSTUDY_ADDRESSES=" + addresses};
+                      "UNDERSTUDY_REASON=" + reason,     "UNDERSTUDY_ADDRESSES=" + addresses};
   line.words = std::move(words);
-  for (const auto& argument : {event, to_string(epoch), why}) line.words.push_back(argument);
+  for (const auto& argument : {event, to_string(epoch), reason}) line.words.push_back(argument);
   line.timeout = settings.hooks.timeout;
   return line;
 }
@@ -54,11 +54,11 @@ class guardian final : public us::node_actor {
   void on_check(const us::check_changed& change) {
     node().ports.log->write(us::severity::event, "check " + change.target + " is " +
                                                      us::to_string(change.state) +
-                                                     (change.why.empty() ? "" : ": " + change.why));
+                                                     (change.reason.empty() ? "" : ": " + change.reason));
     if (change.state == us::check_state::up)
       failing_.erase(change.target);
     else
-      failing_[change.target] = change.why;
+      failing_[change.target] = change.reason;
     report_health();
   }
 
@@ -85,13 +85,13 @@ class guardian final : public us::node_actor {
   void run(const std::string& event, const std::vector<std::string>& words,
            const duty_changed& duty) {
     if (words.empty()) return;
-    auto line = hook_line(node(), settings_, words, event, duty.epoch, duty.why);
+    auto line = hook_line(node(), settings_, words, event, duty.epoch, duty.reason);
     auto log = node().ports.log;
     hooks_->run(
         us::lane::log,
         [line = std::move(line), event, log] {
           if (auto ended = us::run_command(line); !ended.well)
-            log->write(us::severity::warning, "hook_failed", {{"hook", event}, {"why", ended.why}});
+            log->write(us::severity::warning, "hook_failed", {{"hook", event}, {"why", ended.reason}});
         },
         {}, {});
   }
@@ -117,14 +117,14 @@ us::active_passive::fence_function make_fence(const us::node_ptr& node, const co
              us::active_passive::fence_callback then) {
     auto words = settings.hooks.fence;
     words.push_back(request.victim);
-    auto line = hook_line(*node, settings, std::move(words), "fence", request.epoch, request.why);
+    auto line = hook_line(*node, settings, std::move(words), "fence", request.epoch, request.reason);
     line.environment.push_back("UNDERSTUDY_VICTIM=" + request.victim);
     auto ended = std::make_shared<us::command_result>();
     // Not behind a hook that takes its time.
     hooks->run(
         us::lane::bulk, [line = std::move(line), ended] { *ended = us::run_command(line); },
         std::move(receiver),
-        us::task{[ended, then = std::move(then)] { then(ended->well, ended->why); }});
+        us::task{[ended, then = std::move(then)] { then(ended->well, ended->reason); }});
   };
 }
 

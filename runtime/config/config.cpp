@@ -67,7 +67,7 @@ const pattern_traits& read_pattern(const toml_reader& from) {
   const auto& pattern = *std::ranges::find(all_patterns(), chosen, &pattern_traits::name);
   for (const auto& each : pattern.rejected_keys)
     if (from.has(each.key) && (each.value.empty() || from.text(each.key) == each.value))
-      from.fail(each.key, std::string{each.why});
+      from.fail(each.key, std::string{each.reason});
   return pattern;
 }
 

@@ -31,8 +31,8 @@ bool is_dns_name(const std::string& host) {
   return host.find_first_not_of("0123456789.") != std::string::npos;
 }
 
-failure not_an_endpoint(std::string_view text, const char* why) {
-  return {errc::invalid_config, "\"" + std::string{text} + "\" is no host:port (" + why +
+failure not_an_endpoint(std::string_view text, const char* reason) {
+  return {errc::invalid_config, "\"" + std::string{text} + "\" is no host:port (" + reason +
                                     "), such as \"127.0.0.1:7101\""};
 }
 

@@ -9,9 +9,9 @@ namespace us {
 
 namespace {
 
-failure wrong(std::string_view text, const char* why) {
+failure wrong(std::string_view text, const char* reason) {
   return {errc::invalid_config, "\"" + std::string{text} + "\" is no address of an interface (" +
-                                    why + "), such as \"10.0.0.100/24\" or \"fd00::100/64\""};
+                                    reason + "), such as \"10.0.0.100/24\" or \"fd00::100/64\""};
 }
 
 bool unfit(const ip_prefix& a) {

@@ -30,7 +30,7 @@ struct pattern_traits {
   struct rejected_key {
     std::string_view key;
     std::string_view value;  ///< empty: any
-    std::string_view why;    ///< and what to do
+    std::string_view reason;    ///< and what to do
   };
 
   replication_pattern pattern;

@@ -9,8 +9,8 @@
 namespace us {
 
 result<std::string> load_text(const std::string& file) {
-  const auto unreadable = [&file](const char* why) {
-    return failure{errc::invalid_config, file + ": cannot be read: " + why};
+  const auto unreadable = [&file](const char* reason) {
+    return failure{errc::invalid_config, file + ": cannot be read: " + reason};
   };
   std::error_code ignored;
   if (std::filesystem::is_directory(file, ignored)) return unreadable("it is a directory");

@@ -127,9 +127,9 @@ std::size_t limit_of(const query& q, transport via, std::size_t room) {
   return std::clamp<std::size_t>(q.edns_size, plain_datagram_max, datagram_max);
 }
 
-response header_alone(verdict why, packet_bytes packet, std::span<std::uint8_t> into) {
-  if (why == verdict::drop) return {};
-  return writer{packet, into}.header_only(why == verdict::form_error ? rcode::form_error
+response header_alone(verdict parsed, packet_bytes packet, std::span<std::uint8_t> into) {
+  if (parsed == verdict::drop) return {};
+  return writer{packet, into}.header_only(parsed == verdict::form_error ? rcode::form_error
                                                                      : rcode::not_implemented);
 }
 

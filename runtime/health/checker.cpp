@@ -76,7 +76,7 @@ void checker::take(std::size_t at, const probe_result& result) {
   auto& each = checked_[at];
   each.probing = false;
   if (!each.history.add(result.well)) return;
-  post(watcher_, check_changed{each.target.name, each.history.state(), result.why});
+  post(watcher_, check_changed{each.target.name, each.history.state(), result.reason});
 }
 
 }  // namespace

@@ -24,7 +24,7 @@ namespace us {
 struct check_changed {
   std::string target;
   check_state state = check_state::unknown;
-  std::string why;  ///< the result that decided: "connection refused"; empty when it is well
+  std::string reason;  ///< the result that decided: "connection refused"; empty when it is well
 };
 
 caf::actor spawn_checker(caf::actor_system& system, node_ptr node, std::shared_ptr<prober> prober,

@@ -27,7 +27,7 @@ struct watched_member {
   phi_accrual rhythm;
   member_state state = member_state::unknown;
   std::uint64_t version = 0;
-  std::string why;
+  std::string reason;
   std::uint64_t incarnation = 0;  ///< 0: never heard
   std::uint64_t gone = 0;         ///< the incarnation that ended
   time_point gone_until;          ///< so long its beats are taken for late ones
@@ -58,9 +58,9 @@ class heartbeat_monitor final : public node_actor {
   void heard(watched_member& m, std::uint64_t incarnation);
   void said_goodbye(node_id from, std::uint64_t incarnation);
   void ended(watched_member& m, time_point at);
-  void change(watched_member& m, member_state state, std::string why, bool process_ended = false);
+  void change(watched_member& m, member_state state, std::string reason, bool process_ended = false);
   void lost_link(const link_down& down);
-  void tell_early(const watched_member& m, member_state state, const char* why,
+  void tell_early(const watched_member& m, member_state state, const char* reason,
                   bool process_ended = false);
   void publish(const watched_member& m);
   void watched_by(const watch_members& watch);
@@ -231,18 +231,18 @@ void heartbeat_monitor::ended(watched_member& m, time_point at) {
   node().ports.busy_heartbeat->believe(m.who.id, 0);
 }
 
-void heartbeat_monitor::change(watched_member& m, member_state state, std::string why,
+void heartbeat_monitor::change(watched_member& m, member_state state, std::string reason,
                                bool process_ended) {
   m.state = state;
   m.doubted = false;
-  m.why = std::move(why);
+  m.reason = std::move(reason);
   m.version = ++versions_;
   m.alive.set(state == member_state::alive ? 1 : 0);
   publish(m);
   node().ports.log->write(severity::event,
-                          m.who.name + " " + m.why + " (seen from " + node().name + ")");
+                          m.who.name + " " + m.reason + " (seen from " + node().name + ")");
   for (const auto& each : watchers_)
-    post(each.who, member_changed{m.who.id, m.state, m.version, m.why, process_ended});
+    post(each.who, member_changed{m.who.id, m.state, m.version, m.reason, process_ended});
 }
 
 /// The kernel closes a dead process's connections first. Its port may refuse others only after a
@@ -256,16 +256,16 @@ void heartbeat_monitor::lost_link(const link_down& down) {
     tell_early(*m, member_state::unknown, "has closed its connection", true);
 }
 
-void heartbeat_monitor::tell_early(const watched_member& m, member_state state, const char* why,
+void heartbeat_monitor::tell_early(const watched_member& m, member_state state, const char* reason,
                                    bool process_ended) {
   node().ports.log->write(severity::info, "member_told_early",
-                          {{"member", m.who.name}, {"state", to_string(state)}, {"why", why}});
+                          {{"member", m.who.name}, {"state", to_string(state)}, {"why", reason}});
   for (const auto& each : watchers_)
-    if (each.early) post(each.who, member_changed{m.who.id, state, m.version, why, process_ended});
+    if (each.early) post(each.who, member_changed{m.who.id, state, m.version, reason, process_ended});
 }
 
 void heartbeat_monitor::publish(const watched_member& m) {
-  if (table_) table_->put({m.who.id, m.who.name, m.state, m.version, m.why, m.last_heard});
+  if (table_) table_->put({m.who.id, m.who.name, m.state, m.version, m.reason, m.last_heard});
 }
 
 void heartbeat_monitor::watched_by(const watch_members& watch) {
@@ -275,7 +275,7 @@ void heartbeat_monitor::watched_by(const watch_members& watch) {
     watchers_.push_back({watcher, watch.early});
     monitor(watcher);
   }
-  for (const auto& m : members_) post(watcher, member_changed{m.who.id, m.state, m.version, m.why});
+  for (const auto& m : members_) post(watcher, member_changed{m.who.id, m.state, m.version, m.reason});
 }
 
 void heartbeat_monitor::say_goodbye() {

@@ -32,7 +32,7 @@ struct member_changed {
   node_id node;
   member_state state = member_state::unknown;
   std::uint64_t version = 0;
-  std::string why;     ///< plain words to follow its name: "was not heard for 412 ms"
+  std::string reason;     ///< plain words to follow its name: "was not heard for 412 ms"
   bool ended = false;  ///< the process that was heard before has died, as it seems
 };
 
@@ -63,7 +63,7 @@ struct member_info {
   std::string name;
   member_state state = member_state::unknown;
   std::uint64_t version = 0;
-  std::string why;
+  std::string reason;
   std::optional<time_point> last_heard;  ///< on this node's clock
 };
 

@@ -29,7 +29,7 @@ bool same_host(std::string_view a, std::string_view b) {
 
 }  // namespace
 
-std::string why_foreign(const http_headers& headers, const std::vector<std::string>& names) {
+std::string check_origin(const http_headers& headers, const std::vector<std::string>& names) {
   const auto at = headers.find("Host");
   const std::string asked = at == headers.end() ? "" : at->second;
   if (const auto origin = headers.find("Origin"); origin != headers.end()) {

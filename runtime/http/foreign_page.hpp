@@ -13,6 +13,6 @@ namespace us {
 /// request, the name under which it found this server in Host. That name may belong to the page's
 /// author, who lets it lead here (DNS rebinding). IP addresses, names without a dot and `names` may
 /// not.
-std::string why_foreign(const http_headers& headers, const std::vector<std::string>& names);
+std::string check_origin(const http_headers& headers, const std::vector<std::string>& names);
 
 }  // namespace us

@@ -20,7 +20,7 @@ loss read_loss(message::Loss::Reader from) {
   what.partition = {from.getPartition(), from.getPartitions()};
   what.from = from.getFrom().cStr();
   what.node = from.getNode().cStr();
-  what.why = from.getWhy().cStr();
+  what.reason = from.getReason().cStr();
   what.made_ms = from.getMadeMillis();
   what.lost_ms = from.getLostMillis();
   what.session = {from.getSession()};
@@ -74,7 +74,7 @@ void fill(message::Loss::Builder to, const loss& from) {
   to.setKind(from.kind);
   to.setFrom(from.from);
   to.setNode(from.node);
-  to.setWhy(from.why);
+  to.setReason(from.reason);
   to.setMadeMillis(from.made_ms);
   to.setLostMillis(from.lost_ms);
   to.setSession(from.session.value);

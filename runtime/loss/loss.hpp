@@ -38,7 +38,7 @@ struct loss {
   partition_id partition;  ///< of the service
   std::string from;        ///< node that executed it
   std::string node;        ///< node that notes it
-  std::string why;
+  std::string reason;
   std::int64_t made_ms = 0;
   std::int64_t lost_ms = 0;
   session_id session;

@@ -27,16 +27,16 @@ cluster_id read_cluster_id(disk& where) {
 
 }  // namespace
 
-void cluster_identity::record_foreign_node(node_id node, std::string why, time_point when) {
+void cluster_identity::record_foreign_node(node_id node, std::string reason, time_point when) {
   std::lock_guard lock{mutex_};
-  foreign_nodes_[node] = {std::move(why), when};
+  foreign_nodes_[node] = {std::move(reason), when};
 }
 
 std::string cluster_identity::foreign_reason(node_id node, time_point now) const {
   std::lock_guard lock{mutex_};
   const auto at = foreign_nodes_.find(node);
   if (at == foreign_nodes_.end() || now - at->second.when > remembered) return {};
-  return at->second.why;
+  return at->second.reason;
 }
 
 cluster_id load_cluster_id(disk& where) {

@@ -29,13 +29,13 @@ class cluster_identity {
   void learn(cluster_id id) { id_ = id; }
 
   /// A node that calls itself `node` was refused, or refused this one, as one of another cluster.
-  void record_foreign_node(node_id node, std::string why, time_point when);
+  void record_foreign_node(node_id node, std::string reason, time_point when);
   /// Why, if that was in the last seconds: a stranger tries again and again. Empty: none.
   std::string foreign_reason(node_id node, time_point now) const;
 
  private:
   struct meeting {
-    std::string why;
+    std::string reason;
     time_point when;
   };
 

@@ -29,8 +29,8 @@ void node_actor::after_poll(std::function<void()> f) {
   post_after_poll(*node_->loop, handle(), task{[this, f = std::move(f)] { defer(f); }});
 }
 
-void node_actor::fail(std::string why) {
-  quit(caf::make_error(caf::sec::runtime_error, std::move(why)));
+void node_actor::fail(std::string reason) {
+  quit(caf::make_error(caf::sec::runtime_error, std::move(reason)));
 }
 
 void node_actor::when_stopped(std::function<void()> f) {

@@ -62,7 +62,7 @@ class node_actor : public loop_actor {
   actor_key key() const { return key_; }
 
   /// Ends this actor as failed: its supervisor starts it anew.
-  void fail(std::string why);
+  void fail(std::string reason);
 
   /// Lets go of the handlers, which may hold what holds this actor. Who overrides it calls it.
   void on_exit() override;

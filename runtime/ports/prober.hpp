@@ -34,7 +34,7 @@ struct probe_request {
 
 struct probe_result {
   bool well = false;
-  std::string why;  ///< for a person: "connection refused", "status 503", "no answer in 50 ms"
+  std::string reason;  ///< for a person: "connection refused", "status 503", "no answer in 50 ms"
 };
 
 class prober {

@@ -34,7 +34,7 @@ enum class address_event_kind : unsigned char {
 
 struct address_event {
   address_event_kind kind;
-  std::string why;  ///< plain words
+  std::string reason;  ///< plain words
   hardware_address who{};
 };
 

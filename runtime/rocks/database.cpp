@@ -148,9 +148,9 @@ class database::walker final : public record_cursor {
     }
     if (at.Valid()) return true;
     if (at.status().ok()) return false;
-    auto why = failure_of(at.status(), over_->path_);
-    if (why.code == errc::corrupted) over_->note_damage(why);
-    return why;
+    auto error = failure_of(at.status(), over_->path_);
+    if (error.code == errc::corrupted) over_->note_damage(error);
+    return error;
   }
 
  private:

@@ -110,9 +110,9 @@ status rocks_state::load() {
 
 void rocks_state::check(const rocksdb::Status& outcome) const {
   if (outcome.ok()) return;
-  auto why = failure_of(outcome, db_->path());
-  if (why.code == errc::corrupted) db_->note_damage(why);
-  throw state_failure{std::move(why)};
+  auto error = failure_of(outcome, db_->path());
+  if (error.code == errc::corrupted) db_->note_damage(error);
+  throw state_failure{std::move(error)};
 }
 
 record_bytes rocks_state::get(std::string_view key) const {
@@ -254,9 +254,9 @@ void rocks_state::write_out() {
 
 result<log_index> rocks_state::written() {
   if (const auto failed = db_->listener().failed()) {
-    auto why = failure_of(*failed, db_->path());
-    if (why.code == errc::corrupted) db_->note_damage(why);
-    return why;
+    auto error = failure_of(*failed, db_->path());
+    if (error.code == errc::corrupted) db_->note_damage(error);
+    return error;
   }
   const bool all = !writes() && unwritten_bytes_ == 0;
   return all ? applied_.index : durable_;

@@ -45,11 +45,11 @@ struct entry_id {
 
 class state_failure : public std::runtime_error {
  public:
-  explicit state_failure(failure why) : std::runtime_error(why.text), why_(std::move(why)) {}
-  const failure& why() const { return why_; }
+  explicit state_failure(failure error) : std::runtime_error(error.text), error_(std::move(error)) {}
+  const failure& error() const { return error_; }
 
  private:
-  failure why_;
+  failure error_;
 };
 
 /// Spreads keys over slots (low bits) and over a slot's cells (higher bits).

@@ -19,9 +19,9 @@ bool can_be_key(capnp::Type type) {
          type.isInt8() || type.isUInt64() || type.isUInt32() || type.isUInt16() || type.isUInt8();
 }
 
-failure wrong(field of, const std::string& why) {
+failure wrong(field of, const std::string& reason) {
   return {errc::invalid_input, std::string{of.getContainingStruct().getShortDisplayName().cStr()} +
-                                   "." + of.getProto().getName().cStr() + ": " + why};
+                                   "." + of.getProto().getName().cStr() + ": " + reason};
 }
 
 result<merge_plan::merged_field> counter(field of) {

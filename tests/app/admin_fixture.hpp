@@ -80,7 +80,7 @@ class fake_replica final : public us::node_actor {
           send_frame<us::message::TransferReply>(from.where(), {}, [&](auto answer) {
             answer.setNumber(request.getNumber());
             answer.setBegun(says_->transfer_refused.empty());
-            answer.setWhy(says_->transfer_refused);
+            answer.setReason(says_->transfer_refused);
           });
           if (says_->successor_leads) tell_leader(from, {request.getNode()});
         }),
@@ -110,7 +110,7 @@ class fake_replica final : public us::node_actor {
       status.setRole(says_->role);
       status.setEpoch(3);
       status.setLeader(says_->leader);
-      if (!says_->why.empty()) status.setWhy(says_->why);
+      if (!says_->why.empty()) status.setReason(says_->why);
       status.setDiskFull(says_->disk_full);
       status.setCommitIndex(9);
       status.setAppliedIndex(9);

@@ -212,7 +212,7 @@ TEST(Compare, RefusesAnExperimentThatCannotBeMade) {
 
 TEST(Compare, SaysWhyAPlanCannotBePlayedAsItIsMeant) {
   const auto why = [](duration at, const std::string& node, duration length, std::size_t nodes) {
-    return why_not_played({.faults = {{at, 1s, fault_kind::crash, {node}}}, .length = length},
+    return validate_plan({.faults = {{at, 1s, fault_kind::crash, {node}}}, .length = length},
                           nodes);
   };
   EXPECT_EQ(why(1s, "c", 4s, 3), "");
@@ -221,7 +221,7 @@ TEST(Compare, SaysWhyAPlanCannotBePlayedAsItIsMeant) {
   EXPECT_THAT(why(1s, "cellar", 4s, 3), HasSubstr("there is no node cellar"));
   EXPECT_THAT(why(4s, "a", 4s, 3),
               HasSubstr("over after 4s, before this fault begins: at 4.000 s"));
-  EXPECT_THAT(why_not_played({}, 3), HasSubstr("`length`"));
+  EXPECT_THAT(validate_plan({}, 3), HasSubstr("`length`"));
 }
 
 TEST(Compare, HasPlansWithAnExplanationEach) {

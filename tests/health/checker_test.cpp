@@ -75,7 +75,7 @@ TEST_F(Checker, SaysDownWithinFallIntervals) {
   node.advance(1ms);
   ASSERT_EQ(changes.size(), 2u);
   EXPECT_EQ(changes[1].state, check_state::down);
-  EXPECT_EQ(changes[1].why, "refused");
+  EXPECT_EQ(changes[1].reason, "refused");
 }
 
 TEST_F(Checker, SaysUpAgainAfterRise) {

@@ -135,7 +135,7 @@ TEST_F(HeartbeatMonitor, SuspectsAMemberThatFellSilentWithinTheMaximum) {
   heartbeats_for(seconds{2});
   only_c_heartbeats_for(milliseconds{400});
   EXPECT_EQ(state_of("b").state, member_state::suspected);
-  EXPECT_THAT(state_of("b").why, HasSubstr("was not heard for "));
+  EXPECT_THAT(state_of("b").reason, HasSubstr("was not heard for "));
   EXPECT_EQ(state_of("c").state, member_state::alive);
 }
 
@@ -200,7 +200,7 @@ TEST_F(HeartbeatMonitor, HearsAMemberAgain) {
   heartbeat("b");
   EXPECT_EQ(state_of("b").state, member_state::alive);
   EXPECT_GT(state_of("b").version, before);
-  EXPECT_EQ(state_of("b").why, "is heard again");
+  EXPECT_EQ(state_of("b").reason, "is heard again");
 }
 
 // SIGSTOP of this node, or a starved machine: the silence was its own.
@@ -229,7 +229,7 @@ TEST_F(HeartbeatMonitor, SuspectsAtOnceWhoSaysGoodbye) {
   heartbeats_for(seconds{1});
   arrives<message::Goodbye>("b", 1);
   EXPECT_EQ(state_of("b").state, member_state::suspected);
-  EXPECT_EQ(state_of("b").why, "said goodbye");
+  EXPECT_EQ(state_of("b").reason, "said goodbye");
   heartbeat("b");  // overtaken by the goodbye
   EXPECT_EQ(state_of("b").state, member_state::suspected);
   heartbeat("b", 2);
@@ -253,7 +253,7 @@ TEST_F(HeartbeatMonitor, HearsAMemberThatSaidGoodbyeAndStayed) {
 TEST_F(HeartbeatMonitor, TellsOfARestart) {
   heartbeat("b", 1);
   heartbeat("b", 2);
-  EXPECT_EQ(state_of("b").why, "was restarted");
+  EXPECT_EQ(state_of("b").reason, "was restarted");
   auto version = state_of("b").version;
   heartbeat("b", 1);  // late
   EXPECT_EQ(state_of("b").version, version);
@@ -267,7 +267,7 @@ TEST_F(HeartbeatMonitor, SuspectsAtOnceWhenNothingListensAtAMembersAddress) {
   post(monitor, link_down{node_id_of("b"), true});
   a.run();
   EXPECT_EQ(state_of("b").state, member_state::suspected);
-  EXPECT_THAT(state_of("b").why, HasSubstr("is gone"));
+  EXPECT_THAT(state_of("b").reason, HasSubstr("is gone"));
   heartbeat("b");
   EXPECT_EQ(state_of("b").state, member_state::alive);
 }

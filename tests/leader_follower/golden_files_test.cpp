@@ -150,7 +150,7 @@ TEST_F(GoldenFiles, HoldTheIdentityMembersAndLosses) {
   ASSERT_EQ(losses.size(), 1u);
   EXPECT_EQ(losses.front().key, (loss_key{{1}, {3}, 0}));
   EXPECT_EQ(losses.front().keys, std::vector<std::string>{"z"});
-  EXPECT_EQ(losses.front().why, "leader b of epoch 2 does not have it");
+  EXPECT_EQ(losses.front().reason, "leader b of epoch 2 does not have it");
   EXPECT_EQ(losses.front().body, "put z cut off   ");
 }
 
@@ -222,7 +222,7 @@ loss sample_loss() {
   lost.key = {{1}, {3}, 0};
   lost.service = "kv";
   lost.from = lost.node = "a";
-  lost.why = "leader b of epoch 2 does not have it";
+  lost.reason = "leader b of epoch 2 does not have it";
   lost.made_ms = 1000;
   lost.lost_ms = 2000;
   lost.session = {9};

@@ -47,7 +47,7 @@ TEST(TailLosses, NameRequestsThatMayHaveBeenAnsweredAndTheRestOfTheEntry) {
   EXPECT_EQ(losses[0].node, "b");
   EXPECT_EQ(losses[0].partition, (partition_id{3, 8}));
   EXPECT_EQ(losses[0].made_ms, 1234);
-  EXPECT_EQ(losses[0].why, "why not");
+  EXPECT_EQ(losses[0].reason, "why not");
   EXPECT_EQ(losses[1].key, (loss_key{{3}, {9}, 1}));
   EXPECT_EQ(losses[1].keys, (std::vector<std::string>{"y", "x"}));
   EXPECT_EQ(losses[1].session, session_id{7});

@@ -37,7 +37,7 @@ struct HostilePeer : testing::Test {
     foreign.send(test::make_hello(words));
     auto answer = foreign.receive();
     foreign.await_close();
-    return answer ? read_rejection(*answer).value_or(link_rejection{"no refusal"}).why : "nothing";
+    return answer ? read_rejection(*answer).value_or(link_rejection{"no refusal"}).reason : "nothing";
   }
   /// b knows its cluster's id.
   void start_b_with(cluster_id id) {

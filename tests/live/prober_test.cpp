@@ -85,7 +85,7 @@ TEST_F(Prober, TakesAnOpenPortForWell) {
   server.listener = owned_socket{};
   const auto refused = ask(what);
   EXPECT_FALSE(refused.well);
-  EXPECT_EQ(refused.why, "connection refused");
+  EXPECT_EQ(refused.reason, "connection refused");
 }
 
 TEST_F(Prober, GoesByTheHttpStatus) {
@@ -104,7 +104,7 @@ TEST_F(Prober, GoesByTheHttpStatus) {
     const auto got = ask(what);
     server.thread.join();
     EXPECT_EQ(got.well, why.empty()) << says;
-    EXPECT_EQ(got.why, why) << says;
+    EXPECT_EQ(got.reason, why) << says;
     EXPECT_THAT(server.heard,
                 testing::StartsWith("GET /up HTTP/1.1\r\nHost: www.example.test\r\n"));
   }
@@ -117,16 +117,16 @@ TEST_F(Prober, GivesUpAtTheTimeout) {
   what.where = server.where;
   const auto got = ask(what, 30ms);
   EXPECT_FALSE(got.well);
-  EXPECT_EQ(got.why, "no answer in 30 ms");
+  EXPECT_EQ(got.reason, "no answer in 30 ms");
 }
 
 TEST_F(Prober, GoesByTheExitCodeOfACommand) {
   EXPECT_TRUE(ask(command("exit 0")).well);
-  EXPECT_EQ(ask(command("exit 3")).why, "exit code 3");
-  EXPECT_EQ(ask(command("kill -9 $$")).why, "signal 9");
+  EXPECT_EQ(ask(command("exit 3")).reason, "exit code 3");
+  EXPECT_EQ(ask(command("kill -9 $$")).reason, "signal 9");
   probe_request missing = command("");
   missing.command = {"/no/such/program"};
-  EXPECT_THAT(ask(missing).why, testing::HasSubstr("/no/such/program"));
+  EXPECT_THAT(ask(missing).reason, testing::HasSubstr("/no/such/program"));
 }
 
 TEST_F(Prober, KillsACommandAndWhatItStarted) {
@@ -135,7 +135,7 @@ TEST_F(Prober, KillsACommandAndWhatItStarted) {
   owned_socket reads{pipe_ends[0]};
   owned_socket writes{pipe_ends[1]};  // both processes inherit it
   const auto got = ask(command("sleep 1000 & sleep 1000"), 300ms);
-  EXPECT_EQ(got.why, "no answer in 300 ms");
+  EXPECT_EQ(got.reason, "no answer in 300 ms");
   writes = owned_socket{};
   char byte = 0;
   EXPECT_EQ(::read(reads.get(), &byte, 1), 0);  // once nobody holds it any more

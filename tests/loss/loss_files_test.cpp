@@ -78,7 +78,7 @@ TEST_P(LossFiles, GiveBackEverythingOfALoss) {
   EXPECT_EQ(found[0].service, expected.service);
   EXPECT_EQ(found[0].from, expected.from);
   EXPECT_EQ(found[0].node, expected.node);
-  EXPECT_EQ(found[0].why, expected.why);
+  EXPECT_EQ(found[0].reason, expected.reason);
   EXPECT_EQ(found[0].made_ms, expected.made_ms);
   EXPECT_EQ(found[0].lost_ms, expected.lost_ms);
   EXPECT_EQ(found[0].session, expected.session);

@@ -15,7 +15,7 @@ inline loss sample_loss(std::uint64_t epoch, std::uint64_t index, std::uint32_t 
   what.service = "kv";
   what.from = "a";
   what.node = "b";
-  what.why = "leader c of epoch 9 does not have it";
+  what.reason = "leader c of epoch 9 does not have it";
   what.made_ms = 1000;
   what.lost_ms = 2000;
   what.session = {7};

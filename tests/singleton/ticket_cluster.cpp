@@ -31,7 +31,7 @@ void enter(desk_actor* self, const std::shared_ptr<desk_log>& log) {
   }
   auto& state = self->state;
   state.life = log->lives.size();
-  log->lives.push_back({how.node->name, log->sim->node(how.node->name).starts(), how.epoch, how.why,
+  log->lives.push_back({how.node->name, log->sim->node(how.node->name).starts(), how.epoch, how.reason,
                         how.from.none() ? "" : how.node->name_of(how.from), log->sim->now(),
                         how.tenure});
   self->attach_functor([log, life = state.life] { log->lives[life].ended = true; });

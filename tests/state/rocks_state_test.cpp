@@ -95,8 +95,8 @@ class RocksState : public testing::Test {
     for (int i = 1; i <= 1000; ++i) (void)state->get("k" + std::to_string(i));
     return "";
   } catch (const state_failure& e) {
-    EXPECT_EQ(e.why().code, errc::corrupted);
-    return e.why().text;
+    EXPECT_EQ(e.error().code, errc::corrupted);
+    return e.error().text;
   }
   static std::string bytes_of(const std::filesystem::path& file) {
     std::ifstream in{file, std::ios::binary};
@@ -303,7 +303,7 @@ TEST_F(RocksState, ThatFindsNoSpaceHasNotChangedAndTakesTheSameLater) {
     fill(state, 501);
     ADD_FAILURE() << "there was space";
   } catch (const state_failure& e) {
-    EXPECT_EQ(e.why().code, errc::disk_full) << e.what();
+    EXPECT_EQ(e.error().code, errc::disk_full) << e.what();
   }
   EXPECT_EQ(state.applied(), (entry_id{{500}, {1}}));
   EXPECT_EQ(state.size(), 501u);

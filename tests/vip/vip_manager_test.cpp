@@ -325,7 +325,7 @@ TEST_F(AddressOwner, ReportsAnotherThatSaysItHasThem) {
     return e.kind == address_event_kind::duplicate && e.who == rival->interface().hardware;
   });
   ASSERT_TRUE(duplicate);
-  EXPECT_NE(duplicate->why.find(to_string(rival->interface().hardware)), std::string::npos);
+  EXPECT_NE(duplicate->reason.find(to_string(rival->interface().hardware)), std::string::npos);
 }
 
 TEST_F(AddressOwner, ReportsThatAnotherProgramRemovedOne) {

@@ -135,7 +135,7 @@ class admin_actor final : public node_actor {
   void take_transfer(message::TransferReply::Reader reply, const us::sender& from) {
     const auto at = asked_.find(reply.getNumber());
     if (from.node != node().id || at == asked_.end()) return;
-    if (!reply.getBegun()) return finish(at, change_outcome::kind::rejected, reply.getWhy());
+    if (!reply.getBegun()) return finish(at, change_outcome::kind::rejected, reply.getReason());
     auto& s = at->second;
     s.begun = true;
     if (s.leader == s.what.to.id)  // it did so before

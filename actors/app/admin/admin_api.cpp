@@ -140,7 +140,7 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
 }
 
 void admin_api::handle(http_request request, const http_reply& reply) const {
-  if (const auto rejection = why_misdirected(*node_, request)) return reply.give(*rejection);
+  if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.give(*rejection);
   if (request.method == "GET" && request.path == "/healthz") return health(reply);
   reply.work([this, request = std::move(request), reply] {
     return request.method == "GET" ? get(request, reply) : post(request, reply);
@@ -160,9 +160,9 @@ void admin_api::get(const http_request& request, const http_reply& reply) const 
   }
   if (path == "/readyz")
     return with_view(reply, [this, reply](const node_view& seen) {
-      const auto why = why_unready(seen, shown_);
-      reply.give(why.empty() ? http_response{200, ready_text(full_disks(seen))}
-                             : error_response(503, why));
+      const auto reason = node_unready_reason(seen, shown_);
+      reply.give(reason.empty() ? http_response{200, ready_text(full_disks(seen))}
+                             : error_response(503, reason));
     });
   if (path == "/metrics")
     return reply.give({200, node_->metrics->text(), "text/plain; version=0.0.4; charset=utf-8"});
@@ -237,8 +237,8 @@ result<std::optional<std::uint32_t>> admin_api::asked_partition(const std::strin
 
 void admin_api::call(std::string_view target, const http_request& request,
                      const http_reply& reply) const {
-  const auto reject = [&](int status, const std::string& why) {
-    reply.give(error_response(status, why));
+  const auto reject = [&](int status, const std::string& reason) {
+    reply.give(error_response(status, reason));
   };
   auto slash = target.find('/');
   if (slash == std::string_view::npos)
@@ -298,8 +298,8 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
 
 void admin_api::change_members(const std::string& name, const http_request& request,
                                const http_reply& reply) const {
-  const auto reject = [&](int status, const std::string& why) {
-    reply.give(error_response(status, why));
+  const auto reject = [&](int status, const std::string& reason) {
+    reply.give(error_response(status, reason));
   };
   if (const auto wrong = wrong_query(request, {"partition"}); !wrong.empty())
     return reject(400, wrong);

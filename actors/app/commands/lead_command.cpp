@@ -77,9 +77,9 @@ int change_leader(const cluster_config& config, lead_choice choice) {
   capnp::MallocMessageBuilder memory;
   auto cluster = memory.initRoot<message::ClusterStatus>();
   collect_cluster_status(config, cluster);
-  if (const auto why = why_unknown(config, cluster.asReader(), choice.service, choice.node);
-      !why.empty())
-    return usage_error(why);
+  if (const auto reason = validate_node_name(config, cluster.asReader(), choice.service, choice.node);
+      !reason.empty())
+    return usage_error(reason);
   std::uint64_t epoch = 0;
   auto leaders = leaders_now(cluster.asReader(), config, choice, epoch);
   if (!leaders) return failed(leaders.error().text);

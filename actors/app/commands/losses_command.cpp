@@ -76,7 +76,7 @@ void print_table(const loss_list& list) {
                time_text(what.lost_ms), group_name(what.service, what.partition),
                to_string(what.kind), to_string(one.state), what.key.epoch.value,
                what.key.index.value, what.from, what.node, one.copy() ? " (copy)" : "",
-               request_name(one), keys_text(what), what.why);
+               request_name(one), keys_text(what), what.reason);
     if (is_lost(one.state)) ++(what.kind == loss_kind::ACKNOWLEDGED ? acknowledged : others);
     if (one.state == loss_state::UNCERTAIN && what.kind == loss_kind::ACKNOWLEDGED) ++uncertain;
   }

@@ -218,9 +218,9 @@ int run_members_command(const cluster_config& config, const members_choice& choi
   collect_cluster_status(config, cluster);
   // Removing a node that nobody knows would go well, as every change that is asked for again does.
   if (choice.action == "remove")
-    if (const auto why = why_unknown(config, cluster.asReader(), service, choice.node);
-        !why.empty())
-      return usage_error(why);
+    if (const auto reason = validate_node_name(config, cluster.asReader(), service, choice.node);
+        !reason.empty())
+      return usage_error(reason);
   exclude_foreign_nodes(nodes, cluster.asReader());
   if (nodes.empty())
     return usage_error(config.file + ": the nodes that were reached belong to several clusters");

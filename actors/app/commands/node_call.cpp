@@ -26,7 +26,7 @@ bool not_serving(const http_response& response) {
 
 }  // namespace
 
-std::optional<http_response> why_misdirected(const node_context& node,
+std::optional<http_response> reject_if_misdirected(const node_context& node,
                                              const http_request& request) {
   const auto meant = request.headers.find(meant_header);
   if (meant == request.headers.end() || meant->second == node.cluster + "/" + node.name)

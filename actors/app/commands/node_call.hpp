@@ -15,7 +15,7 @@
 namespace us {
 
 /// Why this node does not answer a request that is meant for another; nullopt: it is not.
-std::optional<http_response> why_misdirected(const node_context& node, const http_request& request);
+std::optional<http_response> reject_if_misdirected(const node_context& node, const http_request& request);
 
 /// The nodes that have an admin address; `only`: no other than this one, unless empty.
 std::vector<const node_config*> nodes_to_call(const cluster_config& config,

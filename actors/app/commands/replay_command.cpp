@@ -144,10 +144,10 @@ replay_outcome submit(const listed_loss& one, std::uint64_t records_were,
           response.error().text};
 }
 
-void tell(const listed_loss& one, const std::string& state, const std::string& why) {
+void tell(const listed_loss& one, const std::string& state, const std::string& reason) {
   fmt::print("epoch {} entry {} of {}: {} ({})\n", one.what.key.epoch.value,
              one.what.key.index.value, group_name(one.what.service, one.what.partition), state,
-             why);
+             reason);
 }
 
 /// It is noted before it is submitted, so that whatever happens then nothing is submitted twice.

@@ -112,17 +112,17 @@ void print_nobody(const cluster_config& config, cluster_status::Reader cluster) 
 }
 
 /// What the nodes know of why a group does not go on. One that leads it, or would, knows most.
-void print_why_stuck(const cluster_config& config, cluster_status::Reader cluster) {
+void print_unavailable_reasons(const cluster_config& config, cluster_status::Reader cluster) {
   std::set<std::string> told;
   std::set<std::string> told_best;
   for (auto node : cluster.getNodes())
     for (auto seen : groups_of(node)) {
       const std::string name = seen.getName();
-      if (config.find_service(name) == nullptr || seen.getWhy().size() == 0) continue;
+      if (config.find_service(name) == nullptr || seen.getReason().size() == 0) continue;
       if (is_led_by(seen, node.getNode()) || seen.getRole() == "candidate")
-        told_best.insert(seen.getWhy());
+        told_best.insert(seen.getReason());
       else if (!leader_of(cluster, name, seen.getPartition()))
-        told.insert(name + ": " + seen.getWhy().cStr());
+        told.insert(name + ": " + seen.getReason().cStr());
     }
   for (const auto& each : told_best.empty() ? told : told_best) fmt::print("{}\n", each);
 }
@@ -142,7 +142,7 @@ void print_backends(cluster_status::Reader cluster) {
     for (auto seen : node.getStatus().getBackends())
       rows.push_back({node.getNode(), seen.getName(), seen.getState(), seen.getOwn(),
                       std::to_string(seen.getVotesUp()), std::to_string(seen.getVotesDown()),
-                      seen.getWhy()});
+                      seen.getReason()});
   if (rows.size() == 1) return;
   fmt::print("\n");
   print(rows);
@@ -189,7 +189,7 @@ void print_addresses(cluster_status::Reader cluster) {
         addresses += (addresses.empty() ? "" : ", ") + std::string{each};
       const bool holds = seen.getRole() == "active";
       fmt::print("{}: {} {} {}: {}\n", seen.getName().cStr(), node.getNode().cStr(),
-                 holds ? "holds" : "does not hold", addresses, seen.getWhy().cStr());
+                 holds ? "holds" : "does not hold", addresses, seen.getReason().cStr());
     }
 }
 
@@ -210,7 +210,7 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster, b
   fmt::print("cluster {}\n", cluster.getCluster().cStr());
   print(rows);
   print_nobody(config, cluster);
-  print_why_stuck(config, cluster);
+  print_unavailable_reasons(config, cluster);
   print_full_disks(cluster);
   print_foreign_nodes(cluster);
   print_clocks(cluster);

@@ -113,7 +113,7 @@ const pattern_words& words_of(const cluster_config& config, std::string_view ser
   return traits_of(how == nullptr ? replication_pattern::leader_follower : how->replication).words;
 }
 
-std::string why_unknown(const cluster_config& config, cluster_status::Reader cluster,
+std::string validate_node_name(const cluster_config& config, cluster_status::Reader cluster,
                         const std::string& service, const std::string& node) {
   if (config.find_node(node) != nullptr || has_member(cluster, service, node)) return {};
   return config.file + ": there is no node " + node +

@@ -45,7 +45,7 @@ const pattern_words& words_of(const cluster_config& config, std::string_view ser
 
 /// Why a command about a member is a mistake: neither the configuration file nor anybody who was
 /// reached knows the node. Empty: one does.
-std::string why_unknown(const cluster_config& config, message::ClusterStatus::Reader cluster,
+std::string validate_node_name(const cluster_config& config, message::ClusterStatus::Reader cluster,
                         const std::string& service, const std::string& node);
 
 }  // namespace us

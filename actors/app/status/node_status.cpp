@@ -21,8 +21,8 @@ void fill_peer(message::NodeStatus::Peer::Builder into, const node_view& seen, c
   into.setName(member.name);
   into.setState(self ? "alive" : "unknown");
   into.setLastHeardMillis(self ? 0 : -1);
-  if (const auto why = by.identity->foreign_reason(member.id, seen.now); !why.empty())
-    into.setForeign(why);
+  if (const auto reason = by.identity->foreign_reason(member.id, seen.now); !reason.empty())
+    into.setForeign(reason);
   for (const auto& heard : seen.members) {
     if (heard.node != member.id) continue;
     into.setState(to_string(heard.state));
@@ -63,7 +63,7 @@ std::string unready_service(const node_view& seen, const std::string& service,
     if (at == seen.services.end() || !at->second.contains(i))
       return name + ": its seat does not answer";
     opened_frame opened{at->second.at(i)};
-    if (auto why = unready(name, opened.body<message::ServiceStatus>()); !why.empty()) return why;
+    if (auto reason = unready(name, opened.body<message::ServiceStatus>()); !reason.empty()) return reason;
   }
   return {};
 }
@@ -94,10 +94,10 @@ std::string status_of(const node_context& node, const node_view& seen,
   return to_json(status.asReader());
 }
 
-std::string why_unready(const node_view& seen, const std::vector<shown_service>& services) {
+std::string node_unready_reason(const node_view& seen, const std::vector<shown_service>& services) {
   for (const auto& service : services)
-    if (auto why = unready_service(seen, service.name, service.partitions); !why.empty())
-      return why;
+    if (auto reason = unready_service(seen, service.name, service.partitions); !reason.empty())
+      return reason;
   return {};
 }
 

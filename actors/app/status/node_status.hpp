@@ -22,7 +22,7 @@ std::string status_of(const node_context& node, const node_view& seen,
                       const status_extension& extension);
 
 /// Why a replica of this node cannot answer now; empty when all can.
-std::string why_unready(const node_view& seen, const std::vector<shown_service>& services);
+std::string node_unready_reason(const node_view& seen, const std::vector<shown_service>& services);
 
 /// The services that take no writes here for want of disk space, by name; empty: all do.
 std::string full_disks(const node_view& seen);

@@ -44,7 +44,7 @@ void add(service_status::Builder sum, service_status::Reader one, const std::str
   sum.setOthersFull(sum.getOthersFull() || one.getOthersFull());
   if (is_led_by(one, node)) sum.setLed(sum.getLed() + 1);
   if (one.getLeader().size() > 0) sum.setLeaderless(sum.getLeaderless() - 1);
-  if (!sum.hasWhy() && one.getWhy().size() > 0) sum.setWhy(one.getWhy());
+  if (!sum.hasReason() && one.getReason().size() > 0) sum.setReason(one.getReason());
 }
 
 void begin_like(service_status::Builder sum, service_status::Reader one) {
@@ -111,10 +111,10 @@ void fill_missing(service_status::Builder into) {
 
 std::string unready(const std::string& name, service_status::Reader status) {
   const std::string role = status.getRole();
-  const std::string why = status.getWhy();
+  const std::string reason = status.getReason();
   const bool led = status.getLeader().size() > 0;
   if (role == "active" || role == "passive") return {};  // it answers, or stands by, by itself
-  if (role == "removed" || role == "refusing" || (!led && !why.empty())) return name + ": " + why;
+  if (role == "removed" || role == "refusing" || (!led && !reason.empty())) return name + ": " + reason;
   constexpr std::array<std::string_view, 7> serving_roles{"leader", "follower", "witness",  "executing",
                                                     "owner",  "no owner", "candidate"};
   const bool stands = role == "candidate";  // while somebody else is known to lead

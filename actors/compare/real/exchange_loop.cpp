@@ -27,8 +27,8 @@ sockaddr_in address_of(const endpoint& where) {
   return at;
 }
 
-failure unreachable(const std::string& why) {
-  return {errc::unreachable, why};
+failure unreachable(const std::string& reason) {
+  return {errc::unreachable, reason};
 }
 
 bool would_block() {
@@ -47,8 +47,8 @@ void exchange_loop::call(const question& what, duration limit,
   const auto at = address_of(what.where);
   if (!s || (::connect(s.get(), reinterpret_cast<const sockaddr*>(&at), sizeof at) != 0 &&
              errno != EINPROGRESS))
-    return after(0ms, [then = std::move(then), why = std::string{std::strerror(errno)}] {
-      then(unreachable(why));
+    return after(0ms, [then = std::move(then), reason = std::string{std::strerror(errno)}] {
+      then(unreachable(reason));
     });
   open_.push_back(
       {std::move(s), what.bytes, {}, what.says_end, now() + limit, false, std::move(then)});

@@ -30,7 +30,7 @@ const std::vector<combination>& real_combinations() {
   return all;
 }
 
-std::string why_not_real(const combination& how) {
+std::string real_skip_reason(const combination& how) {
   if (const auto* other = find_peer(how))
     return find_program(other->program).empty()
                ? other->program + " is not installed (Debian has it in " + other->package + ")"
@@ -40,7 +40,7 @@ std::string why_not_real(const combination& how) {
              : "";
 }
 
-std::string why_not_real(const fault_plan& plan) {
+std::string real_skip_reason(const fault_plan& plan) {
   for (const auto& each : plan.faults) switch (each.kind) {
       case fault_kind::kill:
       case fault_kind::stop:

@@ -13,8 +13,8 @@ namespace us::compare {
 /// clients reach the same way.
 const std::vector<combination>& real_combinations();
 /// Why a combination, or a plan, cannot be had with processes here; empty: it can.
-std::string why_not_real(const combination& how);
-std::string why_not_real(const fault_plan& plan);
+std::string real_skip_reason(const combination& how);
+std::string real_skip_reason(const fault_plan& plan);
 
 /// As simulate(), in real time. Throws does_not_work when the cluster does not answer before the
 /// faults, or once they are over.

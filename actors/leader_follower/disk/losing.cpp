@@ -32,7 +32,7 @@ std::vector<std::string> keys_of(capnp::List<message::Change>::Reader changes,
 
 std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
                             const partition_id& partition, const node_context& node,
-                            const std::string& why) {
+                            const std::string& reason) {
   opened_entry opened{entry};
   auto content = opened.get();
   const auto changes = content.getChanges();
@@ -44,7 +44,7 @@ std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
   common.partition = partition;
   common.from = node.name_of({content.getLeader()});
   common.node = node.name;
-  common.why = why;
+  common.reason = reason;
   common.made_ms = content.getWallMillis();
   common.lost_ms = node.ports.clock->wall_ms();
   std::vector<loss> all;
@@ -143,13 +143,13 @@ class kept_records {
   bool cleared_ = false;
 };
 
-std::vector<loss> not_noted_after(follower_actor* self, log_index last, const std::string& why) {
+std::vector<loss> not_noted_after(follower_actor* self, log_index last, const std::string& reason) {
   const auto& store = self->store();
   std::vector<loss> found;
   for (const auto& entry : store.waiting) {
     if (entry.index <= last) continue;
     for (auto& what :
-         losses_of(entry, self->group().service.name(), self->group().partition, self->node(), why))
+         losses_of(entry, self->group().service.name(), self->group().partition, self->node(), reason))
       if (!store.losses->has(what.key)) found.push_back(std::move(what));
   }
   if (found.empty()) return found;
@@ -185,11 +185,11 @@ void report(follower_actor* self, const std::vector<loss>& noted) {
 
 }  // namespace
 
-bool noted_after(follower_actor* self, log_index last, const std::string& why,
+bool noted_after(follower_actor* self, log_index last, const std::string& reason,
                  std::function<void(bool noted)> then) {
   auto& s = self->state;
   if (!self->store().losses) return true;
-  auto found = not_noted_after(self, last, why);
+  auto found = not_noted_after(self, last, reason);
   if (found.empty()) return true;
   s.after_noting.push_back(std::move(then));
   if (std::exchange(s.noting, true)) return false;
@@ -223,27 +223,27 @@ void set_aside(follower_actor* self) {
 }
 
 /// Piece by piece. What cannot be read or noted is in the files that are kept.
-void note_from(follower_actor* self, log_index first, const std::string& why) {
+void note_from(follower_actor* self, log_index first, const std::string& reason) {
   if (first > self->log().last_index()) return set_aside(self);
   self->log().read(first, self->group().limits.snapshot_chunk_bytes,
-                   [self, why](result<std::vector<log_entry>> entries) {
+                   [self, reason](result<std::vector<log_entry>> entries) {
                      if (self->ending()) return;
                      if (!entries || entries->empty()) return set_aside(self);
                      const auto& store = self->store();
                      std::vector<loss> found;
                      for (const auto& entry : *entries)
                        for (auto& what : losses_of(entry, self->group().service.name(),
-                                                   self->group().partition, self->node(), why)) {
+                                                   self->group().partition, self->node(), reason)) {
                          if (entry.index <= store.commit) what.kind = loss_kind::ACKNOWLEDGED;
                          if (!store.losses->has(what.key)) found.push_back(std::move(what));
                        }
                      const auto next = entries->back().index.next();
-                     if (found.empty()) return note_from(self, next, why);
+                     if (found.empty()) return note_from(self, next, reason);
                      self->store().losses->add(std::move(found),
-                                               [self, next, why](result<std::vector<loss>> noted) {
+                                               [self, next, reason](result<std::vector<loss>> noted) {
                                                  if (self->ending()) return;
                                                  if (noted) report(self, *noted);
-                                                 note_from(self, next, why);
+                                                 note_from(self, next, reason);
                                                });
                    });
 }

@@ -26,7 +26,7 @@ namespace us {
 /// Of one entry; empty when it changed no record for a client.
 std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
                             const partition_id& partition, const node_context& node,
-                            const std::string& why);
+                            const std::string& reason);
 
 namespace rules {
 
@@ -44,7 +44,7 @@ namespace losing {
 /// True: everything after `last` is noted, and may be cut now. False: it is being noted, and
 /// `then(noted)` is called afterwards, unless the role is over by then; noted: false when the disk
 /// is full. While something is being noted already, `then` waits for that.
-bool noted_after(follower_actor* self, log_index last, const std::string& why,
+bool noted_after(follower_actor* self, log_index last, const std::string& reason,
                  std::function<void(bool noted)> then);
 
 /// The leader lacks what is committed here, from entry `first` on: too many disks were lost or went

@@ -30,13 +30,13 @@ std::string text_of(const role_base& self, const std::set<node_id>& lost) {
 void judge(const role_base& self, lost_disks& lost) {
   if (lost.nodes.size() < rules::majority(self.configuration().voters())) {
     lost.since.reset();
-    lost.why.clear();
+    lost.reason.clear();
     return;
   }
   if (!lost.since) lost.since = self.now();
-  if (!lost.why.empty() || self.now() - *lost.since < report_delay) return;
-  lost.why = text_of(self, lost.nodes);
-  self.node().ports.log->write(self.group().of_common(), lost.why);
+  if (!lost.reason.empty() || self.now() - *lost.since < report_delay) return;
+  lost.reason = text_of(self, lost.nodes);
+  self.node().ports.log->write(self.group().of_common(), lost.reason);
 }
 
 }  // namespace
@@ -79,11 +79,11 @@ void take(candidate_actor* self, message::StandingReply::Reader reply, const sen
   judge(*self, lost);
 }
 
-std::string why_not_elected(const candidate_actor& self) {
+std::string no_leader_reason(const candidate_actor& self) {
   const auto& lost = self.state.lost;
   const auto voters = self.configuration().voters();
   const auto needed = rules::majority(voters);
-  if (!lost.why.empty() || lost.silent.size() + needed <= voters) return lost.why;
+  if (!lost.reason.empty() || lost.silent.size() + needed <= voters) return lost.reason;
   return self.group().name + " has no leader: " + names_of(self, lost.silent) +
          (lost.silent.size() == 1 ? " does" : " do") + " not answer, and " +
          std::to_string(needed) + " of " + std::to_string(voters) + " nodes are needed";

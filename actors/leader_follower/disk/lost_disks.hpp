@@ -26,7 +26,7 @@ struct lost_disks {
   std::set<node_id> silent;         ///< candidate: those that did not the time before
   std::set<node_id> nodes;          ///< voters that do not count
   std::optional<time_point> since;  ///< they are a majority
-  std::string why;                  ///< why the group does not go on; empty: it may
+  std::string reason;                  ///< why the group does not go on; empty: it may
 };
 
 namespace surveying {
@@ -39,7 +39,7 @@ void ask(role_actor<candidate_state>* self);
 void take(role_actor<candidate_state>* self, message::StandingReply::Reader reply,
           const sender& from);
 /// Why nobody elects it; empty: it is not known.
-std::string why_not_elected(const role_actor<candidate_state>& self);
+std::string no_leader_reason(const role_actor<candidate_state>& self);
 
 }  // namespace surveying
 }  // namespace us

@@ -161,13 +161,13 @@ bool look_after(leader_actor* self) {
 
 namespace us {
 
-void send_transfer_reply(role_base* self, std::uint64_t number, const std::string& why,
+void send_transfer_reply(role_base* self, std::uint64_t number, const std::string& reason,
                      const sender& to) {
   (void)self->send_frame<message::TransferReply>(to.where(), self->epoch(),
                                                   [&](message::TransferReply::Builder reply) {
                                                     reply.setNumber(number);
-                                                    reply.setBegun(why.empty());
-                                                    reply.setWhy(why);
+                                                    reply.setBegun(reason.empty());
+                                                    reply.setReason(reason);
                                                   });
 }
 

@@ -29,7 +29,7 @@ struct disk_watch {
 };
 
 /// `why`: the leadership is not handed over; empty: it is begun.
-void send_transfer_reply(role_base* self, std::uint64_t number, const std::string& why,
+void send_transfer_reply(role_base* self, std::uint64_t number, const std::string& reason,
                      const sender& to);
 /// For every role but the leader.
 typed_handler transfer_rejection_handler(role_base* self);

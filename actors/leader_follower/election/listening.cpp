@@ -55,12 +55,12 @@ void timer_fired(follower_actor* self, time_point due) {
     s.deadline = now + self->election_timeout();
     return watch_timer(self);
   }
-  auto why = self->leader().none() ? std::string{"no leader was known"}
+  auto reason = self->leader().none() ? std::string{"no leader was known"}
                                    : self->name_of(self->leader()) + " was not heard for " +
                                          std::to_string((now - s.heard) / 1ms) + " ms";
-  if (s.leader_suspected && !s.suspicion.empty()) why = s.suspicion;
+  if (s.leader_suspected && !s.suspicion.empty()) reason = s.suspicion;
   if (!self->configuration().votes(self->node().id)) probe(rare::stood_while_removed);
-  self->retire(role::candidate, std::move(why));
+  self->retire(role::candidate, std::move(reason));
 }
 
 void watch_timer(follower_actor* self) {
@@ -122,7 +122,7 @@ void hear_of(follower_actor* self, const member_changed& change) {
   wake(self);  // suspected, or restarted and no leader any more
   s.leader_suspected = change.state == member_state::suspected;
   if (!s.leader_suspected) return;
-  s.suspicion = self->name_of(self->leader()) + " " + change.why;
+  s.suspicion = self->name_of(self->leader()) + " " + change.reason;
   const auto wait = static_cast<std::uint64_t>(duration{self->node().timing.heartbeat}.count());
   const duration apart{static_cast<duration::rep>(self->node().ports.random->between(0, wait))};
   self->after(apart + later(self), [self, leader = self->leader()] {

@@ -17,7 +17,7 @@ constexpr duration complain_after = 3s;
 
 /// Why the group does not begin. Either it is new, or all its disks are missing, which looks the
 /// same from here.
-std::string why_waiting(bootstrap_actor* self) {
+std::string describe_wait(bootstrap_actor* self) {
   std::vector<std::string> missing;
   for (const auto& member : self->node().members)
     if (member.id != self->node().id && !self->state.peer_states.contains(member.id))
@@ -88,8 +88,8 @@ void ask(bootstrap_actor* self) {
   self->broadcast<message::StandingQuery>(others, [self](message::StandingQuery::Builder query) {
     query.setDisk(self->store().standing.disk);
   });
-  if (auto why = why_waiting(self); why != self->state.waits)
-    self->announce({}, self->state.waits = std::move(why));
+  if (auto reason = describe_wait(self); reason != self->state.waits)
+    self->announce({}, self->state.waits = std::move(reason));
   if (self->now() - self->state.complained > complain_after) complain(self);
   self->after(duration{self->node().timing.leader_heartbeat}, [self] { ask(self); });
 }
@@ -123,7 +123,7 @@ caf::behavior bootstrap(bootstrap_actor* self) {
   auto behavior = self->serve_role(std::move(table),
                                    {.on_status = [self](message::ServiceStatus::Builder status) {
                                      if (!self->state.waits.empty())
-                                       status.setWhy(self->state.waits);
+                                       status.setReason(self->state.waits);
                                    }});
   ask(self);
   decide(self);

@@ -277,7 +277,7 @@ judged_change promote(const configuration& now, const member_change& asked,
   const auto kind = stores(*member) ? member_kind::voter : member_kind::witness;
   const auto is = asked.name + " is a " + std::string{name_of(kind)};
   if (member->kind == kind) return {change_verdict::already, is, {}};
-  if (auto why = not_caught_up(asked, s, node); !why.empty()) return reject(std::move(why));
+  if (auto reason = not_caught_up(asked, s, node); !reason.empty()) return reject(std::move(reason));
   auto next = now.members();
   for (auto& each : next)
     if (each.node == node) each.kind = kind;

@@ -31,9 +31,9 @@ void fill(follower_actor* self, message::AppendReply::Builder reply) {
 /// asked to send it once more when it is.
 bool may_cut(follower_actor* self, log_index first_new) {
   if (self->state.noting) return false;
-  const auto why = "leader " + self->name_of(self->leader()) + " of epoch " +
+  const auto reason = "leader " + self->name_of(self->leader()) + " of epoch " +
                    to_string(self->epoch()) + " does not have it";
-  return losing::noted_after(self, first_new.previous(), why, [self, first_new](bool noted) {
+  return losing::noted_after(self, first_new.previous(), reason, [self, first_new](bool noted) {
     auto& s = self->state;
     if (self->leader().none()) return;
     const auto from = std::min(first_new, self->log().last_index().next());

@@ -355,7 +355,7 @@ duration silence(leader_actor* self, const progress& follower) {
 }
 
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
-  if (!self->state.lost.why.empty()) status.setWhy(self->state.lost.why);
+  if (!self->state.lost.reason.empty()) status.setReason(self->state.lost.reason);
   const auto last = self->log().last_index().value;
   auto list = status.initReplicas(static_cast<unsigned>(self->state.followers.size()));
   for (unsigned i = 0; i < list.size(); ++i) {

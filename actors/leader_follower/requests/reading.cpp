@@ -53,8 +53,8 @@ request_reply rejected_read(request_sequence sequence, message::Reason reason, s
   return {sequence, message::Outcome::REJECTED, reason, std::move(text), {}};
 }
 
-request_reply rejected_read(request_sequence sequence, rejection why) {
-  return rejected_read(sequence, why.reason, std::move(why.text));
+request_reply rejected_read(request_sequence sequence, rejection cause) {
+  return rejected_read(sequence, cause.reason, std::move(cause.text));
 }
 
 template <class Base>
@@ -125,7 +125,7 @@ void serve_read(role_base* self, const waiting_reads::waiting& read) {
 }
 
 /// What it has waited for in vain.
-std::string why_unanswered(role_base* self, const waiting_reads::waiting& read) {
+std::string timeout_reason(role_base* self, const waiting_reads::waiting& read) {
   const auto has = applied(self);
   if (has < read.how.after)
     return "this node has entries up to " + to_string(has) + ", and the request is to see entry " +
@@ -140,7 +140,7 @@ void expire(role_base* self, waiting_reads& reads) {
     if (self->now() < read.deadline) return false;
     probe(rare::stale_read_expired);
     reading::reject(self, read.batch, read.from, message::Reason::NO_LEADER,
-                    why_unanswered(self, read));
+                    timeout_reason(self, read));
     return true;
   };
   std::erase_if(reads.batches, over);

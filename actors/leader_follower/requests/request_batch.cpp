@@ -132,9 +132,9 @@ void request_batch::remember(message::Request::Reader request, const std::string
   bytes_ += reply.size();
 }
 
-request_batch::reply_type request_batch::reject(session_id session, request_sequence sequence, rejection why) {
-  ahead_.rejected().add(session, sequence, why);
-  return {sequence, message::Outcome::REJECTED, why.reason, std::move(why.text), {}};
+request_batch::reply_type request_batch::reject(session_id session, request_sequence sequence, rejection cause) {
+  ahead_.rejected().add(session, sequence, cause);
+  return {sequence, message::Outcome::REJECTED, cause.reason, std::move(cause.text), {}};
 }
 
 request_batch::reply_type request_batch::run(session_id session, message::Request::Reader request, log_index next,

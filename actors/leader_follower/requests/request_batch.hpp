@@ -69,7 +69,7 @@ class request_batch {
   /// The answer to a named request that was executed in whatever session; nullopt: it was not.
   std::optional<reply_type> executed_before(session_id session, message::Request::Reader request);
   void remember(message::Request::Reader request, const std::string& reply, log_index next);
-  reply_type reject(session_id session, request_sequence sequence, rejection why);
+  reply_type reject(session_id session, request_sequence sequence, rejection cause);
   reply_type run(session_id session, message::Request::Reader request, log_index next,
              const batch_limits& limits, acknowledgement when);
   /// Which of the entry's changes they are: [first, second).

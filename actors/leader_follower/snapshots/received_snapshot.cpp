@@ -34,7 +34,7 @@ std::optional<status> received_snapshot::load_more(const log_files& files,
   found.info = std::move(info);
   return done{};
 } catch (const state_failure& e) {
-  return e.why();
+  return e.error();
 }
 
 std::optional<status> received_snapshot::begin(const log_files& files, loaded_snapshot& found) {

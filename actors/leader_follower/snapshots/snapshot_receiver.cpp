@@ -235,8 +235,8 @@ void go_on(follower_actor* self, node_id leader);
 bool may_install(follower_actor* self, node_id leader) {
   auto& now = *self->state.receiving;
   now.busy = true;
-  const auto why = "a snapshot of leader " + self->name_of(leader) + " took its place";
-  const bool noted = losing::noted_after(self, self->store().commit, why,
+  const auto reason = "a snapshot of leader " + self->name_of(leader) + " took its place";
+  const bool noted = losing::noted_after(self, self->store().commit, reason,
                                          [self, leader, id = now.id](bool noted_now) {
                                            auto& again = self->state.receiving;
                                            if (!again || again->id != id) return;

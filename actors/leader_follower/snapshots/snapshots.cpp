@@ -313,13 +313,13 @@ void snapshots::named() {
   forget_old();
 }
 
-void snapshots::give_up(const failure& why) {
-  if (stored() != nullptr && why.code == errc::corrupted) throw state_failure{why};
-  ports_.log->write(severity::warning, "snapshot_failed", {{"error", why.text}});
+void snapshots::give_up(const failure& error) {
+  if (stored() != nullptr && error.code == errc::corrupted) throw state_failure{error};
+  ports_.log->write(severity::warning, "snapshot_failed", {{"error", error.text}});
   phase_ = phase::idle;
   writer_.reset();
   store_->bytes_since_snapshot = at_once;
-  const bool full = why.code == errc::disk_full;
+  const bool full = error.code == errc::disk_full;
   not_before_ = ports_.clock->now() + (full ? retry_when_full_after : retry_after);
   if (!full) return;
   // Half a snapshot would take the space that others could use.

@@ -87,7 +87,7 @@ class snapshots {
   void written();
   void name_it();
   void named();
-  void give_up(const failure& why);
+  void give_up(const failure& error);
   void watch_ages();
   void forget_old();
 

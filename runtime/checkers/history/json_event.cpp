@@ -84,11 +84,11 @@ class event_tokens {
     wrong_ = std::move(what);
     return false;
   }
-  bool reject(const char* why) {
-    if (depth_ == 0) return fail(std::string{"must be a JSON object, "} + why);
+  bool reject(const char* reason) {
+    if (depth_ == 0) return fail(std::string{"must be a JSON object, "} + reason);
     if (current_ == nullptr) return true;
     current_->kind = field::kind::invalid;
-    if (current_->error.empty()) current_->error = why;
+    if (current_->error.empty()) current_->error = reason;
     return true;
   }
   bool item(history_value v) {

@@ -288,8 +288,8 @@ void address_worker::on_link(const interface_state& now) {
     tell(address_event_kind::moved, setup_.interface + " is " + to_string(now.hardware) + " now");
 }
 
-void address_worker::tell(address_event_kind kind, std::string why, const hardware_address& who) {
-  if (watcher_) watcher_({kind, std::move(why), who});
+void address_worker::tell(address_event_kind kind, std::string reason, const hardware_address& who) {
+  if (watcher_) watcher_({kind, std::move(reason), who});
 }
 
 const ip_prefix* address_worker::own(const ip_prefix& address) const {

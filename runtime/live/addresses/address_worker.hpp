@@ -79,7 +79,7 @@ class address_worker {
   void on_removed(int interface, const ip_prefix& address);
   void on_link(const interface_state& now);
   void look_at_link();
-  void tell(address_event_kind kind, std::string why, const hardware_address& who = {});
+  void tell(address_event_kind kind, std::string reason, const hardware_address& who = {});
   time_point until() const { return time_point{duration{until_.load()}}; }
   /// The one of ours that has the same address, whatever the length; null: none.
   const ip_prefix* own(const ip_prefix& address) const;

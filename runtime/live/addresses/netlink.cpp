@@ -46,10 +46,10 @@ using address_ptr = std::unique_ptr<rtnl_addr, address_deleter>;
 using link_ptr = std::unique_ptr<rtnl_link, link_deleter>;
 
 failure netlink_failure(const std::string& what, int error) {
-  std::string why = nl_geterror(error);
+  std::string reason = nl_geterror(error);
   if (error == -NLE_PERM)
-    why += "; that needs CAP_NET_ADMIN: run it as root, or setcap cap_net_admin,cap_net_raw+ep";
-  return {errc::io_failed, what + ": " + why};
+    reason += "; that needs CAP_NET_ADMIN: run it as root, or setcap cap_net_admin,cap_net_raw+ep";
+  return {errc::io_failed, what + ": " + reason};
 }
 
 result<socket_ptr> connected() {

@@ -212,8 +212,8 @@ void datagram_network::greeted(const frame& hello, node_id by, target& from) {
   if (!said) return;
   said->address.clear();  // it is where it should be: the datagram came from there
   const auto reason = check_hello(*node_, *said, "", &from.address);
-  const bool known = std::exchange(from.is_foreign, !reason.why.empty());
-  if (from.is_foreign) report_foreign_node(by, to_string(from.address), reason.why, !known);
+  const bool known = std::exchange(from.is_foreign, !reason.reason.empty());
+  if (from.is_foreign) report_foreign_node(by, to_string(from.address), reason.reason, !known);
 }
 
 /// A test system whose configuration file has this node's address, or a node that has moved.
@@ -230,11 +230,11 @@ void datagram_network::greeted_from_elsewhere(const frame& hello, path& at,
 }
 
 void datagram_network::report_foreign_node(node_id node, const std::string& from,
-                                        const std::string& why, bool log) {
-  node_->identity->record_foreign_node(node, why, node_->ports.clock->now());
+                                        const std::string& reason, bool log) {
+  node_->identity->record_foreign_node(node, reason, node_->ports.clock->now());
   if (log)
     node_->ports.log->write(severity::event,
-                            node_->name + " does not listen to " + from + ": " + why);
+                            node_->name + " does not listen to " + from + ": " + reason);
 }
 
 node_id datagram_network::sender_of(const path& from, const sockaddr_storage& by) {

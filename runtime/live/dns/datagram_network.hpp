@@ -74,7 +74,7 @@ class datagram_network final : public network {
   void deliver(path& from, std::span<const std::byte> datagram, const sockaddr_storage& by);
   void greeted(const frame& hello, node_id by, target& from);
   void greeted_from_elsewhere(const frame& hello, path& at, const sockaddr_storage& by);
-  void report_foreign_node(node_id node, const std::string& from, const std::string& why, bool log);
+  void report_foreign_node(node_id node, const std::string& from, const std::string& reason, bool log);
   static node_id sender_of(const path& from, const sockaddr_storage& by);
 
   std::vector<path> paths_;

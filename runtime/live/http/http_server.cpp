@@ -132,9 +132,9 @@ class http_loop {
   void ask(std::uint64_t id, http_connection& c) {
     auto request = std::move(c.reader.request());
     if (request.method == "GET") request.body = {};
-    if (const auto why = why_foreign(request.headers, names_);
-        !why.empty() && !is_probe(request.path))
-      return c.respond(http_error(403, why));
+    if (const auto reason = check_origin(request.headers, names_);
+        !reason.empty() && !is_probe(request.path))
+      return c.respond(http_error(403, reason));
     if (!may_wait(request))
       return c.respond({503, R"({"outcome":"rejected","reason":"overloaded",)"
                             R"("text":"too many requests wait at this node"})"});

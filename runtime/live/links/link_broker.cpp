@@ -212,7 +212,7 @@ void link_broker::on_handshake_frame(const link_connection_ptr& connection, cons
   if (const auto rejection = read_rejection(received); rejection && dialed != nullptr) {
     const auto foreign_node = rejection->foreign_node.none() ? node_id{} : dialed->id();
     admission_->report_rejection(dialed->name(), dialed->name(),
-                                 {"it says: " + rejection->why, foreign_node});
+                                 {"it says: " + rejection->reason, foreign_node});
     dialed->reconnect().maximize_backoff();
     return disconnect(connection);
   }
@@ -220,7 +220,7 @@ void link_broker::on_handshake_frame(const link_connection_ptr& connection, cons
   const auto handshake = read_hello(received);
   const auto reason = handshake ? admission_->check(*handshake, remote, dialed_name(*connection))
                                 : link_rejection{"its first frame is no hello"};
-  if (reason.why.empty()) return on_valid_hello(connection, *handshake);
+  if (reason.reason.empty()) return on_valid_hello(connection, *handshake);
   admission_->report_rejection(remote + (handshake ? " (node '" + handshake->node + "')" : ""),
                                dialed_name(*connection), reason);
   if (dialed == nullptr)

@@ -31,7 +31,7 @@ frame make_hello(const node_context& self, const endpoint& address, std::string_
 frame make_rejection(const node_context& self, const link_rejection& reason) {
   return make_frame<message::HelloRejected>({0, {self.id, {}}, {}, {}},
                                       [&](message::HelloRejected::Builder body) {
-                                        body.setReason(reason.why);
+                                        body.setReason(reason.reason);
                                         body.setForeignCluster(!reason.foreign_node.none());
                                       });
 }
@@ -80,11 +80,11 @@ link_rejection check_hello(const node_context& self, const hello& h, std::string
   if (known_at == nullptr)
     return {"node '" + h.node + "' is no member of cluster '" + self.cluster + "'"};
   // Whoever was dialled is where this node has it.
-  auto why =
+  auto reason =
       rules::check_same_cluster(self.cluster, {self.name, self.identity->id(), {}},
                       {h.node, h.id, dialled.empty() ? h.address : std::string{}}, *known_at);
-  if (why.empty()) return {};
-  return {std::move(why), node_id_of(h.node)};
+  if (reason.empty()) return {};
+  return {std::move(reason), node_id_of(h.node)};
 }
 
 }  // namespace us

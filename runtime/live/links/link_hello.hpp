@@ -34,7 +34,7 @@ struct hello {
 
 /// Why a connection does not become a link; no text: it does.
 struct link_rejection {
-  std::string why;
+  std::string reason;
   node_id foreign_node =
       {};  ///< not none: this one seems to belong to another cluster of the same name
 };

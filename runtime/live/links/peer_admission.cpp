@@ -37,7 +37,7 @@ link_rejection peer_admission::check(hello received, const std::string& remote_a
   const auto announced = received.address;
   if (history != nullptr && tolerates_address(*history, received)) received.address.clear();
   auto reason = check_hello(*node_, received, dialed, expected);
-  if (!reason.why.empty() || !cloned) return reason;
+  if (!reason.reason.empty() || !cloned) return reason;
   return {"node '" + received.node + "' is here already, from " + *history->linked_host +
               " with the address " + history->last_hello.address +
               ": another one of its name comes from " + host + " with the address " + announced +
@@ -88,13 +88,13 @@ void peer_admission::report_rejection(const std::string& remote, std::string_vie
   count_rejection();
   const bool foreign = !reason.foreign_node.none();
   if (foreign)
-    node_->identity->record_foreign_node(reason.foreign_node, reason.why, node_->ports.clock->now());
-  if (!should_log(std::string{dialed} + reason.why)) return;
+    node_->identity->record_foreign_node(reason.foreign_node, reason.reason, node_->ports.clock->now());
+  if (!should_log(std::string{dialed} + reason.reason)) return;
   if (foreign)
     return node_->ports.log->write(
-        severity::event, node_->name + " is not linked with " + remote + ": " + reason.why);
+        severity::event, node_->name + " is not linked with " + remote + ": " + reason.reason);
   node_->ports.log->write(severity::warning, "link_refused",
-                          {{"peer", remote}, {"why", reason.why}});
+                          {{"peer", remote}, {"why", reason.reason}});
 }
 
 void peer_admission::report_malformed_frame(const std::string& peer_name) {

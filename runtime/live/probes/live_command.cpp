@@ -53,7 +53,7 @@ started_command start(const std::vector<std::string>& words, std::vector<std::st
   ::posix_spawnattr_destroy(&attributes);
   ::posix_spawn_file_actions_destroy(&actions);
   if (error != 0)
-    made.why = words.front() + " cannot be started: " + std::strerror(error);
+    made.error = words.front() + " cannot be started: " + std::strerror(error);
   else
     made.ended = owned_socket{static_cast<int>(::syscall(SYS_pidfd_open, made.pid, 0))};
   return made;
@@ -64,7 +64,7 @@ started_command start(const std::vector<std::string>& words, std::vector<std::st
 command_result run_command(const command_line& line) {
   // If nobody takes a hook's output, the hook still has to run.
   const auto program = start(line.words, line.environment, !stderr_is_read());
-  if (!program.why.empty()) return {false, program.why};
+  if (!program.error.empty()) return {false, program.error};
   pollfd watched{program.ended.get(), POLLIN, 0};
   const auto ready = retry_interrupted(
       [&] { return ::poll(&watched, 1, static_cast<int>(line.timeout.count())); });

@@ -19,7 +19,7 @@ struct command_line {
 
 struct command_result {
   bool well = false;
-  std::string why;  ///< "exit code 1", "signal 15", "killed after 5000 ms"
+  std::string reason;  ///< "exit code 1", "signal 15", "killed after 5000 ms"
 };
 
 /// Returns once it has ended. After its timeout it, and what it started in its process group, is
@@ -29,7 +29,7 @@ command_result run_command(const command_line& line);
 struct started_command {
   pid_t pid = -1;      ///< and its group's
   owned_socket ended;  ///< readable once it has ended: then call waitpid()
-  std::string why;     ///< it was not started; else empty
+  std::string error;     ///< it was not started; else empty
 };
 /// Does not wait for it. Its output is dropped.
 started_command start_silently(const std::vector<std::string>& words);

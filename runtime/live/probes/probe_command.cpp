@@ -30,7 +30,7 @@ class command_job final : public probe_job {
     if (::waitpid(running_.pid, &status, WNOHANG) != running_.pid) return std::nullopt;
     running_.pid = -1;
     const auto how = result_of(status);
-    return probe_result{how.well, how.why};
+    return probe_result{how.well, how.reason};
   }
 
   bool cancel() override {
@@ -49,7 +49,7 @@ class command_job final : public probe_job {
 started_probe start_command(const std::vector<std::string>& command) {
   if (command.empty()) return {nullptr, {false, "there is no command"}};
   auto running = start_silently(command);
-  if (!running.why.empty()) return {nullptr, {false, running.why}};
+  if (!running.error.empty()) return {nullptr, {false, running.error}};
   auto job = std::make_unique<command_job>(std::move(running));
   if (job->descriptor() < 0) return {nullptr, {false, "commands cannot be watched"}};
   return {std::move(job), {}};

@@ -21,8 +21,8 @@ std::string text_of(int number) {
   return text;
 }
 
-probe_result bad(std::string why) {
-  return {false, std::move(why)};
+probe_result bad(std::string reason) {
+  return {false, std::move(reason)};
 }
 
 /// Connects; then, for http, asks and reads the status line.

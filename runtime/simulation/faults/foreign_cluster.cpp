@@ -21,12 +21,12 @@ bool takes(const node& by, const node& other) {
   const auto its = greets->identity->id();
   const bool known = !own.none() && !its.none();
   if (known ? own == its : !other.foreign()) return true;
-  const auto why = rules::check_same_cluster(self->cluster, {self->name, own, {}},
+  const auto reason = rules::check_same_cluster(self->cluster, {self->name, own, {}},
                                    {greets->name, its, to_string(address_of(other.name()))},
                                    address_of(greets->name));
-  if (why.empty()) return true;
-  self->identity->record_foreign_node(greets->id, why, self->ports.clock->now());
-  greets->identity->record_foreign_node(self->id, why, greets->ports.clock->now());
+  if (reason.empty()) return true;
+  self->identity->record_foreign_node(greets->id, reason, self->ports.clock->now());
+  greets->identity->record_foreign_node(self->id, reason, greets->ports.clock->now());
   return false;
 }
 

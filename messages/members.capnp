@@ -4,21 +4,21 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("us::message");
 
-enum MemberAction {
+enum ConfChangeAction {
   add @0;                    # as learner
   promote @1;                # a learner becomes voter, or witness
   remove @2;
 }
 
-struct MembersRequest {      # to a seat; followers pass it on to the leader
+struct ConfChangeRequest {      # to a seat; followers pass it on to the leader
   nonce @0 :UInt64;          # echoed
-  action @1 :MemberAction;
+  action @1 :ConfChangeAction;
   node @2 :Text;             # its name
   address @3 :Text;          # add: for links between nodes; empty: as the configuration files say
   witness @4 :Bool;          # add: to become a witness
 }
 
-struct MembersReply {
+struct ConfChangeReply {
   nonce @0 :UInt64;
   outcome @1 :Outcome;
   text @2 :Text;             # for people

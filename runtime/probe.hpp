@@ -92,10 +92,10 @@ enum class rare : unsigned char {
   member_added,
   member_promoted,
   member_removed,
-  member_change_waited,  ///< for an entry of the own epoch, or the change before it
+  conf_change_deferred,  ///< for an entry of the own epoch, or the change before it
   conf_change_rejected,
-  member_change_undone,  ///< cut from the log
-  members_by_snapshot,   ///< learnt from a leader's snapshot
+  conf_change_reverted,  ///< cut from the log
+  configuration_from_snapshot,   ///< learnt from a leader's snapshot
   stood_while_removed,   ///< its removal is not known to be committed
   // lost power
   power_lost,           ///< with entries that were not synced

@@ -154,7 +154,7 @@ void leave(active_actor* self, role next, const std::string& reason) {
 }
 
 void on_hand_over_request(active_actor* self, const us::sender& from) {
-  if (overdue(self) || !self->state.successor.none() || !self->node().is_member(from.node)) return;
+  if (overdue(self) || !self->state.successor.none() || !self->node().has_node(from.node)) return;
   const auto& peer = self->view().peers[from.node];
   if (peer.duty != message::Duty::PASSIVE || peer.priority <= self->group().priority) return;
   give_to(self, from.node, role::passive, self->node().name_of(from.node) + " is preferred");
@@ -220,7 +220,7 @@ void on_renewal_reply(active_actor* self, message::LeaseReply::Reader reply,
   auto& s = self->state;
   if (s.draining ? self->now() >= s.until : overdue(self)) return;
   if (!s.tally || from.epoch != self->epoch() || !reply.getGranted()) return;
-  if (self->node().is_member(from.node) && s.tally->granted(reply.getRound(), from.node))
+  if (self->node().has_node(from.node) && s.tally->granted(reply.getRound(), from.node))
     hold_until(self, s.tally->held_until());
 }
 
@@ -233,7 +233,7 @@ void on_address(active_actor* self, const address_event& event) {
       self->log_event(event.reason + "; " + self->node().name + " adds it again");
       return assume(self);
     case address_event_kind::duplicate: {
-      if (self->view().is_member(event.who)) return;
+      if (self->view().is_member_mac(event.who)) return;
       self->node()
           .metrics
           ->make_counter("understudy_vip_duplicates_total",

@@ -21,7 +21,7 @@ void ask_for_lease(role_base* self, rules::lease_tally& tally) {
 
 rules::lease_tally new_tally(role_base* self) {
   const auto& timing = self->timing();
-  return rules::lease_tally{self->node().members.size(),
+  return rules::lease_tally{self->node().nodes.size(),
                             rules::hold_time(timing.lease, timing.drift_ppm),
                             self->node().ports.random->next() >> 2};
 }
@@ -72,7 +72,7 @@ void fence(claimant_actor* self) {
 
 void on_lease_reply(claimant_actor* self, message::LeaseReply::Reader reply, const us::sender& from) {
   auto& s = self->state;
-  if (!s.tally || !self->node().is_member(from.node)) return;
+  if (!s.tally || !self->node().has_node(from.node)) return;
   if (reply.getGranted()) {
     if (from.epoch == self->epoch() && s.tally->granted(reply.getRound(), from.node)) fence(self);
     return;

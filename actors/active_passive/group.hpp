@@ -3,7 +3,7 @@
 
 #include "messages/ids.hpp"
 #include "runtime/config/group_config.hpp"
-#include "runtime/health/member.hpp"
+#include "runtime/health/node_status.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/vip_manager.hpp"
 
@@ -81,7 +81,7 @@ struct group {
   fence_function fence;                  ///< null: none
   /// Called by an active before it assumes the addresses; may be null.
   std::function<void(const term_start&)> on_term;
-  std::shared_ptr<member_table> members;  ///< gets who is heard; may be null
+  std::shared_ptr<node_status_table> node_table;  ///< gets who is heard; may be null
   caf::actor listener;                    ///< hears duty_changed; may be null
   std::string directory;                  ///< of its promises, on the node's disk
   actor_key supervisor_key;

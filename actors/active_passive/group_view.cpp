@@ -70,7 +70,7 @@ std::string group_view::problem() const {
   return known.empty() ? address_conflict : known;
 }
 
-bool group_view::is_member(const hardware_address& who) const {
+bool group_view::is_member_mac(const hardware_address& who) const {
   return std::any_of(peers.begin(), peers.end(),
                      [&who](const auto& peer) { return peer.second.hardware == who; });
 }

@@ -48,7 +48,7 @@ struct group_view {
   node_id active(time_point now, duration silence) const;
   /// Those that could take over, heard within `silence`.
   std::vector<rules::contender> contenders(time_point now, duration silence) const;
-  bool is_member(const hardware_address& who) const;
+  bool is_member_mac(const hardware_address& who) const;
   /// Why this node cannot be active now; empty: it can.
   std::string problem() const;
 };

@@ -33,7 +33,7 @@ bool lease_tally::granted(std::uint64_t number, node_id by) {
   const auto at = rounds_.find(number);
   if (at == rounds_.end()) return false;
   at->second.by.insert(by);
-  if (at->second.by.size() <= members_ / 2) return false;
+  if (at->second.by.size() <= member_count_ / 2) return false;
   held_until_ = std::max(held_until_, at->second.asked + hold_);
   return true;
 }

@@ -69,8 +69,8 @@ class lease_tally {
  public:
   /// `members`: of the group, all of which grant. `first_round`: by chance, so that answers to
   /// a former actor's requests are not taken for answers to this one's.
-  lease_tally(std::size_t members, duration hold, std::uint64_t first_round)
-      : members_(members), hold_(hold), round_(first_round) {}
+  lease_tally(std::size_t member_count, duration hold, std::uint64_t first_round)
+      : member_count_(member_count), hold_(hold), round_(first_round) {}
 
   /// Begins a round; returns its number.
   std::uint64_t ask(time_point now);
@@ -86,7 +86,7 @@ class lease_tally {
     std::set<node_id> by;
   };
 
-  std::size_t members_;
+  std::size_t member_count_;
   duration hold_;
   std::uint64_t round_;
   std::map<std::uint64_t, round> rounds_;

@@ -124,7 +124,7 @@ void on_heartbeat(passive_actor* self, node_id from, const peer_view& peer) {
 }
 
 void on_hand_over(passive_actor* self, bool in_order, const us::sender& from) {
-  if (!self->node().is_member(from.node) || from.epoch <= self->view().newest) return;
+  if (!self->node().has_node(from.node) || from.epoch <= self->view().newest) return;
   if (!self->view().own.choice.here) return;
   self->view().former.learn({from.node, from.epoch.previous(), in_order});
   term with;

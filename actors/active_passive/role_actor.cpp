@@ -46,7 +46,7 @@ std::string role_base::reason(const std::string& reason) const {
 std::string role_base::find_address_conflict(const std::vector<hardware_address>& found) {
   for (const auto& who : found) {
     if (who == vip().hardware()) return "another program has set the address on this machine";
-    if (!view().is_member(who)) return "the address is in use by a stranger, " + us::to_string(who);
+    if (!view().is_member_mac(who)) return "the address is in use by a stranger, " + us::to_string(who);
   }
   return {};
 }
@@ -87,7 +87,7 @@ void role_base::broadcast_heartbeat(bool leaving) {
 }
 
 void role_base::hear(message::FailoverHeartbeat::Reader heartbeat, const us::sender& from) {
-  if (from.node == node().id || !node().is_member(from.node)) return;
+  if (from.node == node().id || !node().has_node(from.node)) return;
   auto& peer = view().peers[from.node];
   const bool was_active = peer.duty == message::Duty::ACTIVE && !peer.gone;
   // Datagrams may overtake each other: an active's older claim does not undo its newer one.

@@ -65,7 +65,7 @@ class role_base : public node_actor {
   template <class Body, class Fill>
   void broadcast(us::epoch about, Fill&& fill, bool self = false) {
     const auto f = make_frame<Body>({0, {node().id, key()}, group_->supervisor_key, about}, fill, 16);
-    for (const auto& member : node().members)
+    for (const auto& member : node().nodes)
       if (self || member.id != node().id) (void)node().send(member.id, f);
   }
 

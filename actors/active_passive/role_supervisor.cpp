@@ -53,10 +53,10 @@ caf::behavior role_supervisor::make_behavior() {
   dispatch_table table{
       {on<message::LeaseRequest>(
            [this](message::LeaseRequest::Reader request, const us::sender& from) {
-             if (granter_ && node().is_member(from.node)) granter_->request(request, from);
+             if (granter_ && node().has_node(from.node)) granter_->request(request, from);
            }),
        on<message::LeaseRelease>([this](auto, const us::sender& from) {
-         if (granter_ && node().is_member(from.node)) granter_->release(from);
+         if (granter_ && node().has_node(from.node)) granter_->release(from);
        }),
        on<message::StatusRequest>([this](auto, const us::sender& from) { reply_status(from); })}};
   return serve(std::move(table),
@@ -92,7 +92,7 @@ void role_supervisor::opened(const result<kept_promise>& kept) {
     return fail(kept.error().text);
   }
   granter_.emplace(*this, group_, *kept);
-  if (group_->members) watch_members();
+  if (group_->node_table) check_node_liveness();
   own_.maintenance = (*kept).maintenance;
   auto view = std::make_unique<group_view>();
   view->newest = (*kept).promise.epoch;
@@ -187,7 +187,7 @@ void role_supervisor::tell_role(local_message news) {
 /// For status: who is active, and who is heard.
 void role_supervisor::track_heartbeat(const frame& f) {
   const auto from = f.head().from.node;
-  if (from == node().id || !node().is_member(from)) return;
+  if (from == node().id || !node().has_node(from)) return;
   opened_frame opened{f};
   const auto heartbeat = opened.body<message::FailoverHeartbeat>();
   if (heartbeat.getDuty() == message::Duty::ACTIVE && f.head().epoch >= epoch_) {
@@ -196,25 +196,25 @@ void role_supervisor::track_heartbeat(const frame& f) {
   } else if (active_ == from) {
     active_ = {};
   }
-  if (!group_->members) return;
-  auto& member = members_[from];
-  const bool known = member.state == member_state::alive && !heartbeat.getLeaving();
-  member.node = from;
-  member.name = node().name_of(from);
-  member.state = heartbeat.getLeaving() ? member_state::suspected : member_state::alive;
-  member.last_heard = now();
-  if (known) return group_->members->heard(from, now());
-  group_->members->put(member);
+  if (!group_->node_table) return;
+  auto& status = nodes_[from];
+  const bool known = status.state == node_state::alive && !heartbeat.getLeaving();
+  status.node = from;
+  status.name = node().name_of(from);
+  status.state = heartbeat.getLeaving() ? node_state::suspected : node_state::alive;
+  status.last_heard = now();
+  if (known) return group_->node_table->heard(from, now());
+  group_->node_table->put(status);
 }
 
-void role_supervisor::watch_members() {
+void role_supervisor::check_node_liveness() {
   const auto silence = group_->timing.silence();
-  for (auto& [id, member] : members_) {
-    if (member.state != member_state::alive || now() - *member.last_heard < silence) continue;
-    member.state = member_state::suspected;
-    group_->members->put(member);
+  for (auto& [id, status] : nodes_) {
+    if (status.state != node_state::alive || now() - *status.last_heard < silence) continue;
+    status.state = node_state::suspected;
+    group_->node_table->put(status);
   }
-  after(silence, [this] { watch_members(); });
+  after(silence, [this] { check_node_liveness(); });
 }
 
 void role_supervisor::reply_status(const us::sender& from) {

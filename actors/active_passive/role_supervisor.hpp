@@ -45,7 +45,7 @@ class role_supervisor final : public node_actor {
   void pass(const frame& f);
   void tell_role(local_message news);
   void track_heartbeat(const frame& f);
-  void watch_members();
+  void check_node_liveness();
   void reply_status(const us::sender& from);
   void tell_listener(const std::string& reason);
 
@@ -57,7 +57,7 @@ class role_supervisor final : public node_actor {
   us::epoch epoch_;  ///< of the present term as active, else the newest known
   node_id active_;   ///< as last heard from beats that passed here
   std::string transition_reason_;
-  std::map<node_id, member_info> members_;
+  std::map<node_id, node_status> nodes_;
   std::optional<retired> next_;
   message_list kept_;  ///< for the next role
 };

@@ -18,7 +18,7 @@ struct choices {
   run_choice run;
   status_choice status;
   losses_choice losses;
-  members_choice members;
+  members_options members;
   lead_choice lead;
   call_choice call;
   std::vector<std::string> call_words;

@@ -77,7 +77,7 @@ struct plan {
   bool existing = false;
   group_limits limits;
   engine_ptr rocks;  ///< null: no service asks for it
-  std::shared_ptr<member_table> members = std::make_shared<member_table>();
+  std::shared_ptr<node_status_table> node_table = std::make_shared<node_status_table>();
   caf::actor monitor;  ///< the current one: who depends on it is started after it
 };
 using plan_ptr = std::shared_ptr<plan>;
@@ -187,7 +187,7 @@ child_spec gateway_child(const node_ptr& node, const std::string& name, actor_ke
 }
 
 child_spec singleton_child(const node_ptr& node, const plan_ptr& plan, const singleton& of) {
-  auto how = default_singleton(of.name, node->members.size(), node->timing);
+  auto how = default_singleton(of.name, node->nodes.size(), node->timing);
   for (const auto& each : plan->singletons)
     if (each.name == of.name) how = each;
   return {
@@ -216,7 +216,7 @@ child_spec own_child(const node_ptr& node, const own_actor& of) {
 
 child_spec admin_child(const node_ptr& node, const plan_ptr& plan) {
   return {.name = "admin", .start = [node, plan](caf::actor_system& system) {
-            return spawn_admin(system, node, plan->shown, plan->members);
+            return spawn_admin(system, node, plan->shown, plan->node_table);
           }};
 }
 
@@ -275,7 +275,7 @@ supervisor_spec root_of(const node_ptr& node, const plan_ptr& plan) {
                            .start =
                                [node, plan](caf::actor_system& system) {
                                  plan->monitor =
-                                     spawn_heartbeat_monitor(system, node, plan->members);
+                                     spawn_heartbeat_monitor(system, node, plan->node_table);
                                  return plan->monitor;
                                },
                            .drain_timeout = seconds{1}});

@@ -18,7 +18,7 @@ std::shared_ptr<members_client> members_client::make(node_ptr node, caf::actor h
 }
 
 typed_handler members_client::handler() {
-  return on<message::MembersReply>([weak = weak_from_this()](auto reply, const sender& from) {
+  return on<message::ConfChangeReply>([weak = weak_from_this()](auto reply, const sender& from) {
     if (auto self = weak.lock()) self->take(reply, from);
   });
 }
@@ -45,9 +45,9 @@ void members_client::send(std::uint64_t number) {
   const auto nonce = ++nonces_;
   call.unanswered.insert(nonce);
   const auto replica = replica_key(call.what.service, call.what.partition);
-  (void)node_->send(node_->id, make_frame<message::MembersRequest>(
+  (void)node_->send(node_->id, make_frame<message::ConfChangeRequest>(
                                    {0, {node_->id, key_}, replica, {}},
-                                   [&](message::MembersRequest::Builder request) {
+                                   [&](message::ConfChangeRequest::Builder request) {
                                      request.setNonce(nonce);
                                      request.setAction(call.what.action);
                                      request.setNode(call.what.node);
@@ -60,15 +60,15 @@ void members_client::send(std::uint64_t number) {
                             }});
 }
 
-void members_client::take(message::MembersReply::Reader reply, const sender&) {
+void members_client::take(message::ConfChangeReply::Reader reply, const sender&) {
   for (auto& [number, call] : calls_) {
     if (call.unanswered.erase(reply.getNonce()) == 0) continue;
     call.last = reply.getText();
     const auto outcome = reply.getOutcome();
-    if (outcome == message::MembersReply::Outcome::DONE)
+    if (outcome == message::ConfChangeReply::Outcome::DONE)
       return end(number, {change_outcome::kind::done, call.last});
     // A copy that was taken is in force by now, or another leader's: this answer is about neither.
-    if (outcome == message::MembersReply::Outcome::REJECTED && call.unanswered.empty())
+    if (outcome == message::ConfChangeReply::Outcome::REJECTED && call.unanswered.empty())
       return end(number, {change_outcome::kind::rejected, call.last});
     return;
   }

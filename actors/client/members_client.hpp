@@ -37,7 +37,7 @@ class members_client : public std::enable_shared_from_this<members_client> {
   struct change {
     std::string service;
     partition_id partition = {};
-    message::MemberAction action = message::MemberAction::ADD;
+    message::ConfChangeAction action = message::ConfChangeAction::ADD;
     std::string node;
     std::string address;   ///< add: "host:port"; empty: as the configuration files say
     bool witness = false;  ///< add: to become one
@@ -62,7 +62,7 @@ class members_client : public std::enable_shared_from_this<members_client> {
   members_client(node_ptr node, caf::actor host, actor_key key)
       : node_(std::move(node)), host_(std::move(host)), key_(key) {}
   void send(std::uint64_t number);
-  void take(message::MembersReply::Reader reply, const sender& from);
+  void take(message::ConfChangeReply::Reader reply, const sender& from);
   void end(std::uint64_t number, change_outcome outcome);
 
   node_ptr node_;

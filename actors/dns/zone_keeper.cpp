@@ -114,7 +114,7 @@ void zone_keeper::changed(const check_changed& change) {
 }
 
 void zone_keeper::heard(message::CheckView::Reader view, const us::sender& from) {
-  if (from.node == node().id || !node().is_member(from.node)) return;
+  if (from.node == node().id || !node().has_node(from.node)) return;
   check_states states(setup_.targets.size(), check_state::unknown);
   for (auto target : view.getTargets()) {
     const auto at = index_of(target.getName().cStr());
@@ -132,10 +132,10 @@ void zone_keeper::heard(message::CheckView::Reader view, const us::sender& from)
 
 void zone_keeper::publish() {
   ++sequence_;
-  for (const auto& member : node().members) {
-    if (member.id == node().id) continue;
+  for (const auto& peer_node : node().nodes) {
+    if (peer_node.id == node().id) continue;
     (void)send_frame<message::CheckView>(
-        {member.id, key()}, {},
+        {peer_node.id, key()}, {},
         [this](message::CheckView::Builder view) {
           view.setIncarnation(node().incarnation);
           view.setSequence(sequence_);

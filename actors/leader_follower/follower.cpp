@@ -279,9 +279,9 @@ caf::behavior follower(follower_actor* self) {
       on_frame<message::SubmitBatch>(std::bind_front(handle_submit, self)),
       on<message::ReadPointReply>(std::bind_front(handle_read_point, self)),
       passes_to_leader<message::OpenSession>(self),
-      passes_to_leader<message::MembersRequest>(self),
+      passes_to_leader<message::ConfChangeRequest>(self),
   }};
-  return self->serve_role(std::move(table), {.on_member = [self](const member_changed& m) {
+  return self->serve_role(std::move(table), {.on_node_status = [self](const node_status_changed& m) {
                             listening::hear_of(self, m);
                           }});
 }

@@ -4,7 +4,7 @@
 #include "actors/leader_follower/election/balancing.hpp"
 #include "actors/leader_follower/election/hand_over.hpp"
 #include "actors/leader_follower/election/vote_messages.hpp"
-#include "actors/leader_follower/membership/members.hpp"
+#include "actors/leader_follower/membership/conf_change.hpp"
 #include "actors/leader_follower/replication/committing.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/replication/quiescence.hpp"
@@ -84,13 +84,13 @@ void handle_open_session(leader_actor* self, message::OpenSession::Reader reques
 
 /// One that is in force already is answered when it is committed and this leadership confirmed,
 /// too.
-void change_members(leader_actor* self, asked_change asked) {
-  const auto judged = members::judge(self, asked);
-  if (members::needs_word(self, asked, judged)) {
-    members::wait_for_word(self, std::move(asked));
+void handle_conf_change(leader_actor* self, asked_change asked) {
+  const auto judged = conf_change::judge(self, asked);
+  if (conf_change::needs_word(self, asked, judged)) {
+    conf_change::wait_for_word(self, std::move(asked));
     return replication::broadcast_heartbeat(self);
   }
-  const auto reply_frame = members::reply(self, asked, judged);
+  const auto reply_frame = conf_change::reply(self, asked, judged);
   if (judged.verdict == change_verdict::proposes) {
     auto& batch = *self->state.batch;
     if (!batch.empty()) committing::propose(self, batch.take());  // it counts on the next index
@@ -113,7 +113,7 @@ void change_members(leader_actor* self, asked_change asked) {
 }
 
 void go_on_with_change(leader_actor* self) {
-  if (auto asked = members::take_decided(self)) change_members(self, std::move(*asked));
+  if (auto asked = conf_change::take_decided(self)) handle_conf_change(self, std::move(*asked));
 }
 
 void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
@@ -160,7 +160,7 @@ void schedule_heartbeat(leader_actor* self) {
       f.full = false;  // try again whether it has space now
       if (replication::silence(self, f) > silence) f.forget_inflight();
     }
-    members::forget_removed(self, silence);
+    conf_change::forget_removed(self, silence);
     surveying::look_after(self);
     sending::look_after(self, silence);
     go_on_with_change(self);
@@ -201,8 +201,8 @@ std::vector<typed_handler> handlers(leader_actor* self) {
   std::vector<typed_handler> all{
       on<message::SubmitBatch>(std::bind_front(lead_requests, self)),
       on<message::ReadPoint>(std::bind_front(lead_read_point, self)),
-      on_frame<message::MembersRequest>([self](const frame& f, const sender& from) {
-        change_members(self, members::read(f, from));
+      on_frame<message::ConfChangeRequest>([self](const frame& f, const sender& from) {
+        handle_conf_change(self, conf_change::read(f, from));
       }),
       on<message::AppendReply>(std::bind_front(handle_append_reply, self)),
       on<message::OpenSession>(std::bind_front(handle_open_session, self)),
@@ -234,8 +234,8 @@ void begin(leader_actor* self) {
          self->store().complete.value);
   s.began = s.disk.since = s.rounds.beaten = self->now();
   const auto& members = self->configuration();
-  if (members.index() <= self->store().commit) s.members.told = members.index();
-  members::reconfigure(self);
+  if (members.index() <= self->store().commit) s.conf_changes.told = members.index();
+  conf_change::reconfigure(self);
   begin_time(self);
   s.ahead.emplace(self->store());
   s.batch.emplace(self->node(), self->group(), *s.ahead);
@@ -266,7 +266,7 @@ void leader_state::check_invariants(const replica_store& store) const {
   ensure(linger.released <= last, linger.released.value, last.value);
   ensure(first_own <= last.next(), first_own.value, last.value);
   // Of those that this leader has proposed after its first entry.
-  const auto changes = store.members.after(std::max(store.commit, first_own));
+  const auto changes = store.configurations.after(std::max(store.commit, first_own));
   ensure(changes <= 1, changes, store.commit.value);
   ensure(changes == 0 || store.commit >= first_own, store.commit.value, first_own.value);
 }
@@ -288,7 +288,7 @@ caf::behavior leader(leader_actor* self) {
           [self](const service::periodic_task& work) { return run_periodic_task(self, work); });
   return self->serve_role(
       quiescence::waking(self, handlers(self)),
-      {.on_member = [self](const member_changed& change) { quiescence::hear_of(self, change); },
+      {.on_node_status = [self](const node_status_changed& change) { quiescence::hear_of(self, change); },
        .on_wind_down =
            [self] {
              quiescence::wake(self);

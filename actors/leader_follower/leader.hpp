@@ -24,7 +24,7 @@
 #include "actors/leader_follower/election/balancing.hpp"
 #include "actors/leader_follower/election/hand_over.hpp"
 #include "actors/leader_follower/election/lease.hpp"
-#include "actors/leader_follower/membership/members.hpp"
+#include "actors/leader_follower/membership/conf_change.hpp"
 #include "actors/leader_follower/replication/committing.hpp"
 #include "actors/leader_follower/replication/progress.hpp"
 #include "actors/leader_follower/replication/quiescence.hpp"
@@ -55,7 +55,7 @@ struct leader_state {
   reply_queue gated;
 
   std::vector<transfer> transfers;
-  members_watch members;
+  conf_change_state conf_changes;
   lost_disks lost;
   std::optional<hand_over> handing_over;
   disk_watch disk;

@@ -59,7 +59,7 @@ class opening {
     store.state = std::move(newest.state);
     store.sessions = std::move(newest.sessions);
     store.history = std::move(newest.epochs);
-    store.members.restore(std::move(newest.members));
+    store.configurations.restore(std::move(newest.members));
     const auto& info = newest.info;
     store.applied = mutant(bug::snapshot_claims_its_end) ? info.complete : info.id.index;
     // What lies on the disk by itself was committed.

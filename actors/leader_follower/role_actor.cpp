@@ -39,7 +39,7 @@ configuration initial_configuration(const node_context& node, const group& of, c
         {who, node.name_of(who), {}, witness ? member_kind::witness : member_kind::voter});
   };
   if (own.initial_members.empty())
-    for (const auto& member : node.members) add(member.id);
+    for (const auto& member : node.nodes) add(member.id);
   else
     for (const auto& each : own.initial_members) add(each.node);
   return {{}, std::move(members)};
@@ -53,7 +53,7 @@ bool is_of_group(std::uint64_t type) {
       capnp::typeId<message::SnapshotChunk>(), capnp::typeId<message::SnapshotReply>(),
       capnp::typeId<message::LeadNow>(),       capnp::typeId<message::Admitted>(),
       capnp::typeId<message::ReadPoint>(),     capnp::typeId<message::ReadPointReply>(),
-      capnp::typeId<message::StandingReply>(), capnp::typeId<message::MembersRequest>(),
+      capnp::typeId<message::StandingReply>(), capnp::typeId<message::ConfChangeRequest>(),
       capnp::typeId<message::OpenSession>()};
   return std::ranges::find(types, type) != types.end();
 }
@@ -67,9 +67,9 @@ role_base::role_base(caf::actor_config& config, role_start start, role what)
       group_(start_.group),
       store_(std::move(*start_.store)) {
   ensure(store_ != nullptr);
-  store_->members.begin_with(initial_configuration(node(), *group_, store_->standing));
+  store_->configurations.begin_with(initial_configuration(node(), *group_, store_->standing));
   speak_as(group_->replica);
-  learn_members();
+  publish_member_addresses();
   show(*this);
 }
 
@@ -87,7 +87,7 @@ void role_base::on_exit() {
 }
 
 bool role_base::removed() const {
-  return store_->standing.counts() && store_->members.removed(node().id, store_->commit);
+  return store_->standing.counts() && store_->configurations.removed(node().id, store_->commit);
 }
 
 std::string role_base::removed_text() const {
@@ -129,7 +129,7 @@ void role_base::retire(role next, std::string reason, frame pending, bool transf
   node().directory->restore(group_->replica, handle());  // what is the seat's own goes there again
   // The rest comes from there and is dropped, and its client asks again: kept for as long as the
   // disk may take, a request could be executed after its answer had been given and lost.
-  become(serve({}, {[](const member_changed&) {}, [](wind_down) {}}, [this](const frame& f) {
+  become(serve({}, {[](const node_status_changed&) {}, [](wind_down) {}}, [this](const frame& f) {
     // The rival would ask again, but only after a while, in which nobody leads.
     const bool asks_for_vote = f.type() == capnp::typeId<message::VoteRequest>();
     if (!asks_for_vote || !ending_as_ || ending_as_->next != role::follower)
@@ -206,8 +206,8 @@ caf::behavior role_base::serve_role(dispatch_table table, role_functions functio
             128);
       }));
   return serve(std::move(table),
-               {[on_member = std::move(functions.on_member)](const member_changed& m) {
-                  if (on_member) on_member(m);
+               {[on_node_status = std::move(functions.on_node_status)](const node_status_changed& m) {
+                  if (on_node_status) on_node_status(m);
                 },
                 [this, on_wind_down = std::move(functions.on_wind_down)](wind_down) {
                   if (on_wind_down) return on_wind_down();
@@ -266,9 +266,9 @@ std::uint64_t role_base::record_bytes() const {
   return sum;
 }
 
-void role_base::learn_members() {
+void role_base::publish_member_addresses() {
   const auto& now = configuration();
-  if (now.index() == std::exchange(members_learnt_, now.index())) return;
+  if (now.index() == std::exchange(published_conf_index_, now.index())) return;
   const auto links = node().directory->find(links_key());
   for (const auto& member : now.members()) {
     if (member.node == node().id || member.address.empty()) continue;

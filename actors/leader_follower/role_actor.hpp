@@ -9,7 +9,7 @@
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/roles.hpp"
 #include "actors/leader_follower/store.hpp"
-#include "runtime/health/member.hpp"
+#include "runtime/health/node_status.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <memory>
@@ -31,7 +31,7 @@ struct role_start {
 
 /// What a role does beside handling frames. Each may be null.
 struct role_functions {
-  std::function<void(const member_changed&)> on_member = {};
+  std::function<void(const node_status_changed&)> on_node_status = {};
   std::function<void()> on_wind_down = {};  ///< null: it ends at once
   /// Adds to the status what only this role knows.
   std::function<void(message::ServiceStatus::Builder)> on_status = {};
@@ -58,14 +58,14 @@ class role_base : public node_actor, public inspected {
   node_id leader() const { return leader_; }
   bool is_leader() const { return leader_ == node().id; }
   /// The members of the group, as this replica's log has it.
-  const us::configuration& configuration() const { return store_->members.now(); }
+  const us::configuration& configuration() const { return store_->configurations.now(); }
   /// This node was removed from the group, and knows it: it no longer gets what is written. One
   /// that was never added has nothing that could be out of date.
   bool removed() const;
   std::string removed_text() const;
   /// Lets links and monitor know where members are whose address is in the log. To be called when
   /// another configuration may be in force.
-  void learn_members();
+  void publish_member_addresses();
   /// A node's name, also of one that the configuration file does not have.
   std::string name_of(node_id node) const;
   rules::log_end log_end() const { return {store_->log->last_epoch(), store_->log->last_index()}; }
@@ -145,7 +145,7 @@ class role_base : public node_actor, public inspected {
   group_ptr group_;
   std::unique_ptr<replica_store> store_;
   std::optional<retired> ending_as_;
-  log_index members_learnt_;
+  log_index published_conf_index_;
   bool ending_ = false;
   unsigned holds_ = 0;
 };

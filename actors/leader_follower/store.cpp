@@ -45,7 +45,7 @@ bool replica_store::truncate_after(log_index last) {
   ensure(last >= commit, last.value, commit.value);
   log->truncate_after(last);
   while (!waiting.empty() && waiting.back().index > last) waiting.pop_back();
-  return members.cut_after(last);
+  return configurations.cut_after(last);
 }
 
 void replica_store::note(const log_entry& entry) {
@@ -54,7 +54,7 @@ void replica_store::note(const log_entry& entry) {
   if (content.hasDisks())
     for (const auto& mark : marks_in(entry)) marks.take(mark);
   if (!content.hasMembers()) return;
-  if (auto found = configuration_in(entry)) members.take(std::move(*found));
+  if (auto found = configuration_in(entry)) configurations.take(std::move(*found));
 }
 
 void replica_store::apply(const log_entry& entry) {
@@ -75,7 +75,7 @@ void replica_store::apply(const log_entry& entry) {
   history.note(entry.epoch, entry.index);
   if (losses && losses->watching()) settle_losses(*losses, entry, content);
   applied = entry.index;
-  members.committed(applied);
+  configurations.committed(applied);
   bytes_since_snapshot += entry.bytes->size();
 }
 
@@ -98,7 +98,7 @@ void replica_store::install(loaded_snapshot& snapshot) {
   state = std::move(snapshot.state);
   sessions = std::move(snapshot.sessions);
   history = std::move(snapshot.epochs);
-  members.restore(std::move(snapshot.members));
+  configurations.restore(std::move(snapshot.members));
   waiting.clear();
   const auto& info = snapshot.info;
   commit = applied = info.id.index;

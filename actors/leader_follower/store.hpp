@@ -38,7 +38,7 @@ struct replica_store {
   freshness fresh;   ///< not replicated
   group_time time;   ///< counts on between what entries and leaders tell
   epoch_history history;
-  membership members;                    ///< by the log, down to its newest entry
+  membership configurations;                    ///< by the log, down to its newest entry
   disk_marks marks;                      ///< the same
   std::uint64_t run = 0;                 ///< another one each time that the store is opened
   std::uint64_t skips = 0;               ///< epochs left out before the next that it stands for

@@ -7,7 +7,7 @@
 namespace us::leader_leader {
 
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group of) {
-  for (const auto& each : node->members) of.replicas.push_back(each.id);
+  for (const auto& each : node->nodes) of.replicas.push_back(each.id);
   return system.spawn<leader>(node, std::move(of));
 }
 

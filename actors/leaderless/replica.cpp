@@ -23,9 +23,9 @@ constexpr duration yields_for = 1s;
 constexpr const char* no_replica_text = "no owner of it takes requests now";
 
 /// Early: when the next owner goes on by mistake, each still sees what the other one executes.
-void watch_members(node_actor& self) {
+void watch_nodes(node_actor& self) {
   if (const auto monitor = self.node().directory->find(monitor_key()))
-    post(monitor, us::watch_members{self.handle(), true});
+    post(monitor, us::watch_nodes{self.handle(), true});
 }
 
 /// Whom its client has named, of all owners that it was sent to; none: it was sent to one.
@@ -45,7 +45,7 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_
                       std::size_t replicas) {
   std::vector<node_id> nodes;
   std::vector<std::string> names;
-  for (const auto& each : node->members) {
+  for (const auto& each : node->nodes) {
     nodes.push_back(each.id);
     names.push_back(each.name);
   }
@@ -66,7 +66,7 @@ replica::replica(caf::actor_config& config, node_ptr node, multi_writer::group w
       copies_(of().limits.unanswered_bytes) {}
 
 caf::behavior replica::make_behavior() {
-  watch_members(*this);
+  watch_nodes(*this);
   return multi_writer::replica_base::make_behavior();
 }
 
@@ -102,11 +102,11 @@ std::vector<typed_handler> replica::more_frames() {
 }
 
 local_handlers replica::more_handlers() {
-  return {[this](const member_changed& change) {
+  return {[this](const node_status_changed& change) {
     // `unknown`: it may be dead, so the next owner goes on, and yet it counts as one that is
     // reached.
-    if (change.state == member_state::suspected) lost(change.node);
-    if (change.state == member_state::unknown) doubt(change.node);
+    if (change.state == node_state::suspected) lost(change.node);
+    if (change.state == node_state::unknown) doubt(change.node);
     tracker_.heard(change);
     advance_quorums();
   }};
@@ -324,7 +324,7 @@ proxy::proxy(caf::actor_config& config, node_ptr node, multi_writer::group of)
 
 caf::behavior proxy::make_behavior() {
   listen_as(replica_key(group_.service.name(), group_.partition));
-  watch_members(*this);
+  watch_nodes(*this);
   after(proxy_tick_interval, [this] { tick(); });
   const auto pass = [this](const frame& f, const us::sender& from) { pass_on(f, from); };
   return serve(
@@ -339,7 +339,7 @@ caf::behavior proxy::make_behavior() {
              watchers_.add(from, leading());
            }),
            on<message::StatusRequest>([this](auto, const us::sender& from) { report(from); })}},
-      {[this](const member_changed& change) { tracker_.heard(change); }});
+      {[this](const node_status_changed& change) { tracker_.heard(change); }});
 }
 
 known_leader proxy::leading() const {

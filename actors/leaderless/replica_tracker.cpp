@@ -32,7 +32,7 @@ bool replica_tracker::complete() const {
 /// Owners need not be counted where they are a majority: they hear each other only if they agree.
 bool replica_tracker::table_agreed() const {
   const auto others = std::ranges::count_if(agrees_, [](const auto& each) { return each.second; });
-  const auto nodes = std::ssize(self_.node().members);
+  const auto nodes = std::ssize(self_.node().nodes);
   return 2 * std::max(others + 1, std::ssize(replicas_)) > nodes;
 }
 
@@ -44,7 +44,7 @@ node_id replica_tracker::of_another_table() const {
 void replica_tracker::seek_agreement() {
   if (table_agreed() || self_.now() - sought_ < seek_again_after) return;
   sought_ = self_.now();
-  for (const auto& each : self_.node().members) {
+  for (const auto& each : self_.node().nodes) {
     const auto said = agrees_.find(each.id);
     if (each.id != self_.node().id && (said == agrees_.end() || !said->second))
       (void)self_.send_frame<message::WatchReplica>(
@@ -52,11 +52,11 @@ void replica_tracker::seek_agreement() {
   }
 }
 
-void replica_tracker::heard(const member_changed& change) {
+void replica_tracker::heard(const node_status_changed& change) {
   auto* of = find(change.node);
   if (of == nullptr) return;
-  of->lives = change.state == member_state::alive;
-  of->gone = change.state == member_state::suspected;
+  of->lives = change.state == node_state::alive;
+  of->gone = change.state == node_state::suspected;
   of->anew = true;
   if (of->lives) ask(*of);
   // What it said before it fell silent, or was started anew, is over. What came since then stands.
@@ -64,7 +64,7 @@ void replica_tracker::heard(const member_changed& change) {
 }
 
 void replica_tracker::heard(message::ReplicaAvailability::Reader state, const sender& from) {
-  if (from.node != self_.node().id && self_.node().is_member(from.node))
+  if (from.node != self_.node().id && self_.node().has_node(from.node))
     agrees_[from.node] = state.getTable() == table_;
   auto* of = find(from.node);
   if (of == nullptr || of->gone) return;  // its first heartbeat may come later
@@ -114,7 +114,7 @@ void replica_tracker::leave() {
 }
 
 void replica_tracker::say_to_all(bool ended) const {
-  for (const auto& each : self_.node().members)
+  for (const auto& each : self_.node().nodes)
     if (each.id != self_.node().id) say({each.id, self_.key()}, ended);
 }
 

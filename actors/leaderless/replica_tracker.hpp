@@ -10,7 +10,7 @@
 /// requests.
 
 #include "actors/leaderless/preference_list.hpp"
-#include "runtime/health/member.hpp"
+#include "runtime/health/node_status.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <functional>
@@ -47,7 +47,7 @@ class replica_tracker {
   void seek_agreement();
 
   // -- what the seat hears
-  void heard(const member_changed& change);
+  void heard(const node_status_changed& change);
   void heard(message::ReplicaAvailability::Reader state, const sender& from);
   /// A request came.
   void used() { used_ = true; }

@@ -51,7 +51,7 @@ caf::behavior replica_base::make_behavior() {
          wake();
        }),
        on<message::RecordsWanted>([this](auto wanted, const us::sender& from) {
-         if (!transfer_ || !node().is_member(from.node)) return;
+         if (!transfer_ || !node().has_node(from.node)) return;
          transfer_->give(wanted, from);
          schedule_flush();
        }),
@@ -67,11 +67,11 @@ caf::behavior replica_base::make_behavior() {
                reply.setReason(name_ + " " + std::string{group_.words.not_chosen});
              });
        }),
-       on<message::MembersRequest>([this](auto request, const us::sender& from) {
-         (void)send_frame<message::MembersReply>(
-             from.where(), {}, [&](message::MembersReply::Builder reply) {
+       on<message::ConfChangeRequest>([this](auto request, const us::sender& from) {
+         (void)send_frame<message::ConfChangeReply>(
+             from.where(), {}, [&](message::ConfChangeReply::Builder reply) {
                reply.setNonce(request.getNonce());
-               reply.setOutcome(message::MembersReply::Outcome::REJECTED);
+               reply.setOutcome(message::ConfChangeReply::Outcome::REJECTED);
                reply.setText(name_ + " " + std::string{group_.words.not_changed});
              });
        }),
@@ -201,7 +201,7 @@ void replica_base::found(const exchange::standing& others) {
   const bool majority_new = group_.replicas.size() - others.begun >= group_.majority();
   if (store_->records().applied().empty()) {
     // One event for all partitions that have the same replicas.
-    const auto nodes = node().members.size();
+    const auto nodes = node().nodes.size();
     const bool apart = group_.replicas.size() < nodes;
     const bool tells =
         group_.partition.index < (apart ? nodes : 1) && group_.replicas.front() == node().id;

@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 std::vector<std::pair<node_id, std::string>> target_nodes(const node_context& node,
                                                           const std::vector<peer>& configured) {
   std::vector<std::pair<node_id, std::string>> nodes;
-  for (const auto& member : configured.empty() ? node.members : configured)
+  for (const auto& member : configured.empty() ? node.nodes : configured)
     nodes.emplace_back(member.id, member.name);
   return nodes;
 }
@@ -103,12 +103,12 @@ std::vector<typed_handler> router::handlers() {
   };
 }
 
-void router::watch_members() {
+void router::watch_nodes() {
   if (auto heartbeats = channel_.node().directory->find(monitor_key()))
-    post(heartbeats, us::watch_members{host_});
+    post(heartbeats, us::watch_nodes{host_});
 }
 
-void router::on_member(const member_changed& change) {
+void router::on_node_status_changed(const node_status_changed& change) {
   monitor_.on_member(change);
 }
 

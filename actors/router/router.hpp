@@ -29,7 +29,7 @@
 #include "actors/router/retry_budget.hpp"
 #include "actors/router/target_monitor.hpp"
 #include "actors/router/targets.hpp"
-#include "runtime/health/member.hpp"
+#include "runtime/health/node_status.hpp"
 
 #include <set>
 
@@ -73,8 +73,8 @@ class router : public std::enable_shared_from_this<router> {
 
   /// Subscribes the host to the node's heartbeat monitor, if the node has a heartbeat monitor. The
   /// host must pass each `member_changed` message to `on_member`.
-  void watch_members();
-  void on_member(const member_changed& change);
+  void watch_nodes();
+  void on_node_status_changed(const node_status_changed& change);
 
   /// Submits one request. `fill` sets the type and body of the request. The outcome callback runs
   /// before this function returns only if the router is overloaded.

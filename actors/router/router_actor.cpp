@@ -25,7 +25,7 @@ class router_actor final : public node_actor {
     listen_as(router_key(options_.service));
     router_ = router::make(shared_node(), handle(), key(), options_,
                            [this](request_sequence id, const outcome& o) { ended(id, o); });
-    router_->watch_members();
+    router_->watch_nodes();
     dispatch_table table{router_->handlers()};
     table.add(on<message::SubmitBatch>(std::bind_front(&router_actor::take, this)));
     table.add(on<message::OpenSession>([this](auto request, const us::sender& from) {
@@ -35,7 +35,7 @@ class router_actor final : public node_actor {
       tell_leader(*this, from.where(), {.leader = node().id});
     }));
     return serve(std::move(table),
-                 {[this](const member_changed& change) { router_->on_member(change); }});
+                 {[this](const node_status_changed& change) { router_->on_node_status_changed(change); }});
   }
 
   void on_exit() override {

@@ -72,9 +72,9 @@ void target_monitor::on_draining(node_id from) {
       from, [](auto) {}, 4);
 }
 
-void target_monitor::on_member(const member_changed& change) {
+void target_monitor::on_member(const node_status_changed& change) {
   const auto index = targets_.find(change.node);
-  if (!index || change.state != member_state::suspected) return;
+  if (!index || change.state != node_state::suspected) return;
   if (targets_[*index].health.suspect()) report_down(*index);
 }
 

@@ -11,7 +11,7 @@
 
 #include "actors/client/client_channel.hpp"
 #include "actors/router/targets.hpp"
-#include "runtime/health/member.hpp"
+#include "runtime/health/node_status.hpp"
 
 #include <cstddef>
 #include <functional>
@@ -43,7 +43,7 @@ class target_monitor {
   void on_session_opened(message::SessionOpened::Reader reply, node_id from);
   void on_health_reply(message::HealthReply::Reader reply, node_id from);
   void on_draining(node_id from);
-  void on_member(const member_changed& change);
+  void on_member(const node_status_changed& change);
 
   /// Replaces the target's session if `expired` is still the current session.
   void on_session_expired(std::size_t index, session_id expired);

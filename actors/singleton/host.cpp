@@ -223,7 +223,7 @@ host::episode_ptr host::find(std::uint64_t number) const {
 }
 
 void host::take(const frame& f, const us::sender& from) {
-  if (!node().is_member(from.node)) return;
+  if (!node().has_node(from.node)) return;
   opened_frame opened{f};
   const auto request = opened.body<message::SingletonRequest>();
   const request_id id{{from.node, request.getOrigin()}, {request.getSequence()}};
@@ -307,7 +307,7 @@ void host::announce(bool live) {
         at.setLive(live);
       },
       8);
-  for (const auto& member : node().members) (void)node().send(member.id, f);
+  for (const auto& member : node().nodes) (void)node().send(member.id, f);
   node()
       .metrics
       ->make_gauge("understudy_singleton_live", "1 where the instance lives",

@@ -136,7 +136,7 @@ class proxy final : public node_actor {
   }
 
   void hear(message::SingletonAt::Reader at, const us::sender& from) {
-    if (!node().is_member(from.node) || at.getInstance() == 0) return;
+    if (!node().has_node(from.node) || at.getInstance() == 0) return;
     const auto before = live_.newest();
     switch (live_.hear({from.epoch, at.getInstance(), from.where()}, at.getLive(), now())) {
       case live_view::change::none: return;
@@ -150,7 +150,7 @@ class proxy final : public node_actor {
   }
 
   void handle_reply(message::SingletonReply::Reader reply, const us::sender& from) {
-    if (reply.getOrigin() != origin_ || !node().is_member(from.node)) return;
+    if (reply.getOrigin() != origin_ || !node().has_node(from.node)) return;
     const request_sequence sequence{reply.getSequence()};
     switch (book_.on_reply(sequence, reply.getInstance(), reply.getOutcome())) {
       case request_book::meaning::none: return;

@@ -3,7 +3,7 @@
 #include "apps/guard/guard_node.hpp"
 #include "apps/guard/guardian.hpp"
 #include "runtime/health/checker.hpp"
-#include "runtime/health/member.hpp"
+#include "runtime/health/node_status.hpp"
 #include "runtime/node/id_keeper.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -22,7 +22,7 @@ struct plan {
   config settings;
   std::string name;
   node_dependencies made_from;
-  std::shared_ptr<us::member_table> members = std::make_shared<us::member_table>();
+  std::shared_ptr<us::node_status_table> node_table = std::make_shared<us::node_status_table>();
   caf::actor guardian;  ///< the current one: who depends on it is started after it
 };
 using plan_ptr = std::shared_ptr<plan>;
@@ -39,7 +39,7 @@ group make_group(const us::node_ptr& node, const plan& from) {
   made.vip = from.made_from.vip;
   made.fence = make_fence(node, from.settings, from.made_from.hooks);
   made.listener = from.guardian;
-  made.members = from.members;
+  made.node_table = from.node_table;
   return made;
 }
 
@@ -65,7 +65,7 @@ us::supervisor_spec spec_of(const us::node_ptr& node, const plan_ptr& plan) {
                            }});
   spec.children.push_back({.name = "admin", .start = [node, plan](caf::actor_system& system) {
                              return us::spawn_admin(system, node, {us::shown_service{group_name}},
-                                                    plan->members);
+                                                    plan->node_table);
                            }});
   return spec;
 }

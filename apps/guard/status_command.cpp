@@ -42,7 +42,7 @@ struct group_row {
 us::result<std::vector<group_row>> groups_in(const us::node_config& node, const std::string& body) {
   capnp::MallocMessageBuilder memory;
   auto status = memory.initRoot<us::message::NodeStatus>();
-  if (auto read = us::from_json(body, status, us::unknown_members::skip); !read)
+  if (auto read = us::from_json(body, status, us::unknown_fields::skip); !read)
     return read.error();
   const std::string responder = status.asReader().getNode();
   if (responder != node.name)

@@ -50,18 +50,18 @@ class table_maker {
   void add_apex();
   void add_backend_names();
   void add_services();
-  void add_addresses(const std::string& service, const group& members, record_type type);
-  void add_srv(const std::string& name, const group& members);
+  void add_addresses(const std::string& service, const group& backends, record_type type);
+  void add_srv(const std::string& name, const group& backends);
   void add_missing_parents();
   void add_any();
   void add(const std::string& name, record_type type, record_texts records);
   answer_table::name& at(const std::string& name) { return table_->names_[encode_name(name)]; }
 
   struct chosen {
-    group members;
+    group backends;
     bool failing = false;
   };
-  chosen choose(const group& members) const;
+  chosen choose(const group& backends) const;
   std::string soa(std::uint32_t ttl) const;
 
   const zone& zone_;
@@ -124,51 +124,51 @@ void table_maker::add_services() {
     services[service].push_back(i);
     if (!each.srv.empty()) srvs[each.srv + "." + service].push_back(i);
   }
-  for (const auto& [name, members] : services) {
-    add_addresses(name, members, record_type::a);
-    add_addresses(name, members, record_type::aaaa);
+  for (const auto& [name, backends] : services) {
+    add_addresses(name, backends, record_type::a);
+    add_addresses(name, backends, record_type::aaaa);
   }
-  for (const auto& [name, members] : srvs) add_srv(name, members);
+  for (const auto& [name, backends] : srvs) add_srv(name, backends);
 }
 
 // Who is answered: those who live; when nobody does, what the zone says for that.
-table_maker::chosen table_maker::choose(const group& members) const {
+table_maker::chosen table_maker::choose(const group& backends) const {
   chosen found;
-  for (auto i : members)
-    if (living_[i]) found.members.push_back(i);
-  if (!found.members.empty()) return found;
-  if (zone_.all_down == all_down::answer_all) return {members, false};
+  for (auto i : backends)
+    if (living_[i]) found.backends.push_back(i);
+  if (!found.backends.empty()) return found;
+  if (zone_.all_down == all_down::answer_all) return {backends, false};
   return {{}, true};
 }
 
-void table_maker::add_addresses(const std::string& service, const group& members,
+void table_maker::add_addresses(const std::string& service, const group& backends,
                                 record_type type) {
   auto is_of_type = [&](std::size_t i) { return address_type(zone_.backends[i].address) == type; };
-  if (std::none_of(members.begin(), members.end(), is_of_type)) return;
-  auto found = choose(members);
-  std::erase_if(found.members, [&](std::size_t i) { return !is_of_type(i); });
+  if (std::none_of(backends.begin(), backends.end(), is_of_type)) return;
+  auto found = choose(backends);
+  std::erase_if(found.backends, [&](std::size_t i) { return !is_of_type(i); });
   answer_table::answer_set made{type, found.failing, {}};
   std::vector<std::uint16_t> weights;
-  for (auto i : found.members) weights.push_back(zone_.backends[i].weight);
+  for (auto i : found.backends) weights.push_back(zone_.backends[i].weight);
   for (const auto& order : rotations(weights, zone_.answers_max)) {
     record_texts records;
     for (auto i : order)
       records.answers.push_back(
-          address_record(service, zone_.ttl_s, zone_.backends[found.members[i]].address));
+          address_record(service, zone_.ttl_s, zone_.backends[found.backends[i]].address));
     made.orders.push_back(encode_behind(service, records));
   }
   if (made.failing || !made.orders.empty()) at(service).types.push_back(std::move(made));
 }
 
-void table_maker::add_srv(const std::string& name, const group& members) {
-  const auto found = choose(members);
+void table_maker::add_srv(const std::string& name, const group& backends) {
+  const auto found = choose(backends);
   answer_table::answer_set made{record_type::srv, found.failing, {}};
   std::vector<std::uint16_t> weights;
-  for (auto i : found.members) weights.push_back(zone_.backends[i].weight);
+  for (auto i : found.backends) weights.push_back(zone_.backends[i].weight);
   for (const auto& order : rotations(weights, zone_.answers_max)) {
     record_texts records;
     for (auto i : order) {
-      const auto& each = zone_.backends[found.members[i]];
+      const auto& each = zone_.backends[found.backends[i]];
       const auto host = absolute(zone_, each.name);
       records.answers.push_back(name + ". " + std::to_string(zone_.ttl_s) + " IN SRV 0 " +
                                 std::to_string(each.weight) + " " + std::to_string(each.port) +

@@ -20,12 +20,12 @@ using std::chrono::milliseconds;
 constexpr double early_phi = 3;
 constexpr milliseconds early_silence_min{100};
 
-struct watched_member {
-  watched_member(peer member, phi_accrual::options how) : who(std::move(member)), rhythm(how) {}
+struct monitored_node {
+  monitored_node(peer other, phi_accrual::options how) : who(std::move(other)), rhythm(how) {}
 
   peer who;
   phi_accrual rhythm;
-  member_state state = member_state::unknown;
+  node_state state = node_state::unknown;
   std::uint64_t version = 0;
   std::string reason;
   std::uint64_t incarnation = 0;  ///< 0: never heard
@@ -36,41 +36,41 @@ struct watched_member {
   metrics::gauge alive;
 };
 
-struct member_watcher {
+struct status_watcher {
   caf::actor who;
   bool early;
 };
 
 class heartbeat_monitor final : public node_actor {
  public:
-  heartbeat_monitor(caf::actor_config& config, node_ptr with, std::shared_ptr<member_table> table);
+  heartbeat_monitor(caf::actor_config& config, node_ptr with, std::shared_ptr<node_status_table> table);
 
  protected:
   caf::behavior make_behavior() override;
 
  private:
-  void add(const peer& member);
+  void add(const peer& other);
   void tick();
   void look_at_clocks(time_point at);
   void send_heartbeats();
   void doubt(time_point now);
-  void judge(watched_member& m, time_point now);
-  void heard(watched_member& m, std::uint64_t incarnation);
+  void judge(monitored_node& m, time_point now);
+  void heard(monitored_node& m, std::uint64_t incarnation);
   void said_goodbye(node_id from, std::uint64_t incarnation);
-  void ended(watched_member& m, time_point at);
-  void change(watched_member& m, member_state state, std::string reason, bool process_ended = false);
+  void ended(monitored_node& m, time_point at);
+  void change(monitored_node& m, node_state state, std::string reason, bool process_ended = false);
   void lost_link(const link_down& down);
-  void tell_early(const watched_member& m, member_state state, const char* reason,
+  void tell_early(const monitored_node& m, node_state state, const char* reason,
                   bool process_ended = false);
-  void publish(const watched_member& m);
-  void watched_by(const watch_members& watch);
+  void publish(const monitored_node& m);
+  void watched_by(const watch_nodes& watch);
   void say_goodbye();
-  watched_member* find(node_id id);
+  monitored_node* find(node_id id);
 
-  std::shared_ptr<member_table> table_;
+  std::shared_ptr<node_status_table> table_;
   phi_accrual::options rhythm_;
-  std::vector<watched_member> members_;
-  std::vector<member_watcher> watchers_;
+  std::vector<monitored_node> nodes_;
+  std::vector<status_watcher> watchers_;
   std::uint64_t versions_ = 0;
   std::uint64_t sequence_ = 0;
   time_point tick_due_;
@@ -82,29 +82,29 @@ class heartbeat_monitor final : public node_actor {
 };
 
 heartbeat_monitor::heartbeat_monitor(caf::actor_config& config, node_ptr with,
-                                     std::shared_ptr<member_table> table)
+                                     std::shared_ptr<node_status_table> table)
     : node_actor(config, std::move(with)), table_(std::move(table)), clocks_(node()) {
   const auto& timing = node().timing;
   // At the profiles' ratios phi 8 then is about 9 intervals of silence.
   rhythm_ = {timing.heartbeat, timing.heartbeat * 3 / 2};
-  for (const auto& member : node().members) add(member);
+  for (const auto& other : node().nodes) add(other);
   doubts_ = node().metrics->make_counter("understudy_heartbeat_doubts_total",
                                          "Times this node was itself not scheduled");
   listen_as(monitor_key());
 }
 
-void heartbeat_monitor::add(const peer& member) {
-  if (member.id == node().id || find(member.id) != nullptr) return;
-  members_.emplace_back(member, rhythm_);
-  members_.back().alive = node().metrics->make_gauge(
-      "understudy_member_alive", "1 while its heartbeats come", {{"member", member.name}});
-  publish(members_.back());
+void heartbeat_monitor::add(const peer& other) {
+  if (other.id == node().id || find(other.id) != nullptr) return;
+  nodes_.emplace_back(other, rhythm_);
+  nodes_.back().alive = node().metrics->make_gauge(
+      "understudy_member_alive", "1 while its heartbeats come", {{"member", other.name}});
+  publish(nodes_.back());
 }
 
 caf::behavior heartbeat_monitor::make_behavior() {
   set_down_handler([this](const caf::down_msg& down) {
     std::erase_if(watchers_,
-                  [&](const member_watcher& w) { return w.who.address() == down.source; });
+                  [&](const status_watcher& w) { return w.who.address() == down.source; });
   });
   set_exit_handler([this](const caf::exit_msg& end) {
     if (!end.reason) return;
@@ -115,16 +115,16 @@ caf::behavior heartbeat_monitor::make_behavior() {
   tick();
   dispatch_table table{{
       on<message::Heartbeat>([this](message::Heartbeat::Reader heartbeat, const us::sender& from) {
-        auto* member = find(from.node);
-        if (member == nullptr) return;
-        heard(*member, heartbeat.getIncarnation());
+        auto* other = find(from.node);
+        if (other == nullptr) return;
+        heard(*other, heartbeat.getIncarnation());
         node().clocks->heard(from.node, heartbeat.getWallMillis(), now());
       }),
       on<message::Goodbye>([this](message::Goodbye::Reader goodbye, const us::sender& from) {
         said_goodbye(from.node, goodbye.getIncarnation());
       }),
   }};
-  return serve(std::move(table), {[this](const watch_members& watch) { watched_by(watch); },
+  return serve(std::move(table), {[this](const watch_nodes& watch) { watched_by(watch); },
                                   [this](const link_down& down) { lost_link(down); },
                                   [this](const link_up&) { send_heartbeats(); },
                                   [this](const node_learnt& learnt) {
@@ -140,7 +140,7 @@ void heartbeat_monitor::tick() {
   if (late > node().timing.heartbeat / 2) punctual_since_ = at;
   send_heartbeats();
   if (at >= doubts_until_)
-    for (auto& m : members_) judge(m, at);
+    for (auto& m : nodes_) judge(m, at);
   if (at >= clocks_due_) look_at_clocks(at);
   tick_due_ = at + node().timing.heartbeat;
   after(node().timing.heartbeat, [this] { tick(); });
@@ -149,7 +149,7 @@ void heartbeat_monitor::tick() {
 void heartbeat_monitor::look_at_clocks(time_point at) {
   clocks_due_ = at + clock_watch::interval;
   clocks_.look({node().id, node().name});
-  for (const auto& m : members_) clocks_.look(m.who);
+  for (const auto& m : nodes_) clocks_.look(m.who);
 }
 
 void heartbeat_monitor::send_heartbeats() {
@@ -159,21 +159,21 @@ void heartbeat_monitor::send_heartbeats() {
                                                builder.setIncarnation(node().incarnation);
                                                builder.setWallMillis(node().ports.clock->wall_ms());
                                              });
-  for (const auto& m : members_) (void)node().send(m.who.id, heartbeat);
+  for (const auto& m : nodes_) (void)node().send(m.who.id, heartbeat);
 }
 
 // This node was stopped or starved. What it did not hear in that time says nothing.
 void heartbeat_monitor::doubt(time_point at) {
   doubts_.add();
   doubts_until_ = at + node().timing.heartbeat_silence_max;
-  for (auto& m : members_) m.rhythm.listen_from(at);
+  for (auto& m : nodes_) m.rhythm.listen_from(at);
   auto late = std::chrono::duration_cast<milliseconds>(at - tick_due_);
   node().ports.log->write(severity::warning, "heartbeat_late", {{"late_ms", late.count()}});
 }
 
-void heartbeat_monitor::judge(watched_member& m, time_point at) {
+void heartbeat_monitor::judge(monitored_node& m, time_point at) {
   // Before the next beat is due nothing can be unusual.
-  if (m.state != member_state::alive || m.rhythm.silence(at) < node().timing.heartbeat) return;
+  if (m.state != node_state::alive || m.rhythm.silence(at) < node().timing.heartbeat) return;
   // Who is at work cannot beat: that is no silence.
   const auto at_work = node().ports.busy_heartbeat->at_work(m.who.id);
   if (at - at_work < m.rhythm.silence(at)) m.rhythm.listen_from(at_work);
@@ -183,21 +183,21 @@ void heartbeat_monitor::judge(watched_member& m, time_point at) {
     // Where machines are busy, others are scheduled as late as this node.
     const bool unusual = silence >= early_silence_min && phi >= early_phi;
     if (unusual && punctual_since_ <= at - silence && !std::exchange(m.doubted, true))
-      tell_early(m, member_state::unknown, "misses its heartbeats");
+      tell_early(m, node_state::unknown, "misses its heartbeats");
     return;
   }
   auto since = m.last_heard ? at - *m.last_heard : silence;
   auto ms = std::chrono::duration_cast<milliseconds>(since).count();
-  change(m, member_state::suspected, "was not heard for " + std::to_string(ms) + " ms");
+  change(m, node_state::suspected, "was not heard for " + std::to_string(ms) + " ms");
 }
 
-void heartbeat_monitor::heard(watched_member& m, std::uint64_t incarnation) {
+void heartbeat_monitor::heard(monitored_node& m, std::uint64_t incarnation) {
   const auto at = now();
   if (incarnation == 0) return;
   if (incarnation == m.gone && at < m.gone_until) return;
   const bool restarted = m.incarnation != 0 && m.incarnation != incarnation;
   if (restarted) ended(m, at);
-  if (restarted || m.state != member_state::alive) {
+  if (restarted || m.state != node_state::alive) {
     m.rhythm.restart(at);
     node().ports.busy_heartbeat->believe(m.who.id, incarnation);
   }
@@ -207,86 +207,86 @@ void heartbeat_monitor::heard(watched_member& m, std::uint64_t incarnation) {
   if (table_) table_->heard(m.who.id, at);
   const bool doubted = std::exchange(m.doubted, false);
   if (restarted)
-    change(m, member_state::alive, "was restarted", true);
-  else if (m.state == member_state::unknown)
-    change(m, member_state::alive, "is heard");
-  else if (m.state == member_state::suspected)
-    change(m, member_state::alive, "is heard again");
+    change(m, node_state::alive, "was restarted", true);
+  else if (m.state == node_state::unknown)
+    change(m, node_state::alive, "is heard");
+  else if (m.state == node_state::suspected)
+    change(m, node_state::alive, "is heard again");
   else if (doubted)
-    tell_early(m, member_state::alive, "is heard again");
+    tell_early(m, node_state::alive, "is heard again");
 }
 
 void heartbeat_monitor::said_goodbye(node_id from, std::uint64_t incarnation) {
   auto* m = find(from);
   if (m == nullptr || incarnation == 0 || m->incarnation != incarnation) return;
   ended(*m, now());
-  if (m->state == member_state::alive) change(*m, member_state::suspected, "said goodbye");
+  if (m->state == node_state::alive) change(*m, node_state::suspected, "said goodbye");
 }
 
 // Beats of the ended incarnation may still be under way, but not for ever: should it live
 // after all, it is heard again.
-void heartbeat_monitor::ended(watched_member& m, time_point at) {
+void heartbeat_monitor::ended(monitored_node& m, time_point at) {
   m.gone = m.incarnation;
   m.gone_until = at + node().timing.heartbeat_silence_max;
   node().ports.busy_heartbeat->believe(m.who.id, 0);
 }
 
-void heartbeat_monitor::change(watched_member& m, member_state state, std::string reason,
+void heartbeat_monitor::change(monitored_node& m, node_state state, std::string reason,
                                bool process_ended) {
   m.state = state;
   m.doubted = false;
   m.reason = std::move(reason);
   m.version = ++versions_;
-  m.alive.set(state == member_state::alive ? 1 : 0);
+  m.alive.set(state == node_state::alive ? 1 : 0);
   publish(m);
   node().ports.log->write(severity::event,
                           m.who.name + " " + m.reason + " (seen from " + node().name + ")");
   for (const auto& each : watchers_)
-    post(each.who, member_changed{m.who.id, m.state, m.version, m.reason, process_ended});
+    post(each.who, node_status_changed{m.who.id, m.state, m.version, m.reason, process_ended});
 }
 
 /// The kernel closes a dead process's connections first. Its port may refuse others only after a
 /// second, when the disk is busy.
 void heartbeat_monitor::lost_link(const link_down& down) {
   auto* m = find(down.node);
-  if (m == nullptr || m->state != member_state::alive) return;
+  if (m == nullptr || m->state != node_state::alive) return;
   if (down.refused)
-    change(*m, member_state::suspected, "is gone (its port refuses connections)", true);
+    change(*m, node_state::suspected, "is gone (its port refuses connections)", true);
   else if (!std::exchange(m->doubted, true))
-    tell_early(*m, member_state::unknown, "has closed its connection", true);
+    tell_early(*m, node_state::unknown, "has closed its connection", true);
 }
 
-void heartbeat_monitor::tell_early(const watched_member& m, member_state state, const char* reason,
+void heartbeat_monitor::tell_early(const monitored_node& m, node_state state, const char* reason,
                                    bool process_ended) {
   node().ports.log->write(severity::info, "member_told_early",
                           {{"member", m.who.name}, {"state", to_string(state)}, {"why", reason}});
   for (const auto& each : watchers_)
-    if (each.early) post(each.who, member_changed{m.who.id, state, m.version, reason, process_ended});
+    if (each.early) post(each.who, node_status_changed{m.who.id, state, m.version, reason, process_ended});
 }
 
-void heartbeat_monitor::publish(const watched_member& m) {
+void heartbeat_monitor::publish(const monitored_node& m) {
   if (table_) table_->put({m.who.id, m.who.name, m.state, m.version, m.reason, m.last_heard});
 }
 
-void heartbeat_monitor::watched_by(const watch_members& watch) {
+void heartbeat_monitor::watched_by(const watch_nodes& watch) {
   const auto& watcher = watch.watcher;
   if (!watcher) return;
-  if (std::ranges::find(watchers_, watcher, &member_watcher::who) == watchers_.end()) {
+  if (std::ranges::find(watchers_, watcher, &status_watcher::who) == watchers_.end()) {
     watchers_.push_back({watcher, watch.early});
     monitor(watcher);
   }
-  for (const auto& m : members_) post(watcher, member_changed{m.who.id, m.state, m.version, m.reason});
+  for (const auto& m : nodes_) post(watcher, node_status_changed{m.who.id, m.state, m.version, m.reason});
 }
 
 void heartbeat_monitor::say_goodbye() {
-  for (const auto& m : members_)
+  for (const auto& m : nodes_)
     (void)send_frame<message::Goodbye>(
         {m.who.id, key()}, {},
         [this](message::Goodbye::Builder goodbye) { goodbye.setIncarnation(node().incarnation); });
 }
 
-watched_member* heartbeat_monitor::find(node_id id) {
-  for (auto& m : members_)
+monitored_node* heartbeat_monitor::find(node_id id) {
+  for (auto& m : nodes_)
     if (m.who.id == id) return &m;
   return nullptr;
 }
@@ -294,7 +294,7 @@ watched_member* heartbeat_monitor::find(node_id id) {
 }  // namespace
 
 caf::actor spawn_heartbeat_monitor(caf::actor_system& system, node_ptr node,
-                                   std::shared_ptr<member_table> table) {
+                                   std::shared_ptr<node_status_table> table) {
   return system.spawn<heartbeat_monitor>(std::move(node), std::move(table));
 }
 

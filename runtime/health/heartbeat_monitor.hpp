@@ -13,7 +13,7 @@
 /// goodbye, a refused connection) counts always. On user_shutdown it says Goodbye to the others and
 /// ends. Time: the node's monotonic clock.
 
-#include "runtime/health/member.hpp"
+#include "runtime/health/node_status.hpp"
 #include "runtime/node/context.hpp"
 
 #include <caf/actor.hpp>
@@ -25,6 +25,6 @@ namespace us {
 
 /// Starts it. `table` may be null.
 caf::actor spawn_heartbeat_monitor(caf::actor_system& system, node_ptr node,
-                                   std::shared_ptr<member_table> table);
+                                   std::shared_ptr<node_status_table> table);
 
 }  // namespace us

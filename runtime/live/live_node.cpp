@@ -20,12 +20,12 @@ namespace us {
 
 namespace {
 
-std::vector<peer> members_of(const cluster_config& cluster) {
-  std::vector<peer> members;
-  for (const auto& each : cluster.nodes) members.push_back({node_id_of(each.name), each.name});
-  std::sort(members.begin(), members.end(),
+std::vector<peer> nodes_of(const cluster_config& cluster) {
+  std::vector<peer> nodes;
+  for (const auto& each : cluster.nodes) nodes.push_back({node_id_of(each.name), each.name});
+  std::sort(nodes.begin(), nodes.end(),
             [](const peer& a, const peer& b) { return a.name < b.name; });
-  return members;
+  return nodes;
 }
 
 /// Returns a random, nonzero id for this start of the node.
@@ -132,7 +132,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->name = own.name;
   context->id = node_id_of(own.name);
   context->incarnation = new_incarnation(made->all);
-  context->members = members_of(cluster);
+  context->nodes = nodes_of(cluster);
   context->timing = cluster.timing;
   context->ports = std::move(made->all);
   context->metrics = std::make_shared<us::metrics>();
@@ -148,7 +148,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
     context->ports.network = options.network;
   else {
     context->ports.network =
-        std::make_shared<link_network>(context->members, context->id, cluster.link);
+        std::make_shared<link_network>(context->nodes, context->id, cluster.link);
     context->ports.busy_heartbeat = heartbeat = std::make_shared<live_busy_heartbeat>();
   }
   std::unique_ptr<live_node> live{new live_node{system}};

@@ -6,15 +6,15 @@
 namespace us {
 
 std::string node_context::name_of(node_id node) const {
-  for (const auto& member : members)
-    if (member.id == node) return member.name;
+  for (const auto& entry : nodes)
+    if (entry.id == node) return entry.name;
   char text[20];
   std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(node.value));
   return text;
 }
 
-bool node_context::is_member(node_id node) const {
-  return std::any_of(members.begin(), members.end(), [&](const peer& m) { return m.id == node; });
+bool node_context::has_node(node_id node) const {
+  return std::any_of(nodes.begin(), nodes.end(), [&](const peer& m) { return m.id == node; });
 }
 
 std::int64_t node_context::date_ms() const {

@@ -44,7 +44,7 @@ struct node_context {
   std::string name;
   node_id id;
   std::uint64_t incarnation = 0;  ///< new at each start, never 0
-  std::vector<peer> members;      ///< every node of the cluster, this one too, sorted by name
+  std::vector<peer> nodes;      ///< every node of the cluster, this one too, sorted by name
   us::timing timing;
   us::ports ports;
   std::shared_ptr<us::metrics> metrics;
@@ -58,7 +58,7 @@ struct node_context {
 
   /// A member's name, or its number in hexadecimal when it is no member.
   std::string name_of(node_id node) const;
-  bool is_member(node_id node) const;
+  bool has_node(node_id node) const;
   /// Milliseconds since 1970, by this node's wall clock, unless most nodes' disagree. May jump.
   std::int64_t date_ms() const;
   /// How far the wall clock of a node, or of this one, is ahead of the others'; negative: behind.

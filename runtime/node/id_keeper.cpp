@@ -43,16 +43,16 @@ class id_keeper final : public node_actor {
 
  private:
   cluster_id known() const { return node().identity->id(); }
-  std::size_t others() const { return node().members.size() - 1; }
-  bool first() const { return node().members.front().id == node().id; }
+  std::size_t others() const { return node().nodes.size() - 1; }
+  bool first() const { return node().nodes.front().id == node().id; }
 
   void ask() {
     if (!known().none()) return;
     ++round_;
     without_.clear();
-    for (const auto& member : node().members)
-      if (member.id != node().id)
-        (void)send_frame<message::ClusterQuery>({member.id, key()}, {},
+    for (const auto& other : node().nodes)
+      if (other.id != node().id)
+        (void)send_frame<message::ClusterQuery>({other.id, key()}, {},
                                                 [this](auto query) { query.setRound(round_); });
     make_if_none();
     after(node().timing.heartbeat_silence_max / 4, [this] { ask(); });
@@ -61,7 +61,7 @@ class id_keeper final : public node_actor {
   void heard(node_id from, cluster_id id, std::uint64_t round) {
     if (!known().none()) return;
     if (!id.none()) return keep(id);
-    if (round == round_ && node().is_member(from)) without_.insert(from);
+    if (round == round_ && node().has_node(from)) without_.insert(from);
     make_if_none();
   }
 

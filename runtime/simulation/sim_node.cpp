@@ -16,14 +16,14 @@
 
 namespace us::sim {
 
-node::node(world& where, std::size_t index, std::string name, node_program program, bool member,
+node::node(world& where, std::size_t index, std::string name, node_program program, bool is_member,
            std::optional<foreign_identity> identity)
     : world_(where),
       index_(index),
       name_(std::move(name)),
       foreign_(std::move(identity)),
       id_(node_id_of(foreign_ ? foreign_->called : name_)),
-      member_(member),
+      is_member_(is_member),
       program_(std::move(program)),
       seeds_(where.seeds().branch("node/" + name_)),
       life_chance_(seeds_.stream("life")),
@@ -65,7 +65,7 @@ std::shared_ptr<incarnation> node::make_incarnation() {
   context->name = foreign_ ? foreign_->called : name_;
   context->id = id_;
   context->incarnation = life_chance_.next() | 1;
-  context->members = world_.members();
+  context->nodes = world_.members();
   context->timing = world_.options().timing;
   context->ports = {
       make_clock_port(who),

@@ -32,13 +32,13 @@ struct foreign_identity {
 
 class node {
  public:
-  node(world& where, std::size_t index, std::string name, node_program program, bool member,
+  node(world& where, std::size_t index, std::string name, node_program program, bool is_member,
        std::optional<foreign_identity> identity = {});
   ~node();
 
   const std::string& name() const { return name_; }
   node_id id() const { return id_; }
-  bool member() const { return member_; }
+  bool is_member() const { return is_member_; }
   const std::optional<foreign_identity>& foreign() const { return foreign_; }
   const node_program& program() const { return program_; }
 
@@ -121,7 +121,7 @@ class node {
   std::string name_;
   std::optional<foreign_identity> foreign_;
   node_id id_;
-  bool member_;
+  bool is_member_;
   node_program program_;
   node_program next_program_;
   seed_tree seeds_;

@@ -46,8 +46,8 @@ sim::fabric& simulation::network() {
   return world_->network();
 }
 
-sim::node& simulation::add_node(const std::string& name, node_program program, bool member) {
-  return world_->add(name, std::move(program), member);
+sim::node& simulation::add_node(const std::string& name, node_program program, bool is_member) {
+  return world_->add(name, std::move(program), is_member);
 }
 
 sim::random_stream& simulation::random() {

@@ -82,7 +82,7 @@ class simulation {
   sim::fabric& network();
   /// Adds a node, not started. A member is in the `members` of nodes started from now on;
   /// a client outside of the cluster is none.
-  sim::node& add_node(const std::string& name, node_program program, bool member = true);
+  sim::node& add_node(const std::string& name, node_program program, bool is_member = true);
   /// Chance for the test's own workload.
   sim::random_stream& random();
 

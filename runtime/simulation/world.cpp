@@ -45,9 +45,9 @@ world::~world() {
   nodes_.clear();
 }
 
-node& world::add(const std::string& name, node_program program, bool member) {
+node& world::add(const std::string& name, node_program program, bool is_member) {
   names_.insert(std::lower_bound(names_.begin(), names_.end(), name), name);
-  nodes_.push_back(std::make_unique<node>(*this, nodes_.size(), name, std::move(program), member));
+  nodes_.push_back(std::make_unique<node>(*this, nodes_.size(), name, std::move(program), is_member));
   fabric_.grow(nodes_.size());
   return *nodes_.back();
 }
@@ -79,7 +79,7 @@ node& world::add_foreign_node(const std::string& name, node_program program, for
 std::vector<peer> world::members() const {
   std::vector<peer> all;
   for (const auto& each : nodes_)
-    if (each->member()) all.push_back({each->id(), each->name()});
+    if (each->is_member()) all.push_back({each->id(), each->name()});
   std::sort(all.begin(), all.end(), [](const peer& x, const peer& y) { return x.name < y.name; });
   return all;
 }

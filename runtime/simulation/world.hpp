@@ -38,7 +38,7 @@ class world {
   random_stream& workload() { return workload_; }
   std::vector<std::unique_ptr<node>>& nodes() { return nodes_; }
   const std::vector<std::string>& names() const { return names_; }
-  node& add(const std::string& name, node_program program, bool member);
+  node& add(const std::string& name, node_program program, bool is_member);
   node& add_foreign_node(const std::string& name, node_program program, foreign_identity traits);
   us::sim::foreign_cluster& foreign() { return foreign_; }
   node& find(std::string_view name);

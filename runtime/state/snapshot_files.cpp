@@ -136,7 +136,7 @@ struct snapshot_reading::progress {
     switch (block.kind) {
       case snapshot_block::sessions: good = visit.sessions(block.payload); break;
       case snapshot_block::epochs: good = visit.epochs(block.payload); break;
-      case snapshot_block::members: good = visit.members(block.payload); break;
+      case snapshot_block::members: good = visit.on_members(block.payload); break;
       case snapshot_block::records: good = take_records(block.payload); break;
       case snapshot_block::store: good = take_store(block.payload); break;
       case snapshot_block::end: return end(block.payload, at);

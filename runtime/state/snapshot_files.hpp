@@ -55,7 +55,7 @@ struct snapshot_visitor {
   /// Receives the payload of the epochs block. Returns false if the payload is malformed.
   std::function<bool(std::string_view payload)> epochs = [](std::string_view) { return true; };
   /// Receives the payload of the members block. Returns false if the payload is malformed.
-  std::function<bool(std::string_view payload)> members = [](std::string_view) { return true; };
+  std::function<bool(std::string_view payload)> on_members = [](std::string_view) { return true; };
 };
 
 /// Reads and verifies a finished snapshot, block by block. What was visited counts only if all of

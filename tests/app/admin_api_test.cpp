@@ -111,11 +111,11 @@ TEST_F(AdminApi, LetsAMemberLeadThatTheConfigurationDoesNotName) {
 
 TEST_F(AdminApi, ChangesMembers) {
   const std::string add = R"({"action":"add","node":"d","address":"127.0.0.1:7104"})";
-  says->change = us::message::MembersReply::Outcome::DONE;
+  says->change = us::message::ConfChangeReply::Outcome::DONE;
   auto response = post("things/members", add);
   EXPECT_EQ(response.status, 200);
   EXPECT_EQ(response.body, R"({"outcome":"done","text":"d at 127.0.0.1:7104"})");
-  says->change = us::message::MembersReply::Outcome::REJECTED;
+  says->change = us::message::ConfChangeReply::Outcome::REJECTED;
   EXPECT_EQ(post("things/members", R"({"action":"promote","node":"d"})").status, 409);
   EXPECT_EQ(post("things/members", R"({"action":"promote"})").status, 400);
   EXPECT_EQ(post("things/members", R"({"action":"add","node":"d","address":"nowhere"})").status,
@@ -125,7 +125,7 @@ TEST_F(AdminApi, ChangesMembers) {
 
 // Asked again until the timeout: every answer says that it is not done, so that is certain.
 TEST_F(AdminApi, TellsAChangeThatIsNotDoneInTimeFromOneThatMayBe) {
-  says->change = us::message::MembersReply::Outcome::LATER;
+  says->change = us::message::ConfChangeReply::Outcome::LATER;
   auto response = post("things/members", R"({"action":"remove","node":"b"})");
   EXPECT_EQ(response.status, 409) << response.body;
   EXPECT_THAT(response.body, HasSubstr("not done in time"));

@@ -50,7 +50,7 @@ struct script {
   std::string transfer_refused;
   bool successor_leads = true;  ///< after a transfer
   /// Of changes of members; nothing: it has no members.
-  std::optional<us::message::MembersReply::Outcome> change;
+  std::optional<us::message::ConfChangeReply::Outcome> change;
   std::string added;                    ///< a member, if not empty
   bool mute = false;                    ///< answers no request
   std::atomic<std::uint64_t> heard{0};  ///< requests, once each
@@ -84,9 +84,9 @@ class fake_replica final : public us::node_actor {
           });
           if (says_->successor_leads) tell_leader(from, {request.getNode()});
         }),
-        us::on<us::message::MembersRequest>(
-            [this](us::message::MembersRequest::Reader request, const us::sender& from) {
-              send_frame<us::message::MembersReply>(from.where(), {}, [&](auto answer) {
+        us::on<us::message::ConfChangeRequest>(
+            [this](us::message::ConfChangeRequest::Reader request, const us::sender& from) {
+              send_frame<us::message::ConfChangeReply>(from.where(), {}, [&](auto answer) {
                 answer.setNonce(request.getNonce());
                 answer.setOutcome(*says_->change);
                 answer.setText(std::string{request.getNode()} + " at " +
@@ -168,7 +168,7 @@ inline us::service things() {
 struct AdminApi : testing::Test {
   caf::actor_system_config config;
   caf::actor_system system{config};
-  std::shared_ptr<us::member_table> members = std::make_shared<us::member_table>();
+  std::shared_ptr<us::node_status_table> members = std::make_shared<us::node_status_table>();
   std::shared_ptr<script> says = std::make_shared<script>();
   us::node_ptr node = make_node();
   std::vector<caf::actor> actors{
@@ -183,7 +183,7 @@ struct AdminApi : testing::Test {
     made->cluster = "demo";
     made->name = "a";
     made->id = us::node_id_of("a");
-    made->members = {{us::node_id_of("a"), "a"}, {us::node_id_of("b"), "b"}};
+    made->nodes = {{us::node_id_of("a"), "a"}, {us::node_id_of("b"), "b"}};
     made->timing.request_timeout = std::chrono::milliseconds{200};
     made->ports.clock = std::make_shared<us::live_clock>(system);
     made->ports.random = std::make_shared<us::live_random>();

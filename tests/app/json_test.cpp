@@ -16,7 +16,7 @@ struct parsed {
   capnp::MallocMessageBuilder memory;
   us::status outcome = us::done{};
 
-  explicit parsed(std::string_view text, us::unknown_members unknown = us::unknown_members::reject)
+  explicit parsed(std::string_view text, us::unknown_fields unknown = us::unknown_fields::reject)
       : outcome(us::from_json(text, memory.initRoot<Everything>(), unknown)) {}
   Everything::Reader value() { return memory.getRoot<Everything>(); }
   std::string error() const { return outcome ? "accepted" : outcome.error().text; }
@@ -118,7 +118,7 @@ TEST(Json, ReadsEscapedCharactersAsUtf8) {
 TEST(Json, RefusesUnknownMembersUnlessToldToSkipThem) {
   parsed refused{R"({"sined":1})"};
   EXPECT_NE(refused.error().find("sined"), std::string::npos) << refused.error();
-  parsed skipped{R"({"sined":1,"small":2})", us::unknown_members::skip};
+  parsed skipped{R"({"sined":1,"small":2})", us::unknown_fields::skip};
   ASSERT_TRUE(skipped.outcome);
   EXPECT_EQ(skipped.value().getSmall(), 2);
 }

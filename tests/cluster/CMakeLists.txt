@@ -9,9 +9,9 @@ if(TARGET kv)
   understudy_test(cluster_state_test LABEL cluster
                   SOURCES state_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_state_test kv)
-  understudy_test(cluster_members_test LABEL cluster
-                  SOURCES members_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
-  add_dependencies(cluster_members_test kv)
+  understudy_test(cluster_conf_change_test LABEL cluster
+                  SOURCES conf_change_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
+  add_dependencies(cluster_conf_change_test kv)
   understudy_test(cluster_leaders_test LABEL cluster
                   SOURCES leaders_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_leaders_test kv)

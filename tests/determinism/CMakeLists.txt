@@ -1,5 +1,5 @@
 set(cluster_sources cluster_hashes.cpp ../leader_follower/sim_cluster.cpp
-    ../leader_follower/list_client.cpp ../leader_follower/list_history.cpp ../leader_follower/loss_reconciliation.cpp ../leader_follower/cut_observer.cpp ../leader_follower/member_operator.cpp)
+    ../leader_follower/list_client.cpp ../leader_follower/list_history.cpp ../leader_follower/loss_reconciliation.cpp ../leader_follower/cut_observer.cpp ../leader_follower/conf_change_driver.cpp)
 understudy_test(determinism_test LIBC_ALLOCATOR LABEL sim TIMEOUT 900
                 SOURCES determinism_test.cpp reality_probe.cpp ${cluster_sources}
                 LINK understudy::simulation test_leader_follower_schemas)

@@ -18,22 +18,22 @@ using testing::IsEmpty;
 
 class watcher_actor final : public caf::event_based_actor {
  public:
-  watcher_actor(caf::actor_config& config, std::vector<member_changed>& to)
+  watcher_actor(caf::actor_config& config, std::vector<node_status_changed>& to)
       : event_based_actor(config), to_(to) {}
   caf::behavior make_behavior() override {
-    return {local_handlers{[this](const member_changed& change) { to_.push_back(change); }}};
+    return {local_handlers{[this](const node_status_changed& change) { to_.push_back(change); }}};
   }
 
  private:
-  std::vector<member_changed>& to_;
+  std::vector<node_status_changed>& to_;
 };
 
 // Members a (this node), b and c; timing of the local profile.
 struct HeartbeatMonitor : testing::Test {
   test::manual_node a{{"a", "b", "c"}};
-  std::shared_ptr<member_table> table = std::make_shared<member_table>();
+  std::shared_ptr<node_status_table> table = std::make_shared<node_status_table>();
   caf::actor monitor = spawn_heartbeat_monitor(a.system.actors(), a.node, table);
-  std::vector<member_changed> changes;
+  std::vector<node_status_changed> changes;
 
   void SetUp() override { a.run(); }
   void TearDown() override {
@@ -65,14 +65,14 @@ struct HeartbeatMonitor : testing::Test {
       a.pass(milliseconds{20});
     }
   }
-  member_info state_of(const std::string& name) {
+  node_status state_of(const std::string& name) {
     for (const auto& m : table->snapshot())
       if (m.name == name) return m;
     return {};
   }
   caf::actor watch() {
     auto watcher = a.system.actors().spawn<watcher_actor>(std::ref(changes));
-    post(monitor, watch_members{watcher});
+    post(monitor, watch_nodes{watcher});
     a.run();
     return watcher;
   }
@@ -119,24 +119,24 @@ TEST_F(HeartbeatMonitor, NamesANodeWhoseClockIsOffOnce) {
 
 TEST_F(HeartbeatMonitor, KnowsNothingOfAMemberThatItNeverHeard) {
   a.pass(seconds{10});
-  EXPECT_EQ(state_of("b").state, member_state::unknown);
+  EXPECT_EQ(state_of("b").state, node_state::unknown);
   EXPECT_FALSE(state_of("b").last_heard);
   EXPECT_THAT(a.log->events, IsEmpty());
 }
 
 TEST_F(HeartbeatMonitor, CallsAMemberAliveWhenItIsHeard) {
   heartbeat("b");
-  EXPECT_EQ(state_of("b").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::alive);
   EXPECT_EQ(state_of("b").last_heard, a.time->now());
-  EXPECT_EQ(state_of("c").state, member_state::unknown);
+  EXPECT_EQ(state_of("c").state, node_state::unknown);
 }
 
 TEST_F(HeartbeatMonitor, SuspectsAMemberThatFellSilentWithinTheMaximum) {
   heartbeats_for(seconds{2});
   only_c_heartbeats_for(milliseconds{400});
-  EXPECT_EQ(state_of("b").state, member_state::suspected);
+  EXPECT_EQ(state_of("b").state, node_state::suspected);
   EXPECT_THAT(state_of("b").reason, HasSubstr("was not heard for "));
-  EXPECT_EQ(state_of("c").state, member_state::alive);
+  EXPECT_EQ(state_of("c").state, node_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, TellsThoseEarlyWhoWantItSo) {
@@ -145,7 +145,7 @@ TEST_F(HeartbeatMonitor, TellsThoseEarlyWhoWantItSo) {
     early_watcher(caf::actor_config& config, std::vector<std::string>& to)
         : event_based_actor(config), to_(to) {}
     caf::behavior make_behavior() override {
-      return {local_handlers{[this](const member_changed& change) {
+      return {local_handlers{[this](const node_status_changed& change) {
         to_.push_back(to_string(change.state) + (change.ended ? ", ended" : ""));
       }}};
     }
@@ -154,7 +154,7 @@ TEST_F(HeartbeatMonitor, TellsThoseEarlyWhoWantItSo) {
   heartbeats_for(seconds{2});
   const auto usual = watch();
   const auto watcher = a.system.actors().spawn<early_watcher>(std::ref(early));
-  post(monitor, watch_members{watcher, true});
+  post(monitor, watch_nodes{watcher, true});
   a.run();
   early.clear();
   changes.clear();
@@ -177,7 +177,7 @@ TEST_F(HeartbeatMonitor, TellsThoseEarlyWhoWantItSo) {
 TEST_F(HeartbeatMonitor, DoesNotSuspectForASilenceOfAFewBeats) {
   heartbeats_for(seconds{2});
   only_c_heartbeats_for(milliseconds{140});
-  EXPECT_EQ(state_of("b").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::alive);
 }
 
 // Its intervals vary so much that phi alone would wait for longer.
@@ -188,9 +188,9 @@ TEST_F(HeartbeatMonitor, SuspectsAtTheMaximumWhateverPhiSays) {
   }
   heartbeat("b");
   a.pass(milliseconds{380});
-  EXPECT_EQ(state_of("b").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::alive);
   a.pass(milliseconds{40});
-  EXPECT_EQ(state_of("b").state, member_state::suspected);
+  EXPECT_EQ(state_of("b").state, node_state::suspected);
 }
 
 TEST_F(HeartbeatMonitor, HearsAMemberAgain) {
@@ -198,7 +198,7 @@ TEST_F(HeartbeatMonitor, HearsAMemberAgain) {
   only_c_heartbeats_for(seconds{1});
   auto before = state_of("b").version;
   heartbeat("b");
-  EXPECT_EQ(state_of("b").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::alive);
   EXPECT_GT(state_of("b").version, before);
   EXPECT_EQ(state_of("b").reason, "is heard again");
 }
@@ -208,10 +208,10 @@ TEST_F(HeartbeatMonitor, SuspectsNobodyAfterItWasItselfNotScheduled) {
   heartbeats_for(seconds{1});
   a.stop_for(seconds{30});
   a.pass(milliseconds{20});
-  EXPECT_EQ(state_of("b").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::alive);
   heartbeats_for(seconds{1});
-  EXPECT_EQ(state_of("b").state, member_state::alive);
-  EXPECT_EQ(state_of("c").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::alive);
+  EXPECT_EQ(state_of("c").state, node_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, SuspectsAgainOnceItHasListenedForTheMaximum) {
@@ -219,27 +219,27 @@ TEST_F(HeartbeatMonitor, SuspectsAgainOnceItHasListenedForTheMaximum) {
   a.stop_for(seconds{30});
   a.pass(milliseconds{0});
   only_c_heartbeats_for(milliseconds{380});
-  EXPECT_EQ(state_of("b").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::alive);
   only_c_heartbeats_for(milliseconds{60});
-  EXPECT_EQ(state_of("b").state, member_state::suspected);
-  EXPECT_EQ(state_of("c").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::suspected);
+  EXPECT_EQ(state_of("c").state, node_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, SuspectsAtOnceWhoSaysGoodbye) {
   heartbeats_for(seconds{1});
   arrives<message::Goodbye>("b", 1);
-  EXPECT_EQ(state_of("b").state, member_state::suspected);
+  EXPECT_EQ(state_of("b").state, node_state::suspected);
   EXPECT_EQ(state_of("b").reason, "said goodbye");
   heartbeat("b");  // overtaken by the goodbye
-  EXPECT_EQ(state_of("b").state, member_state::suspected);
+  EXPECT_EQ(state_of("b").state, node_state::suspected);
   heartbeat("b", 2);
-  EXPECT_EQ(state_of("b").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, IgnoresTheGoodbyeOfAnEarlierIncarnation) {
   heartbeat("b", 2);
   arrives<message::Goodbye>("b", 1);
-  EXPECT_EQ(state_of("b").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, HearsAMemberThatSaidGoodbyeAndStayed) {
@@ -247,7 +247,7 @@ TEST_F(HeartbeatMonitor, HearsAMemberThatSaidGoodbyeAndStayed) {
   arrives<message::Goodbye>("b", 1);
   a.pass(seconds{1});
   heartbeat("b");
-  EXPECT_EQ(state_of("b").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, TellsOfARestart) {
@@ -263,25 +263,25 @@ TEST_F(HeartbeatMonitor, SuspectsAtOnceWhenNothingListensAtAMembersAddress) {
   heartbeats_for(seconds{1});
   post(monitor, link_down{node_id_of("b"), false});
   a.run();
-  EXPECT_EQ(state_of("b").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::alive);
   post(monitor, link_down{node_id_of("b"), true});
   a.run();
-  EXPECT_EQ(state_of("b").state, member_state::suspected);
+  EXPECT_EQ(state_of("b").state, node_state::suspected);
   EXPECT_THAT(state_of("b").reason, HasSubstr("is gone"));
   heartbeat("b");
-  EXPECT_EQ(state_of("b").state, member_state::alive);
+  EXPECT_EQ(state_of("b").state, node_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, SaysNothingOfAMemberThatWasNeverThere) {
   post(monitor, link_down{node_id_of("b"), true});
   a.run();
-  EXPECT_EQ(state_of("b").state, member_state::unknown);
+  EXPECT_EQ(state_of("b").state, node_state::unknown);
 }
 
 TEST_F(HeartbeatMonitor, IgnoresStrangersAndBeatsWithoutIncarnation) {
   heartbeat("stranger");
   heartbeat("b", 0);
-  EXPECT_EQ(state_of("b").state, member_state::unknown);
+  EXPECT_EQ(state_of("b").state, node_state::unknown);
   EXPECT_EQ(table->snapshot().size(), 2u);
 }
 
@@ -289,8 +289,8 @@ TEST_F(HeartbeatMonitor, TellsAWatcherTheStatesAtOnceAndThenEveryChange) {
   heartbeat("b");
   auto watcher = watch();
   ASSERT_EQ(changes.size(), 2u);
-  EXPECT_EQ(changes[0].state, member_state::alive);
-  EXPECT_EQ(changes[1].state, member_state::unknown);
+  EXPECT_EQ(changes[0].state, node_state::alive);
+  EXPECT_EQ(changes[1].state, node_state::unknown);
   heartbeat("c");
   ASSERT_EQ(changes.size(), 3u);
   EXPECT_EQ(changes[2].node, node_id_of("c"));

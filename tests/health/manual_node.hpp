@@ -65,7 +65,7 @@ struct manual_node {
     context->name = names.front();
     context->id = node_id_of(names.front());
     context->incarnation = 1;
-    for (const auto& name : names) context->members.push_back({node_id_of(name), name});
+    for (const auto& name : names) context->nodes.push_back({node_id_of(name), name});
     context->ports.clock = time;
     context->ports.network = net;
     context->ports.log = log;

@@ -48,7 +48,7 @@ frontend_node::frontend_node(redis_options options, const std::string& host,
   node->name = "a";
   node->id = us::node_id_of("a");
   node->incarnation = 1;
-  node->members = {{node->id, "a"}};
+  node->nodes = {{node->id, "a"}};
   node->timing.request_timeout = request_timeout;
   node->timing.election_timeout_min = request_timeout;  // held requests are not to be sent again
   node->ports.clock = std::make_shared<us::live_clock>(system_.actors());

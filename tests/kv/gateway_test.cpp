@@ -53,7 +53,7 @@ class Gateway : public testing::Test {
     made->cluster = "test";
     made->name = "a";
     made->id = us::node_id_of("a");
-    made->members = {{made->id, "a"}};
+    made->nodes = {{made->id, "a"}};
     made->timing.request_timeout = std::chrono::seconds{30};
     made->ports.clock = std::make_shared<us::live_clock>(system_);
     made->ports.random = std::make_shared<us::live_random>();

@@ -139,8 +139,8 @@ TEST_F(GoldenFiles, HoldTheIdentityMembersAndLosses) {
   EXPECT_TRUE(claim_directory(*disk_, "demo", "a"));
   EXPECT_EQ(claim_directory(*disk_, "demo", "b").error().code, errc::wrong_owner);
   open();
-  EXPECT_EQ(to_string(store_->members.now()), "a, b; learner c");
-  EXPECT_EQ(store_->members.now().index(), log_index{1});
+  EXPECT_EQ(to_string(store_->configurations.now()), "a, b; learner c");
+  EXPECT_EQ(store_->configurations.now().index(), log_index{1});
   std::vector<loss> losses;
   auto read =
       read_loss_files(*disk_, "kv/losses",

@@ -108,14 +108,14 @@ TEST(Membership, KnowsWhoWasRemoved) {
 
 TEST(JudgeChange, AWitnessIsPromotedToOneAndStaysOne) {
   auto now = abc();
-  const auto added = judge_change(now, {member_action::add, "d", "", true}, all_is_well());
+  const auto added = judge_change(now, {conf_change_action::add, "d", "", true}, all_is_well());
   ASSERT_EQ(added.verdict, change_verdict::proposes) << added.text;
   now = {{5}, added.next};
   EXPECT_EQ(now.find(node_id_of("d"))->kind, member_kind::witness_learner);
-  const auto otherwise = judge_change(now, {member_action::add, "d", "", false}, all_is_well());
+  const auto otherwise = judge_change(now, {conf_change_action::add, "d", "", false}, all_is_well());
   EXPECT_EQ(otherwise.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(otherwise.text, "empty its data directory")) << otherwise.text;
-  const auto promoted = judge_change(now, {member_action::promote, "d", ""}, all_is_well());
+  const auto promoted = judge_change(now, {conf_change_action::promote, "d", ""}, all_is_well());
   ASSERT_EQ(promoted.verdict, change_verdict::proposes) << promoted.text;
   now = {{6}, promoted.next};
   EXPECT_EQ(now.find(node_id_of("d"))->kind, member_kind::witness);
@@ -128,23 +128,23 @@ TEST(JudgeChange, EveryMajorityHasOneThatKeepsTheRecords) {
   auto now = all_is_well();
   for (const char* name : {"w", "x"}) now.others.push_back({node_id_of(name), true, false, 0s});
   const configuration one_each{{1}, {voter("a"), w, of_kind("x", member_kind::witness_learner)}};
-  const auto promoted = judge_change(one_each, {member_action::promote, "x", ""}, now);
+  const auto promoted = judge_change(one_each, {conf_change_action::promote, "x", ""}, now);
   EXPECT_EQ(promoted.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(promoted.text, "of a; witness w, x a majority")) << promoted.text;
   const configuration two_each{{1},
                                {voter("a"), voter("b"), w, of_kind("x", member_kind::witness)}};
-  EXPECT_EQ(judge_change(two_each, {member_action::remove, "b", ""}, now).verdict,
+  EXPECT_EQ(judge_change(two_each, {conf_change_action::remove, "b", ""}, now).verdict,
             change_verdict::rejected);
-  EXPECT_EQ(judge_change(two_each, {member_action::remove, "w", ""}, now).verdict,
+  EXPECT_EQ(judge_change(two_each, {conf_change_action::remove, "w", ""}, now).verdict,
             change_verdict::proposes);
   const configuration last_pair{{1}, {voter("a"), voter("b"), w}};
-  EXPECT_EQ(judge_change(last_pair, {member_action::remove, "b", ""}, now).verdict,
+  EXPECT_EQ(judge_change(last_pair, {conf_change_action::remove, "b", ""}, now).verdict,
             change_verdict::proposes);
 }
 
 TEST(JudgeChange, AWitnessDoesNotStayAlone) {
   const configuration now{{1}, {voter("b"), of_kind("w", member_kind::witness)}};
-  const auto judged = judge_change(now, {member_action::remove, "b", ""}, all_is_well());
+  const auto judged = judge_change(now, {conf_change_action::remove, "b", ""}, all_is_well());
   EXPECT_EQ(judged.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(judged.text, "last voter")) << judged.text;
 }
@@ -236,7 +236,7 @@ TEST(Membership, ALearnerNeverStands) {
 }
 
 TEST(MemberChange, AddsAsLearner) {
-  const auto judged = judge_change(abc(), {member_action::add, "d", "host:1"}, all_is_well());
+  const auto judged = judge_change(abc(), {conf_change_action::add, "d", "host:1"}, all_is_well());
   EXPECT_EQ(judged.verdict, change_verdict::proposes);
   const configuration next{{10}, judged.next};
   EXPECT_EQ(next.voters(), 3u);
@@ -248,37 +248,37 @@ TEST(MemberChange, AddsAsLearner) {
 TEST(MemberChange, WaitsForAnEntryOfTheLeadersOwnEpoch) {
   auto now = all_is_well();
   now.own_epoch_committed = false;
-  EXPECT_EQ(judge_change(abc(), {member_action::add, "d", ""}, now).verdict, change_verdict::later);
-  EXPECT_EQ(judge_change(abc(), {member_action::remove, "a", ""}, now).verdict,
+  EXPECT_EQ(judge_change(abc(), {conf_change_action::add, "d", ""}, now).verdict, change_verdict::later);
+  EXPECT_EQ(judge_change(abc(), {conf_change_action::remove, "a", ""}, now).verdict,
             change_verdict::later);
 }
 
 TEST(MemberChange, WaitsForTheOneBeforeIt) {
   auto now = all_is_well();
   now.commit = {3};
-  EXPECT_EQ(judge_change(abc_and_learner_d(4), {member_action::promote, "d", ""}, now).verdict,
+  EXPECT_EQ(judge_change(abc_and_learner_d(4), {conf_change_action::promote, "d", ""}, now).verdict,
             change_verdict::later);
   now.commit = {4};
-  EXPECT_EQ(judge_change(abc_and_learner_d(4), {member_action::promote, "d", ""}, now).verdict,
+  EXPECT_EQ(judge_change(abc_and_learner_d(4), {conf_change_action::promote, "d", ""}, now).verdict,
             change_verdict::proposes);
 }
 
 TEST(MemberChange, IsDoneOnceHoweverOftenItIsAskedFor) {
   const auto now = all_is_well();
-  EXPECT_EQ(judge_change(abc_and_learner_d(), {member_action::add, "d", ""}, now).verdict,
+  EXPECT_EQ(judge_change(abc_and_learner_d(), {conf_change_action::add, "d", ""}, now).verdict,
             change_verdict::already);
-  EXPECT_EQ(judge_change(abc(), {member_action::promote, "b", ""}, now).verdict,
+  EXPECT_EQ(judge_change(abc(), {conf_change_action::promote, "b", ""}, now).verdict,
             change_verdict::already);
-  EXPECT_EQ(judge_change(abc(), {member_action::remove, "d", ""}, now).verdict,
+  EXPECT_EQ(judge_change(abc(), {conf_change_action::remove, "d", ""}, now).verdict,
             change_verdict::already);
 }
 
 TEST(MemberChange, OfAnAddressIsRefused) {
   const configuration with{{2},
                            {voter("a"), {node_id_of("d"), "d", "host:1", member_kind::learner}}};
-  EXPECT_EQ(judge_change(with, {member_action::add, "d", "host:2"}, all_is_well()).verdict,
+  EXPECT_EQ(judge_change(with, {conf_change_action::add, "d", "host:2"}, all_is_well()).verdict,
             change_verdict::rejected);
-  EXPECT_EQ(judge_change(with, {member_action::add, "d", "host:1"}, all_is_well()).verdict,
+  EXPECT_EQ(judge_change(with, {conf_change_action::add, "d", "host:1"}, all_is_well()).verdict,
             change_verdict::already);
 }
 
@@ -286,38 +286,38 @@ TEST(MemberChange, OfAnAddressIsRefused) {
 TEST(MemberChange, OfTheAddressThatTheFileHasIsRefused) {
   auto now = all_is_well();
   now.listed_at = "host:1";
-  const auto judged = judge_change(abc(), {member_action::add, "b", "host:2"}, now);
+  const auto judged = judge_change(abc(), {conf_change_action::add, "b", "host:2"}, now);
   EXPECT_EQ(judged.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(judged.text, "b is a member with the address host:1")) << judged.text;
   for (const char* same : {"", "host:1"})
-    EXPECT_EQ(judge_change(abc(), {member_action::add, "b", same}, now).verdict,
+    EXPECT_EQ(judge_change(abc(), {conf_change_action::add, "b", same}, now).verdict,
               change_verdict::already);
 }
 
 // It may be asked for again, and a wrong name must not look as if it had gone well.
 TEST(MemberChange, RemovesNobodyWhomItDoesNotKnow) {
   auto now = all_is_well();
-  const member_change remove{member_action::remove, "e", ""};
+  const conf_change_spec remove{conf_change_action::remove, "e", ""};
   EXPECT_EQ(judge_change(abc(), remove, now).verdict, change_verdict::already);
   now.knows_address = false;
   const auto judged = judge_change(abc(), remove, now);
   EXPECT_EQ(judged.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(judged.text, "there is no member e")) << judged.text;
-  EXPECT_EQ(judge_change(abc(), {member_action::remove, "b", ""}, now).verdict,
+  EXPECT_EQ(judge_change(abc(), {conf_change_action::remove, "b", ""}, now).verdict,
             change_verdict::proposes);
 }
 
 TEST(MemberChange, NeedsAnAddress) {
   auto now = all_is_well();
   now.knows_address = false;
-  const auto judged = judge_change(abc(), {member_action::add, "d", ""}, now);
+  const auto judged = judge_change(abc(), {conf_change_action::add, "d", ""}, now);
   EXPECT_EQ(judged.verdict, change_verdict::rejected);
   EXPECT_TRUE(contains(judged.text, "--address")) << judged.text;
 }
 
 TEST(MemberChange, PromotesOnlyWhoHasCaughtUp) {
   auto now = all_is_well();
-  const member_change promote{member_action::promote, "d", ""};
+  const conf_change_spec promote{conf_change_action::promote, "d", ""};
   EXPECT_EQ(judge_change(abc(), promote, now).verdict, change_verdict::rejected) << "no member";
   at(now, "d").lag = 1500ms;
   auto judged = judge_change(abc_and_learner_d(), promote, now);
@@ -337,21 +337,21 @@ TEST(MemberChange, PromotesOnlyWhoHasCaughtUp) {
 TEST(MemberChange, RemovesADeadOneButNotTheMajority) {
   auto now = all_is_well();
   at(now, "c").heard = false;
-  auto judged = judge_change(abc(), {member_action::remove, "c", ""}, now);
+  auto judged = judge_change(abc(), {conf_change_action::remove, "c", ""}, now);
   EXPECT_EQ(judged.verdict, change_verdict::proposes);
   EXPECT_EQ((configuration{{10}, judged.next}.voters()), 2u);
-  judged = judge_change(abc(), {member_action::remove, "b", ""}, now);
+  judged = judge_change(abc(), {conf_change_action::remove, "b", ""}, now);
   EXPECT_EQ(judged.verdict, change_verdict::rejected) << "a alone of {a, c} would be left";
-  EXPECT_EQ(judge_change(abc_and_learner_d(), {member_action::remove, "d", ""}, now).verdict,
+  EXPECT_EQ(judge_change(abc_and_learner_d(), {conf_change_action::remove, "d", ""}, now).verdict,
             change_verdict::proposes)
       << "a learner is never needed";
 }
 
 TEST(MemberChange, TheLeaderHandsOverBeforeItIsRemoved) {
-  EXPECT_EQ(judge_change(abc(), {member_action::remove, "a", ""}, all_is_well()).verdict,
+  EXPECT_EQ(judge_change(abc(), {conf_change_action::remove, "a", ""}, all_is_well()).verdict,
             change_verdict::hands_over);
   const configuration alone{{4}, {voter("a"), learner("d")}};
-  EXPECT_EQ(judge_change(alone, {member_action::remove, "a", ""}, all_is_well()).verdict,
+  EXPECT_EQ(judge_change(alone, {conf_change_action::remove, "a", ""}, all_is_well()).verdict,
             change_verdict::rejected);
 }
 
@@ -362,26 +362,26 @@ TEST(MemberChange, LeavesOneThatMayLead) {
   auto now = all_is_well();
   now.others.push_back({node_id_of("w"), true, false, {}});
   now.never_lead = {node_id_of("c")};
-  const auto judged = judge_change(with, {member_action::remove, "b", ""}, now);
+  const auto judged = judge_change(with, {conf_change_action::remove, "b", ""}, now);
   EXPECT_EQ(judged.verdict, change_verdict::proposes) << "a is left: " << judged.text;
   now.never_lead = {node_id_of("b"), node_id_of("c")};
-  const auto last = judge_change(with, {member_action::remove, "a", ""}, now);
+  const auto last = judge_change(with, {conf_change_action::remove, "a", ""}, now);
   EXPECT_EQ(last.verdict, change_verdict::rejected);
   EXPECT_EQ(last.text,
             "a is the last voter that may lead: the others have priority = 0 or keep no records");
-  EXPECT_EQ(judge_change(with, {member_action::remove, "c", ""}, now).verdict,
+  EXPECT_EQ(judge_change(with, {conf_change_action::remove, "c", ""}, now).verdict,
             change_verdict::proposes);
 }
 
 TEST(MemberChange, HasBounds) {
-  EXPECT_EQ(judge_change(abc(), {member_action::add, "", ""}, all_is_well()).verdict,
+  EXPECT_EQ(judge_change(abc(), {conf_change_action::add, "", ""}, all_is_well()).verdict,
             change_verdict::rejected);
   EXPECT_EQ(
-      judge_change(abc(), {member_action::add, std::string(300, 'x'), ""}, all_is_well()).verdict,
+      judge_change(abc(), {conf_change_action::add, std::string(300, 'x'), ""}, all_is_well()).verdict,
       change_verdict::rejected);
   std::vector<group_member> many;
   for (std::size_t i = 0; i < members_max; ++i) many.push_back(voter("n" + std::to_string(i)));
-  EXPECT_EQ(judge_change({{1}, many}, {member_action::add, "d", ""}, all_is_well()).verdict,
+  EXPECT_EQ(judge_change({{1}, many}, {conf_change_action::add, "d", ""}, all_is_well()).verdict,
             change_verdict::rejected);
 }
 

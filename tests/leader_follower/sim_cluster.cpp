@@ -181,7 +181,7 @@ void sim_cluster::make_all_voters() {
   members_work_->running = false;
 }
 
-change_outcome sim_cluster::change(const std::string& at, message::MemberAction action,
+change_outcome sim_cluster::change(const std::string& at, message::ConfChangeAction action,
                                    const std::string& node, bool witness,
                                    std::chrono::milliseconds timeout) {
   auto ended = std::make_shared<std::optional<change_outcome>>();

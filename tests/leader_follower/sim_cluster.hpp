@@ -11,7 +11,7 @@
 #include "tests/leader_follower/cut_observer.hpp"
 #include "tests/leader_follower/list_client.hpp"
 #include "tests/leader_follower/loss_reconciliation.hpp"
-#include "tests/leader_follower/member_operator.hpp"
+#include "tests/leader_follower/conf_change_driver.hpp"
 
 #include <map>
 #include <memory>
@@ -63,7 +63,7 @@ class sim_cluster {
   /// Starts the spare nodes, and on every running node an operator that changes members.
   void begin_member_changes();
   /// Asks for one change at that node; waits for its outcome.
-  change_outcome change(const std::string& at, message::MemberAction action,
+  change_outcome change(const std::string& at, message::ConfChangeAction action,
                         const std::string& node, bool witness = false,
                         std::chrono::milliseconds timeout = std::chrono::seconds{3});
   /// The cluster's safety phase with clients, then heals and expects it to live.

@@ -292,12 +292,12 @@ std::vector<read_policy> stale_reads() {
 class Sweep : public ::testing::TestWithParam<sweep_kind> {
  protected:
   /// What sweeps need not reach, since tests of their own do: damaged files, and moments that are
-  /// made there (catch_up_sim_test.cpp, follower_test.cpp, members_sim_test.cpp).
+  /// made there (catch_up_sim_test.cpp, follower_test.cpp, conf_change_sim_test.cpp).
   static bool need_not_be_reached(rare branch) {
     return branch == rare::snapshot_damaged || branch == rare::data_damaged ||
            branch == rare::snapshot_rejected || branch == rare::snapshot_without_log ||
            branch == rare::snapshot_came_late || branch == rare::reply_of_lost_disk ||
-           branch == rare::member_change_undone || branch == rare::witness_misplaced ||
+           branch == rare::conf_change_reverted || branch == rare::witness_misplaced ||
            branch == rare::committed_overruled;
   }
 

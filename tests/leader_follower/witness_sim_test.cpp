@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-using action = message::MemberAction;
+using action = message::ConfChangeAction;
 
 cluster_options with_a_witness() {
   return {.spares = 1, .seed = test_seed(), .witnesses = 1};

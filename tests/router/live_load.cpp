@@ -41,10 +41,10 @@ class load_actor final : public node_actor {
     how.idempotent = idempotent_types(echo_service("", nullptr));
     router_ = router::make(shared_node(), handle(), key(), how,
                            [this](request_sequence id, const outcome& o) { ended(id, o); });
-    router_->watch_members();
+    router_->watch_nodes();
     begin();
     return serve(dispatch_table{router_->handlers()},
-                 {[this](const member_changed& change) { router_->on_member(change); }});
+                 {[this](const node_status_changed& change) { router_->on_node_status_changed(change); }});
   }
 
  private:

@@ -32,11 +32,11 @@ class routed_client final : public node_actor {
     listen_as(actor_key_of("client"));
     router_ = router::make(shared_node(), handle(), key(), how_,
                            [this](request_sequence id, const outcome& o) { ended(id, o); });
-    router_->watch_members();
+    router_->watch_nodes();
     *shown_ = router_;
     next();
     return serve(dispatch_table{router_->handlers()},
-                 {[this](const member_changed& change) { router_->on_member(change); }});
+                 {[this](const node_status_changed& change) { router_->on_node_status_changed(change); }});
   }
 
  private:

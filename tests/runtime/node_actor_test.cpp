@@ -202,8 +202,8 @@ TEST(NodeContext, NamesItsMembersAndOthersByNumber) {
   manual_node world;
   EXPECT_EQ(world.node()->name_of(node_id_of("b")), "b");
   EXPECT_EQ(world.node()->name_of(node_id{0xab}), "00000000000000ab");
-  EXPECT_TRUE(world.node()->is_member(node_id_of("c")));
-  EXPECT_FALSE(world.node()->is_member(node_id{0xab}));
+  EXPECT_TRUE(world.node()->has_node(node_id_of("c")));
+  EXPECT_FALSE(world.node()->has_node(node_id{0xab}));
 }
 
 TEST(NodeContext, SendsToItselfWithoutTheNetwork) {

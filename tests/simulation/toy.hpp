@@ -54,7 +54,7 @@ class beater final : public node_actor {
   void tick() {
     ++seen_->ticks[node().name];
     ++sequence_;
-    for (const auto& member : node().members) {
+    for (const auto& member : node().nodes) {
       if (member.id == node().id) continue;
       (void)send_frame<message::Heartbeat>(
           {member.id, beater_key()}, {},

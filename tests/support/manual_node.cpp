@@ -57,7 +57,7 @@ manual_node::manual_node(const std::string& name) {
   made->name = name;
   made->id = node_id_of(name);
   made->incarnation = 1;
-  made->members = {{node_id_of("a"), "a"}, {node_id_of("b"), "b"}, {node_id_of("c"), "c"}};
+  made->nodes = {{node_id_of("a"), "a"}, {node_id_of("b"), "b"}, {node_id_of("c"), "c"}};
   made->ports.clock = clock_;
   made->ports.random = random_;
   made->ports.log = log_;

@@ -21,10 +21,10 @@ constexpr std::size_t asked_at_once = 32;
 class admin_actor final : public node_actor {
  public:
   admin_actor(caf::actor_config& config, node_ptr node, std::vector<shown_service> services,
-              std::shared_ptr<const member_table> members)
+              std::shared_ptr<const node_status_table> node_table)
       : node_actor(config, std::move(node)),
         services_(std::move(services)),
-        members_(std::move(members)),
+        node_table_(std::move(node_table)),
         started_(now()) {}
 
   const char* name() const override { return "admin"; }
@@ -41,7 +41,7 @@ class admin_actor final : public node_actor {
          changes_->handler()}};
     return serve(std::move(table), {[this](const collect_view& query) { ask(query); },
                                     [this](const ask_leader& what) { transfer(what); },
-                                    [this](const change_members& change) {
+                                    [this](const members_change_command& change) {
                                       changes_->ask(change.what, change.timeout, change.into);
                                     }});
   }
@@ -101,7 +101,7 @@ class admin_actor final : public node_actor {
   void publish_view() {
     ++round_;
     const auto view = std::make_shared<const node_view>(
-        node_view{members_->snapshot(), std::exchange(statuses_, {}), now(), now() - started_});
+        node_view{node_table_->snapshot(), std::exchange(statuses_, {}), now(), now() - started_});
     for (const auto& into : std::exchange(waiting_, {})) into(view);
   }
 
@@ -160,8 +160,8 @@ class admin_actor final : public node_actor {
 
   /// Of a node that was added to a group, too, which the configuration does not have.
   std::string name_of(node_id who) const {
-    if (!node().is_member(who))
-      for (const auto& learnt : members_->snapshot())
+    if (!node().has_node(who))
+      for (const auto& learnt : node_table_->snapshot())
         if (learnt.node == who) return learnt.name;
     return node().name_of(who);
   }
@@ -173,7 +173,7 @@ class admin_actor final : public node_actor {
 
   std::vector<shown_service> services_;
   std::shared_ptr<members_client> changes_;
-  std::shared_ptr<const member_table> members_;
+  std::shared_ptr<const node_status_table> node_table_;
   time_point started_;
   std::uint64_t round_ = 1;
   std::map<std::string, service_view> statuses_;
@@ -192,8 +192,8 @@ actor_key admin_key() {
 
 caf::actor spawn_admin(caf::actor_system& system, node_ptr node,
                        std::vector<shown_service> services,
-                       std::shared_ptr<const member_table> members) {
-  return system.spawn<admin_actor>(std::move(node), std::move(services), std::move(members));
+                       std::shared_ptr<const node_status_table> node_table) {
+  return system.spawn<admin_actor>(std::move(node), std::move(services), std::move(node_table));
 }
 
 }  // namespace us

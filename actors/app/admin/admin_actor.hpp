@@ -9,7 +9,7 @@
 /// within half a second is left out.
 
 #include "actors/client/members_client.hpp"
-#include "runtime/health/member.hpp"
+#include "runtime/health/node_status.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <caf/actor.hpp>
@@ -33,7 +33,7 @@ using service_view = std::map<std::uint32_t, frame>;
 
 /// A node at one moment.
 struct node_view {
-  std::vector<member_info> members;              ///< the others
+  std::vector<node_status> peers;              ///< the others
   std::map<std::string, service_view> services;  ///< of which a seat answered
   time_point now{};
   duration uptime{};
@@ -45,7 +45,7 @@ struct collect_view {
   std::function<void(const std::shared_ptr<const node_view>&)> into;
 };
 
-struct change_members {
+struct members_change_command {
   members_client::change what;
   std::chrono::milliseconds timeout{0};
   std::function<void(const change_outcome&)> into;
@@ -65,6 +65,6 @@ actor_key admin_key();
 
 caf::actor spawn_admin(caf::actor_system& system, node_ptr node,
                        std::vector<shown_service> services,
-                       std::shared_ptr<const member_table> members);
+                       std::shared_ptr<const node_status_table> node_table);
 
 }  // namespace us

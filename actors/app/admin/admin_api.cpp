@@ -247,7 +247,7 @@ void admin_api::call(std::string_view target, const http_request& request,
   auto type_name = target.substr(slash + 1);
   const auto* called = find(name);
   if (called == nullptr) return reject(404, "there is no service " + name);
-  if (type_name == "members") return change_members(name, request, reply);
+  if (type_name == "members") return handle_members_change(name, request, reply);
   const auto* type = called->find(type_name);
   if (type == nullptr)
     return reject(404, "service " + name + " has no request " + std::string{type_name});
@@ -296,7 +296,7 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
                                     chosen ? read_policy{} : how->reads});
 }
 
-void admin_api::change_members(const std::string& name, const http_request& request,
+void admin_api::handle_members_change(const std::string& name, const http_request& request,
                                const http_reply& reply) const {
   const auto reject = [&](int status, const std::string& reason) {
     reply.give(error_response(status, reason));
@@ -304,7 +304,7 @@ void admin_api::change_members(const std::string& name, const http_request& requ
   if (const auto wrong = wrong_query(request, {"partition"}); !wrong.empty())
     return reject(400, wrong);
   capnp::MallocMessageBuilder memory;
-  auto built = memory.initRoot<message::MembersRequest>();
+  auto built = memory.initRoot<message::ConfChangeRequest>();
   if (auto read = from_json(request.body, built); !read) return reject(400, read.error().text);
   auto asked = built.asReader();
   if (asked.getNode().size() == 0) return reject(400, "node: which one?");
@@ -320,7 +320,7 @@ void admin_api::change_members(const std::string& name, const http_request& requ
     if (!*which || **which == i) groups.push_back({i, partitions_of(name)});
   const members_client::change what{
       name, {}, asked.getAction(), asked.getNode(), address, asked.getWitness()};
-  change_members_of(*node_, what, groups, reply);
+  change_group_members(*node_, what, groups, reply);
 }
 
 http_response admin_api::move(std::string_view target) const {
@@ -359,7 +359,7 @@ void admin_api::lead(const std::string& service, const peer& to,
                      std::optional<std::uint32_t> partition, const node_view& seen,
                      const http_reply& reply) const {
   // The groups know who belongs to them; the configuration says only where it began.
-  if (!node_->is_member(to.id) && !has_member(seen, service, to.name))
+  if (!node_->has_node(to.id) && !has_member(seen, service, to.name))
     return reply.give(error_response(
         400, "there is no node " + to.name + ", and no member of " + service + " has that name"));
   const auto count = partitions_of(service);

@@ -40,7 +40,7 @@ class admin_api {
   void call(std::string_view target, const http_request& request, const http_reply& reply) const;
   void execute(const std::string& name, const service::request_type& type, std::string_view body,
                const submit_options& options, const http_reply& reply) const;
-  void change_members(const std::string& name, const http_request& request,
+  void handle_members_change(const std::string& name, const http_request& request,
                       const http_reply& reply) const;
   /// `target`: NAME/handover, of a singleton that lives here.
   http_response move(std::string_view target) const;

@@ -85,12 +85,12 @@ class data_handler final : public JsonCodec::Handler<capnp::Data> {
 
 class codec {
  public:
-  codec(capnp::StructSchema schema, unknown_members unknown) {
+  codec(capnp::StructSchema schema, unknown_fields unknown) {
     json_.addTypeHandler(signed_);
     json_.addTypeHandler(unsigned_);
     json_.addTypeHandler(data_);
     json_.handleByAnnotation(schema);
-    json_.setRejectUnknownFields(unknown == unknown_members::reject);
+    json_.setRejectUnknownFields(unknown == unknown_fields::reject);
     json_.setMaxNestingDepth(32);
   }
 
@@ -196,7 +196,7 @@ std::string one_line(const kj::Exception& e) {
 }  // namespace
 
 std::string to_json(capnp::DynamicStruct::Reader value) {
-  codec codec{value.getSchema(), unknown_members::reject};
+  codec codec{value.getSchema(), unknown_fields::reject};
   capnp::MallocMessageBuilder memory;
   auto root = memory.initRoot<JsonValue>();
   codec.json().encode(capnp::DynamicValue::Reader{value}, value.getSchema(), root);
@@ -212,7 +212,7 @@ std::string to_json(std::string_view text) {
 }
 
 status from_json(std::string_view text, capnp::DynamicStruct::Builder into,
-                 unknown_members unknown) {
+                 unknown_fields unknown) {
   if (kj::encodeUtf16({text.data(), text.size()}).hadErrors)
     return failure{errc::invalid_config, "the text is not UTF-8"};
   try {

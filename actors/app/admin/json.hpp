@@ -22,10 +22,10 @@ std::string to_json(std::string_view text);
 
 /// What to do with a member that the schema does not have: a person's request is wrong, a
 /// newer node's answer is not.
-enum class unknown_members { reject, skip };
+enum class unknown_fields { reject, skip };
 
 /// Reads an object into a fresh struct. invalid_config: what is wrong, in one line.
 status from_json(std::string_view text, capnp::DynamicStruct::Builder into,
-                 unknown_members unknown = unknown_members::reject);
+                 unknown_fields unknown = unknown_fields::reject);
 
 }  // namespace us

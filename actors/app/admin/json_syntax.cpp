@@ -61,13 +61,13 @@ class scanner {
     blanks();
     if (depth > depth_max) return false;
     switch (next()) {
-      case '{': return members(depth);
+      case '{': return parse_object(depth);
       case '[': return elements(depth);
       case '"': return text();
       default: return word();
     }
   }
-  bool members(unsigned depth) {
+  bool parse_object(unsigned depth) {
     const auto began = at_++;
     if (takes('}')) return true;
     do {

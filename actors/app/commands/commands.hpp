@@ -62,7 +62,7 @@ struct losses_choice {
   std::vector<std::string> entries;  ///< replay only these, "EPOCH/ENTRY" as listed; empty: all
 };
 
-struct members_choice {
+struct members_options {
   std::string action = "list";  ///< list, add, promote, remove
   std::string service;          ///< empty: the only replicated one
   std::string node;
@@ -93,7 +93,7 @@ int replay_losses(const app& application, const cluster_config& config,
                   const losses_choice& choice);
 
 /// Lists or changes the members of a replicated service; exit_failed unless it is committed.
-int run_members_command(const cluster_config& config, const members_choice& choice);
+int run_members_command(const cluster_config& config, const members_options& choice);
 
 /// Has another node lead, in order; exit_failed when it does not.
 int change_leader(const cluster_config& config, lead_choice choice);

@@ -18,7 +18,7 @@ namespace us {
 namespace {
 
 /// The one that is meant; empty: none, or several.
-std::string service_of(const cluster_config& config, const members_choice& choice) {
+std::string service_of(const cluster_config& config, const members_options& choice) {
   if (!choice.service.empty()) return choice.service;
   std::string found;
   for (const auto& service : config.services) {
@@ -107,7 +107,7 @@ bool list_group(const cluster_config& config, message::ClusterStatus::Reader clu
 }
 
 /// What a member is in all partitions together.
-struct member_sum {
+struct member_summary {
   std::map<std::string, std::size_t> kinds;
   std::size_t leads = 0;
   std::uint64_t lag_entries = 0;
@@ -116,7 +116,7 @@ struct member_sum {
   std::string priority;
 };
 
-std::string text_of(const member_sum& member, std::size_t partitions) {
+std::string text_of(const member_summary& member, std::size_t partitions) {
   if (member.kinds.size() == 1 && member.kinds.begin()->second == partitions)
     return member.kinds.begin()->first;
   std::string text;
@@ -130,7 +130,7 @@ bool list_sum(const cluster_config& config, message::ClusterStatus::Reader clust
               const std::string& service, std::uint32_t partitions) {
   const auto& words = words_of(config, service);
   const std::string leads{words.leads};
-  std::map<std::string, member_sum> members;
+  std::map<std::string, member_summary> members;
   std::size_t led = 0;
   std::size_t not_asked = 0;  // partitions whose leader the configuration file lacks
   for (std::uint32_t i = 0; i < partitions; ++i) {
@@ -191,7 +191,7 @@ void exclude_foreign_nodes(std::vector<const node_config*>& nodes,
 }
 
 /// Where the node is, as this file says, unless the command does.
-std::string address_of(const cluster_config& config, const members_choice& choice) {
+std::string address_of(const cluster_config& config, const members_options& choice) {
   if (!choice.address.empty() || choice.action != "add") return choice.address;
   const auto* node = config.find_node(choice.node);
   return node == nullptr ? "" : to_string(node->address);
@@ -199,7 +199,7 @@ std::string address_of(const cluster_config& config, const members_choice& choic
 
 }  // namespace
 
-int run_members_command(const cluster_config& config, const members_choice& choice) {
+int run_members_command(const cluster_config& config, const members_options& choice) {
   const auto service = service_of(config, choice);
   if (service.empty()) return usage_error("name the service: --service NAME");
   const auto* how = config.find_service(service);

@@ -45,7 +45,7 @@ int run_cluster(const cluster_config& config, const log_choice& log) {
 
 launcher::launcher(const cluster_config& config, const log_choice& log) : signals_{SIGCHLD} {
   for (const auto& node : config.nodes) {
-    auto& m = members_.emplace_back();
+    auto& m = children_.emplace_back();
     m.node = node.name;
     m.arguments = arguments_of(config, node, log);
   }
@@ -53,7 +53,7 @@ launcher::launcher(const cluster_config& config, const log_choice& log) : signal
 }
 
 void launcher::greet(const cluster_config& config) {
-  auto count = members_.size();
+  auto count = children_.size();
   terminal_.line(fmt::format("cluster {}: {} node{} on this machine; Ctrl-C stops {}", config.name,
                              count, count == 1 ? "" : "s", count == 1 ? "it" : "them all"));
   for (const auto& node : config.nodes) {
@@ -66,7 +66,7 @@ void launcher::greet(const cluster_config& config) {
 }
 
 int launcher::run() {
-  for (auto& m : members_) start(m);
+  for (auto& m : children_) start(m);
   while (!all_ended()) {
     auto ready = watched();
     if (poll(ready.data(), ready.size(), -1) < 0 && errno != EINTR)
@@ -77,29 +77,29 @@ int launcher::run() {
   return code_;
 }
 
-void launcher::start(member& m) {
+void launcher::start(child& m) {
   m.process = child_process::start(m.arguments);
   m.now = phase::starting;
 }
 
-void launcher::on_ready(member& m) {
+void launcher::on_ready(child& m) {
   m.now = phase::up;
   m.was_ready = true;
   if (!stopping_) m.alarm.arm(settled_after);
   if (said_ready_ ||
-      !std::all_of(members_.begin(), members_.end(), [](const member& n) { return n.was_ready; }))
+      !std::all_of(children_.begin(), children_.end(), [](const child& n) { return n.was_ready; }))
     return;
   said_ready_ = true;
   terminal_.line("every node is up");
 }
 
-void launcher::on_alarm(member& m) {
+void launcher::on_alarm(child& m) {
   if (stopping_) return m.process.signal(SIGKILL);
   if (m.now == phase::up) m.failures = 0;
   if (m.now == phase::waiting) start(m);
 }
 
-void launcher::on_end(member& m, int status) {
+void launcher::on_end(child& m, int status) {
   drain(m);
   m.alarm.disarm();
   m.process = {};
@@ -113,7 +113,7 @@ void launcher::on_end(member& m, int status) {
   restart_later(m, status);
 }
 
-void launcher::restart_later(member& m, int status) {
+void launcher::restart_later(child& m, int status) {
   auto delay = backoff(m.failures++);
   terminal_.line(fmt::format("{} ended with {}; it is started again in {} ms", m.node,
                              describe_end(status), delay.count()));
@@ -130,13 +130,13 @@ void launcher::on_signal(const received_signal& came) {
     return stop(exit_ok);
   }
   if (!second_signal_.expired()) return;
-  for (auto& m : members_) m.process.signal(SIGKILL);
+  for (auto& m : children_) m.process.signal(SIGKILL);
 }
 
 void launcher::stop(int code) {
   stopping_ = true;
   code_ = code;
-  for (auto& m : members_)
+  for (auto& m : children_)
     if (m.now == phase::waiting) {
       m.alarm.disarm();
       m.now = phase::ended;
@@ -145,7 +145,7 @@ void launcher::stop(int code) {
 }
 
 void launcher::stop_next() {
-  for (auto m = members_.rbegin(); m != members_.rend(); ++m) {
+  for (auto m = children_.rbegin(); m != children_.rend(); ++m) {
     if (!m->process.running()) continue;
     m->process.signal(SIGTERM);
     m->alarm.arm(kill_after);
@@ -154,16 +154,16 @@ void launcher::stop_next() {
 }
 
 bool launcher::all_ended() const {
-  return std::all_of(members_.begin(), members_.end(),
-                     [](const member& m) { return m.now == phase::ended; });
+  return std::all_of(children_.begin(), children_.end(),
+                     [](const child& m) { return m.now == phase::ended; });
 }
 
-void launcher::pass_lines(member& m) {
+void launcher::pass_lines(child& m) {
   while (auto line = m.lines.next()) terminal_.line(m.node + " | " + *line);
 }
 
 // What the child wrote before it ended.
-void launcher::drain(member& m) {
+void launcher::drain(child& m) {
   for (;;) {
     if (m.process.output_fd() < 0) break;
     auto size = m.lines.buffer().size();
@@ -176,7 +176,7 @@ void launcher::drain(member& m) {
 }
 
 void launcher::collect_ends() {
-  for (auto& m : members_)
+  for (auto& m : children_)
     if (auto status = m.process.reap()) on_end(m, *status);
 }
 
@@ -184,7 +184,7 @@ void launcher::collect_ends() {
 std::vector<pollfd> launcher::watched() {
   std::vector<pollfd> all{{signals_.fd(), POLLIN, 0},
                           {terminal_.waiting() ? STDOUT_FILENO : -1, POLLOUT, 0}};
-  for (auto& m : members_) {
+  for (auto& m : children_) {
     all.push_back({m.process.output_fd(), POLLIN, 0});
     all.push_back({m.process.ready_fd(), POLLIN, 0});
     all.push_back({m.alarm.fd(), POLLIN, 0});
@@ -194,8 +194,8 @@ std::vector<pollfd> launcher::watched() {
 
 void launcher::handle(const std::vector<pollfd>& ready) {
   if (ready[1].revents != 0) terminal_.write_some();
-  for (std::size_t i = 0; i < members_.size(); ++i) {
-    auto& m = members_[i];
+  for (std::size_t i = 0; i < children_.size(); ++i) {
+    auto& m = children_[i];
     // What a node wrote before it was ready comes first.
     if (ready[2 + 3 * i].revents != 0 || ready[3 + 3 * i].revents != 0) {
       m.process.read_output(m.lines.buffer());

@@ -27,7 +27,7 @@ class launcher {
 
  private:
   enum class phase { starting, up, waiting, ended };
-  struct member {
+  struct child {
     std::string node;
     std::vector<std::string> arguments;
     child_process process;
@@ -39,17 +39,17 @@ class launcher {
   };
 
   void greet(const cluster_config& config);
-  void start(member& m);
-  void on_ready(member& m);
-  void on_alarm(member& m);
-  void on_end(member& m, int status);
-  void restart_later(member& m, int status);
+  void start(child& m);
+  void on_ready(child& m);
+  void on_alarm(child& m);
+  void on_end(child& m, int status);
+  void restart_later(child& m, int status);
   void on_signal(const received_signal& came);
   void stop(int code);
   void stop_next();
   bool all_ended() const;
-  void pass_lines(member& m);
-  void drain(member& m);
+  void pass_lines(child& m);
+  void drain(child& m);
   void collect_ends();
 
   std::vector<pollfd> watched();
@@ -59,7 +59,7 @@ class launcher {
   signal_queue signals_;
   terminal terminal_;
   timer second_signal_;  ///< went off: one more signal kills
-  std::deque<member> members_;
+  std::deque<child> children_;
   bool stopping_ = false;
   bool said_ready_ = false;
   int code_ = exit_ok;

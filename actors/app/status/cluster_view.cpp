@@ -22,7 +22,7 @@ status ask(const cluster_config& config, const node_config& node,
                           node_query_timeout);
   if (!response) return response.error();
   if (response->status != 200) return failure{errc::unreachable, "it answers " + response->body};
-  if (auto read = from_json(response->body, into.initStatus(), unknown_members::skip); !read)
+  if (auto read = from_json(response->body, into.initStatus(), unknown_fields::skip); !read)
     return read;
   // One of a version before answers also when another is meant.
   const auto told = into.getStatus().asReader();
@@ -63,19 +63,19 @@ void collect_cluster_status(const cluster_config& config, cluster_status::Builde
 }
 
 void exclude_foreign_nodes(cluster_status::Builder cluster) {
-  std::map<std::string, std::vector<std::string>> members;  // by the id that they say
+  std::map<std::string, std::vector<std::string>> nodes_by_id;  // by the id that they say
   for (auto node : cluster.getNodes())
     if (node.getReachable() && node.getStatus().hasClusterId())
-      members[node.getStatus().getClusterId().cStr()].push_back(node.getNode().cStr());
-  if (members.size() < 2) return;
+      nodes_by_id[node.getStatus().getClusterId().cStr()].push_back(node.getNode().cStr());
+  if (nodes_by_id.size() < 2) return;
   const auto size = [](const auto& each) { return each.second.size(); };
-  const auto most = std::ranges::max_element(members, {}, size);
-  const bool decided = std::ranges::count(members, size(*most), size) == 1;
+  const auto most = std::ranges::max_element(nodes_by_id, {}, size);
+  const bool decided = std::ranges::count(nodes_by_id, size(*most), size) == 1;
   for (auto node : cluster.getNodes()) {
     if (!node.getReachable() || !node.getStatus().hasClusterId()) continue;
     const std::string id = node.getStatus().getClusterId().cStr();
     if (decided && id == most->first) continue;
-    const auto& [others_id, others] = id == most->first ? *members.rbegin() : *most;
+    const auto& [others_id, others] = id == most->first ? *nodes_by_id.rbegin() : *most;
     node.setForeign(true);
     node.setReachable(false);
     node.setError(

@@ -74,14 +74,14 @@ http_response stopping() {
 
 }  // namespace
 
-void change_members_of(const node_context& node, const members_client::change& what,
+void change_group_members(const node_context& node, const members_client::change& what,
                        const std::vector<partition_id>& groups, const http_reply& reply) {
   const auto admin = node.directory->find(admin_key());
   if (!admin) return reply.give(stopping());
   ask_all(node, what.service, groups, reply, [&](const partition_id& group, auto into) {
     auto its = what;
     its.partition = group;
-    post(admin, change_members{its, node.timing.request_timeout, std::move(into)});
+    post(admin, members_change_command{its, node.timing.request_timeout, std::move(into)});
   });
 }
 

@@ -15,16 +15,16 @@ namespace {
 
 using std::chrono::milliseconds;
 
-void fill_peer(message::NodeStatus::Peer::Builder into, const node_view& seen, const peer& member,
+void fill_peer(message::NodeStatus::Peer::Builder into, const node_view& seen, const peer& subject,
                const node_context& by) {
-  const bool self = member.id == by.id;
-  into.setName(member.name);
+  const bool self = subject.id == by.id;
+  into.setName(subject.name);
   into.setState(self ? "alive" : "unknown");
   into.setLastHeardMillis(self ? 0 : -1);
-  if (const auto reason = by.identity->foreign_reason(member.id, seen.now); !reason.empty())
+  if (const auto reason = by.identity->foreign_reason(subject.id, seen.now); !reason.empty())
     into.setForeign(reason);
-  for (const auto& heard : seen.members) {
-    if (heard.node != member.id) continue;
+  for (const auto& heard : seen.peers) {
+    if (heard.node != subject.id) continue;
     into.setState(to_string(heard.state));
     if (!heard.last_heard) continue;
     auto age = std::chrono::duration_cast<milliseconds>(seen.now - *heard.last_heard);
@@ -81,9 +81,9 @@ std::string status_of(const node_context& node, const node_view& seen,
   if (const auto id = node.identity->id(); !id.none()) status.setClusterId(shown(id));
   status.setUptimeMillis(
       static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(seen.uptime).count()));
-  auto peers = node.members;
-  for (const auto& learnt : seen.members)
-    if (!node.is_member(learnt.node)) peers.push_back({learnt.node, learnt.name});
+  auto peers = node.nodes;
+  for (const auto& learnt : seen.peers)
+    if (!node.has_node(learnt.node)) peers.push_back({learnt.node, learnt.name});
   auto nodes = status.initNodes(static_cast<unsigned>(peers.size()));
   for (unsigned i = 0; i < nodes.size(); ++i) {
     fill_peer(nodes[i], seen, peers[i], node);
@@ -119,8 +119,8 @@ bool has_member(const node_view& seen, const std::string& service, std::string_v
   if (at == seen.services.end()) return false;
   for (const auto& [partition, told] : at->second) {
     opened_frame opened{told};
-    for (auto member : opened.body<message::ServiceStatus>().getMembers())
-      if (member.getName().cStr() == name) return true;
+    for (auto group_member : opened.body<message::ServiceStatus>().getMembers())
+      if (group_member.getName().cStr() == name) return true;
   }
   return false;
 }

@@ -122,7 +122,7 @@ node_reply own_system::decode_reply(const exchange_loop::tcp_response& came) con
   if (!marks_) return {kind::done};
   capnp::MallocMessageBuilder memory;
   auto reply = memory.initRoot<message::MarkedReply>();
-  if (const auto read = from_json(response->body, capnp::toDynamic(reply), unknown_members::skip);
+  if (const auto read = from_json(response->body, capnp::toDynamic(reply), unknown_fields::skip);
       !read)
     throw std::runtime_error{read.error().text};
   return {kind::done, mark_set{reply.asReader().getMarks()}, reply.getChanged()};
@@ -147,7 +147,7 @@ std::optional<node_standing> own_system::read_standing(std::size_t, const std::s
   if (!response || response->status != 200) return std::nullopt;
   capnp::MallocMessageBuilder memory;
   auto status = memory.initRoot<us::message::NodeStatus>();
-  if (!from_json(response->body, capnp::toDynamic(status), unknown_members::skip))
+  if (!from_json(response->body, capnp::toDynamic(status), unknown_fields::skip))
     return std::nullopt;
   const auto led = under_.one_address() ? leader_address_name(service_.name()) : service_.name();
   node_standing found;

@@ -150,13 +150,13 @@ std::vector<initial_member> find_initial_members(node_id self, const standing& o
 }
 
 bootstrap_decision decide_bootstrap(node_id self, const standing& own,
-                        const std::map<node_id, standing>& peer_states, std::size_t members) {
+                        const std::map<node_id, standing>& peer_states, std::size_t member_count) {
   if (!find_initial_members(self, own, peer_states).empty()) return bootstrap_decision::joins;
   const bool exists = std::any_of(peer_states.begin(), peer_states.end(), [](const auto& each) {
     return each.second.kind != standing_kind::fresh;
   });
   if (exists) return mutant(bug::votes_after_disk_loss) ? bootstrap_decision::founds : bootstrap_decision::recovers;
-  return peer_states.size() + 1 >= members ? bootstrap_decision::founds : bootstrap_decision::waits;
+  return peer_states.size() + 1 >= member_count ? bootstrap_decision::founds : bootstrap_decision::waits;
 }
 
 }  // namespace rules

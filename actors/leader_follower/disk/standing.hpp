@@ -100,7 +100,7 @@ enum class bootstrap_decision : unsigned char {
 };
 /// `answers` of the other members, the newest of each.
 bootstrap_decision decide_bootstrap(node_id self, const standing& own,
-                        const std::map<node_id, standing>& peer_states, std::size_t members);
+                        const std::map<node_id, standing>& peer_states, std::size_t member_count);
 
 /// The founders that another one has noted, this very directory among them; empty: none has.
 std::vector<initial_member> find_initial_members(node_id self, const standing& own,

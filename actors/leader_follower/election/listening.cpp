@@ -76,7 +76,7 @@ void begin(follower_actor* self) {
   s.began = s.heard = self->now();
   s.deadline = s.heard + self->election_timeout() + lead_balancing::first_wait(*self);
   watch_timer(self);
-  post(self->group().monitor, watch_members{self->handle()});
+  post(self->group().monitor, watch_nodes{self->handle()});
 }
 
 void wait(follower_actor* self) {
@@ -106,21 +106,21 @@ bool may_stand(follower_actor* self) {
       self->group().priority(self->node().id) > 0 || mutant(bug::priority_zero_stands);
   return leads_ever && store.standing.votes() &&
          !(store.standing.witness && !mutant(bug::witness_stands)) &&
-         store.members.may_stand(self->node().id, store.commit);
+         store.configurations.may_stand(self->node().id, store.commit);
 }
 
 /// Suspicion by the heartbeat monitor comes before the election timeout: stand soon, after a
 /// short random wait that keeps two followers from standing at the same moment; later while one of
 /// higher priority is up.
-void hear_of(follower_actor* self, const member_changed& change) {
+void hear_of(follower_actor* self, const node_status_changed& change) {
   auto& s = self->state;
-  if (change.state == member_state::alive)
+  if (change.state == node_state::alive)
     s.alive.insert(change.node);
   else
     s.alive.erase(change.node);
   if (change.node != self->leader() || self->leader().none()) return;
   wake(self);  // suspected, or restarted and no leader any more
-  s.leader_suspected = change.state == member_state::suspected;
+  s.leader_suspected = change.state == node_state::suspected;
   if (!s.leader_suspected) return;
   s.suspicion = self->name_of(self->leader()) + " " + change.reason;
   const auto wait = static_cast<std::uint64_t>(duration{self->node().timing.heartbeat}.count());

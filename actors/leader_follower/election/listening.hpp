@@ -26,7 +26,7 @@ bool hears_leader(follower_actor* self, node_id asker);
 bool may_stand(follower_actor* self);
 
 /// What the monitor says of a node.
-void hear_of(follower_actor* self, const member_changed& change);
+void hear_of(follower_actor* self, const node_status_changed& change);
 
 /// Whether the leader's node is held for alive, so that its beats may end.
 bool can_quiesce(follower_actor* self);

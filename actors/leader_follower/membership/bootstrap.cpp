@@ -19,7 +19,7 @@ constexpr duration complain_after = 3s;
 /// same from here.
 std::string describe_wait(bootstrap_actor* self) {
   std::vector<std::string> missing;
-  for (const auto& member : self->node().members)
+  for (const auto& member : self->node().nodes)
     if (member.id != self->node().id && !self->state.peer_states.contains(member.id))
       missing.push_back(member.name);
   return missing.empty() ? no_data_text(self->group().service.name()) : waits_text(missing);
@@ -29,7 +29,7 @@ std::string describe_wait(bootstrap_actor* self) {
 void report_bootstrap(bootstrap_actor* self) {
   const auto& node = self->node();
   node.ports.log->write(
-      node.members.front().id == node.id ? self->group().of_common() : severity::info,
+      node.nodes.front().id == node.id ? self->group().of_common() : severity::info,
       begins_empty_text(self->group().service.name()));
 }
 
@@ -49,7 +49,7 @@ void decide(bootstrap_actor* self) {
   if (s.decided || self->ending()) return;
   const auto& own = self->store().standing;
   std::vector<initial_member> initial_members;
-  switch (rules::decide_bootstrap(self->node().id, own, s.peer_states, self->node().members.size())) {
+  switch (rules::decide_bootstrap(self->node().id, own, s.peer_states, self->node().nodes.size())) {
     case rules::bootstrap_decision::waits: return;
     case rules::bootstrap_decision::recovers:
       probe(rare::disk_lost);
@@ -74,7 +74,7 @@ void decide(bootstrap_actor* self) {
 
 void complain(bootstrap_actor* self) {
   self->state.complained = self->now();
-  const bool every = self->state.peer_states.size() + 1 >= self->node().members.size();
+  const bool every = self->state.peer_states.size() + 1 >= self->node().nodes.size();
   self->node().ports.log->write(
       self->group().of_common(),
       self->node().name + ": " + self->state.waits +
@@ -84,7 +84,7 @@ void complain(bootstrap_actor* self) {
 void ask(bootstrap_actor* self) {
   if (self->state.decided || self->ending()) return;
   std::vector<node_id> others;
-  for (const auto& member : self->node().members) others.push_back(member.id);
+  for (const auto& member : self->node().nodes) others.push_back(member.id);
   self->broadcast<message::StandingQuery>(others, [self](message::StandingQuery::Builder query) {
     query.setDisk(self->store().standing.disk);
   });

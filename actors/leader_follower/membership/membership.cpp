@@ -155,7 +155,7 @@ void membership::take(configuration next) {
 bool membership::cut_after(log_index last) {
   bool undone = false;
   while (known_.size() > 1 && known_.back().index() > last &&
-         !mutant(bug::member_change_kept_when_cut)) {
+         !mutant(bug::conf_change_survives_truncation)) {
     known_.pop_back();
     undone = true;
   }
@@ -198,7 +198,7 @@ std::string text_of(duration length) {
 }
 
 /// Why this learner does not become a voter yet; empty: it may.
-std::string not_caught_up(const member_change& asked, const change_situation& s, node_id node) {
+std::string not_caught_up(const conf_change_spec& asked, const change_situation& s, node_id node) {
   if (mutant(bug::promoted_unseen)) return {};
   const auto at = std::find_if(s.others.begin(), s.others.end(),
                                [&](const auto& other) { return other.node == node; });
@@ -237,7 +237,7 @@ judged_change too_many_witnesses(const configuration& next) {
                  "node that keeps records, or remove a witness");
 }
 
-judged_change add(const configuration& now, const member_change& asked, const change_situation& s) {
+judged_change add(const configuration& now, const conf_change_spec& asked, const change_situation& s) {
   if (asked.name.empty() || asked.name.size() > member_text_max ||
       asked.address.size() > member_text_max)
     return reject("the name of a node has 1 to " + std::to_string(member_text_max) +
@@ -269,7 +269,7 @@ judged_change add(const configuration& now, const member_change& asked, const ch
           std::move(next)};
 }
 
-judged_change promote(const configuration& now, const member_change& asked,
+judged_change promote(const configuration& now, const conf_change_spec& asked,
                       const change_situation& s) {
   const auto node = node_id_of(asked.name);
   const auto* member = now.find(node);
@@ -289,7 +289,7 @@ judged_change promote(const configuration& now, const member_change& asked,
   return {change_verdict::proposes, is, std::move(next)};
 }
 
-judged_change remove(const configuration& now, const member_change& asked,
+judged_change remove(const configuration& now, const conf_change_spec& asked,
                      const change_situation& s) {
   const auto node = node_id_of(asked.name);
   const auto* member = now.find(node);
@@ -323,16 +323,16 @@ judged_change remove(const configuration& now, const member_change& asked,
 
 }  // namespace
 
-judged_change judge_change(const configuration& now, const member_change& asked,
+judged_change judge_change(const configuration& now, const conf_change_spec& asked,
                            const change_situation& s) {
-  auto judged = asked.action == member_action::add       ? add(now, asked, s)
-                : asked.action == member_action::promote ? promote(now, asked, s)
+  auto judged = asked.action == conf_change_action::add       ? add(now, asked, s)
+                : asked.action == conf_change_action::promote ? promote(now, asked, s)
                                                          : remove(now, asked, s);
   if (judged.verdict != change_verdict::proposes && judged.verdict != change_verdict::hands_over)
     return judged;
-  if (!s.own_epoch_committed && !mutant(bug::members_changed_before_own_commit))
+  if (!s.own_epoch_committed && !mutant(bug::conf_change_before_epoch_commit))
     return {change_verdict::later, "the leader is new and has not committed anything yet", {}};
-  if (now.index() > s.commit && !mutant(bug::two_member_changes_at_once))
+  if (now.index() > s.commit && !mutant(bug::concurrent_conf_changes))
     return {change_verdict::later, "another change of members is under way", {}};
   return judged;
 }

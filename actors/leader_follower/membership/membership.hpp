@@ -100,10 +100,10 @@ class membership {
   std::deque<configuration> known_{configuration{}};  ///< oldest first, never empty
 };
 
-enum class member_action : std::uint8_t { add, promote, remove };
+enum class conf_change_action : std::uint8_t { add, promote, remove };
 
-struct member_change {
-  member_action action = member_action::add;
+struct conf_change_spec {
+  conf_change_action action = conf_change_action::add;
   std::string name;
   std::string address;
   bool witness = false;  ///< add: to become one
@@ -148,7 +148,7 @@ constexpr std::size_t majority(std::size_t voters) {
   return voters / 2 + 1;
 }
 
-judged_change judge_change(const configuration& now, const member_change& asked,
+judged_change judge_change(const configuration& now, const conf_change_spec& asked,
                            const change_situation& situation);
 
 }  // namespace rules

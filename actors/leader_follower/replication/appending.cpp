@@ -42,8 +42,8 @@ bool may_cut(follower_actor* self, log_index first_new) {
 }
 
 void report_undone(follower_actor* self) {
-  self->learn_members();
-  probe(rare::member_change_undone);
+  self->publish_member_addresses();
+  probe(rare::conf_change_reverted);
   self->node().ports.log->write(severity::event,
                                 "a change of members of " + self->group().name +
                                     " was not committed and is undone: the members are " +
@@ -91,7 +91,7 @@ std::optional<log_index> take(follower_actor* self, const content& from) {
       if (store.truncate_after(first_new.previous())) report_undone(self);
     }
     for (; skip < from.entries.size(); ++skip) store.append(from.entries[skip]);
-    self->learn_members();
+    self->publish_member_addresses();
   } else if (skip > 0) {
     probe(rare::append_repeated);
   }

@@ -1,7 +1,7 @@
 #include "actors/leader_follower/replication/committing.hpp"
 
 #include "actors/leader_follower/leader.hpp"
-#include "actors/leader_follower/membership/members.hpp"
+#include "actors/leader_follower/membership/conf_change.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/replication/replication.hpp"
 #include "runtime/mutants.hpp"
@@ -19,7 +19,7 @@ using namespace std::chrono_literals;
 /// It was removed, and that is committed: the others hear so, and choose another one
 /// (thesis 4.2.2).
 void leave_when_told(leader_actor* self) {
-  if (std::exchange(self->state.members.leaves, true)) return;
+  if (std::exchange(self->state.conf_changes.leaves, true)) return;
   replication::broadcast_heartbeat(self);
   self->defer([self] {
     if (!self->ending()) self->retire(role::follower, "this node was removed from the group");
@@ -97,7 +97,7 @@ void append(leader_actor* self, const entry_content& content) {
 
 void propose(leader_actor* self, const entry_content& content) {
   append(self, content);
-  if (!content.members.empty()) members::reconfigure(self);
+  if (!content.members.empty()) conf_change::reconfigure(self);
   append_linger::send_all(self);
 }
 
@@ -126,7 +126,7 @@ void advance(leader_actor* self) {
     }
     if (s.uncommitted.entries.empty() && !s.batch->empty()) schedule_flush(self);
   }
-  if (members::settle(self)) leave_when_told(self);
+  if (conf_change::settle(self)) leave_when_told(self);
   self->look_after_state();
   s.rounds.confirmed = replication::confirmed_round(self);
   release_replies(self);

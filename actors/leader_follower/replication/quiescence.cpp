@@ -32,7 +32,7 @@ bool idle(leader_actor* self) {
   const auto& s = self->state;
   const auto& store = self->store();
   const bool still = s.batch->empty() && s.gated.empty() && s.transfers.empty() && !s.handing_over &&
-                     !s.members.asked && !s.members.leaves && !s.rounds.wanted;
+                     !s.conf_changes.asked && !s.conf_changes.leaves && !s.rounds.wanted;
   const auto& wanted = s.balance.wanted;
   const bool moves = !wanted.none() && wanted != self->node().id && store.chosen != self->epoch();
   const bool committed = store.commit == self->log().last_index();
@@ -46,7 +46,7 @@ bool idle(leader_actor* self) {
 }  // namespace
 
 void watch(leader_actor* self) {
-  if (may_ever(self)) post(self->group().monitor, watch_members{self->handle()});
+  if (may_ever(self)) post(self->group().monitor, watch_nodes{self->handle()});
 }
 
 bool try_quiesce(leader_actor* self) {
@@ -91,10 +91,10 @@ void wake(leader_actor* self) {
   start_heartbeats(self);
 }
 
-void hear_of(leader_actor* self, const member_changed& change) {
+void hear_of(leader_actor* self, const node_status_changed& change) {
   auto* f = self->state.find(change.node);
   if (f == nullptr) return;
-  f->suspected = change.state == member_state::suspected;
+  f->suspected = change.state == node_state::suspected;
   wake(self);
 }
 

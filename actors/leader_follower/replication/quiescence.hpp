@@ -19,7 +19,7 @@
 
 #include "actors/leader_follower/roles.hpp"
 #include "messages/handlers.hpp"
-#include "runtime/health/member.hpp"
+#include "runtime/health/node_status.hpp"
 
 #include <functional>
 #include <vector>
@@ -49,7 +49,7 @@ void on_append_reply(leader_actor* self, node_id from, bool agreed, std::uint64_
 void wake(leader_actor* self);
 
 /// What the monitor says of a node.
-void hear_of(leader_actor* self, const member_changed& change);
+void hear_of(leader_actor* self, const node_status_changed& change);
 
 /// Handlers that wake the leader first, but for those that need not.
 dispatch_table waking(leader_actor* self, std::vector<typed_handler> handlers);

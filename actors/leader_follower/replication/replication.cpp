@@ -270,7 +270,7 @@ void admit(leader_actor* self, progress& follower, message::AppendReply::Reader 
   }
   const bool confirmed =
       needs_no_word || (confirmed_by(self, self->configuration(), follower.admit_round) &&
-                        confirmed_by(self, self->store().members.at(commit), follower.admit_round));
+                        confirmed_by(self, self->store().configurations.at(commit), follower.admit_round));
   if (!confirmed || follower.match < follower.admit_index) return;
   self->send_to<message::Admitted>(
       follower.node, [&](message::Admitted::Builder admitted) { admitted.setDisk(follower.disk); });

@@ -23,7 +23,7 @@ std::string encode_snapshot_begin(const snapshot_info& of, const session_table& 
                        of.whole() ? snapshot_records::embedded : snapshot_records::external);
   add_block(of, snapshot_block::sessions, bytes, [&](std::string& to) { sessions.save(to); });
   add_block(of, snapshot_block::epochs, bytes, [&](std::string& to) { epochs.save(to); });
-  if (!mutant(bug::members_not_in_snapshot))
+  if (!mutant(bug::configuration_not_in_snapshot))
     add_block(of, snapshot_block::members, bytes, [&](std::string& to) { members.save(to); });
   return bytes;
 }

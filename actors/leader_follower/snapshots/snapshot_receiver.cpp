@@ -208,11 +208,11 @@ void install(follower_actor* self, node_id leader, loaded_snapshot& found) {
   ensure(rules::needs_snapshot(*store.log, store.commit, id), id.index.value);
   probe(rare::snapshot_installed);
   s.receiving.reset();
-  if (found.members.index() > self->configuration().index()) probe(rare::members_by_snapshot);
+  if (found.members.index() > self->configuration().index()) probe(rare::configuration_from_snapshot);
   const auto former_number = number_of(*store.state);
   auto former = std::make_shared<std::unique_ptr<state>>(std::move(store.state));
   store.install(found);
-  self->learn_members();
+  self->publish_member_addresses();
   s.verified = id.index;
   s.acknowledges = false;
   self->node().ports.log->write(severity::event,

@@ -118,7 +118,7 @@ transfer without_records(leader_actor* self) {
   transfer t;
   t.what.id = {index, *epoch, self->node().ports.random->next() | 1};
   t.what.complete = index;
-  t.own = encode_snapshot_begin(t.what, session_table{}, store.history, store.members.at(index));
+  t.own = encode_snapshot_begin(t.what, session_table{}, store.history, store.configurations.at(index));
   encode_snapshot_end(t.what, t.own, t.own.size());
   t.what.bytes = t.own.size();
   return t;

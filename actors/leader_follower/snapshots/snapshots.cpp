@@ -200,7 +200,7 @@ void snapshots::begin() {
   auto* on_disk = stored();
   start(on_disk != nullptr ? on_disk->name() : store_name{});
   store_->bytes_since_snapshot = 0;
-  const auto& members = store_->members.at(now_.id.index);
+  const auto& members = store_->configurations.at(now_.id.index);
   if (on_disk == nullptr) {
     writer_->bytes = encode_snapshot_begin(now_, store_->sessions, store_->history, members);
     phase_ = phase::walking;
@@ -222,7 +222,7 @@ void snapshots::begin_whole() {
   writer_->of = now_;
   writer_->bytes_max = limits_.snapshot_chunk_bytes;
   writer_->bytes = encode_snapshot_begin(now_, store_->sessions, store_->history,
-                                        store_->members.at(now_.id.index));
+                                        store_->configurations.at(now_.id.index));
   phase_ = phase::walking;
   write();
 }

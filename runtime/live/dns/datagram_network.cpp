@@ -220,12 +220,12 @@ void datagram_network::greeted(const frame& hello, node_id by, target& from) {
 void datagram_network::greeted_from_elsewhere(const frame& hello, path& at,
                                               const sockaddr_storage& by) {
   const auto said = read_hello(hello);
-  const auto member = at.peers.find(hello.head().from.node);
-  if (!said || member == at.peers.end()) return;
-  const bool known = std::exchange(member->second.elsewhere_told, true);
-  report_foreign_node(member->first, address_text(by),
+  const auto it = at.peers.find(hello.head().from.node);
+  if (!said || it == at.peers.end()) return;
+  const bool known = std::exchange(it->second.elsewhere_told, true);
+  report_foreign_node(it->first, address_text(by),
                    "it says that it is node '" + said->node + "', which is at " +
-                       to_string(member->second.address) + " by the configuration file",
+                       to_string(it->second.address) + " by the configuration file",
                    !known);
 }
 

@@ -1,6 +1,6 @@
 #include "runtime/live/links/link_broker.hpp"
 
-#include "runtime/health/member.hpp"
+#include "runtime/health/node_status.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <sys/socket.h>
@@ -40,7 +40,7 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
       setup_(std::move(setup)),
       admission_(std::in_place, node_, setup_->known_at) {
   limits_.bytes_max = setup_->limits.max_frame;
-  for (const auto& member : node_->members)
+  for (const auto& member : node_->nodes)
     if (member.id != node_->id) add_peer(member);
 }
 
@@ -103,7 +103,7 @@ void link_broker::notify_monitor(Message message) {
 // -- Connections
 
 void link_broker::on_accepted(connection_handle handle) {
-  if (unauthenticated_count_ >= node_->members.size() + extra_unauthenticated_max) {
+  if (unauthenticated_count_ >= node_->nodes.size() + extra_unauthenticated_max) {
     admission_->count_rejection();
     close(handle);
     return;

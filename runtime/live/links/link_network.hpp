@@ -22,7 +22,7 @@ struct link_flush {};
 
 class link_network final : public network {
  public:
-  link_network(const std::vector<peer>& members, node_id self, const link_config& limits);
+  link_network(const std::vector<peer>& nodes, node_id self, const link_config& limits);
 
   errc send(node_id to, const frame& f) override;
 

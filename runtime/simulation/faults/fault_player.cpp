@@ -134,7 +134,7 @@ undo begin_on_nodes(world& where, const fault& f) {
 std::vector<std::string> names_of(world& where, bool members) {
   std::vector<std::string> names;
   for (const auto& each : where.nodes())
-    if (each->member() == members) names.push_back(each->name());
+    if (each->is_member() == members) names.push_back(each->name());
   return names;
 }
 

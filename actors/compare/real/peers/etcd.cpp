@@ -66,7 +66,7 @@ template <class Reply>
 bool read_gateway(const std::string& came, Reply reply) {
   const auto response = read_response(came);
   return response && response->status == 200 &&
-         from_json(response->body, capnp::toDynamic(reply), unknown_members::skip);
+         from_json(response->body, capnp::toDynamic(reply), unknown_fields::skip);
 }
 
 /// A write is one transaction: it reads the record's marks, and puts its own and the record.

@@ -15,7 +15,7 @@ namespace us {
 
 /// A request to change the members.
 struct asked_change {
-  std::optional<member_change> what;  ///< none: this program does not know the change
+  std::optional<conf_change_spec> what;  ///< none: this program does not know the change
   std::uint64_t nonce = 0;
   address from;
   std::uint64_t round = 0;  ///< the others must confirm this one first; 0: they need not
@@ -23,13 +23,13 @@ struct asked_change {
 };
 
 /// What a leader knows of changes.
-struct members_watch {
+struct conf_change_state {
   std::optional<asked_change> asked;  ///< of voters, that waits for the others' word
   log_index told;                     ///< newest committed configuration that people were told of
   bool leaves = false;                ///< this leader was removed
 };
 
-namespace members {
+namespace conf_change {
 
 /// Of a MembersRequest.
 asked_change read(const frame& f, const sender& from);

@@ -20,24 +20,24 @@
 
 namespace us {
 
-enum class member_state : unsigned char {
+enum class node_state : unsigned char {
   unknown,    ///< never heard since this node started; or alive, and doubted (watch_members::early)
   alive,      ///< its heartbeats come
   suspected,  ///< its heartbeats stopped, its process is gone, or it said goodbye
 };
-std::string to_string(member_state state);
+std::string to_string(node_state state);
 
 /// From the monitor to those who watch.
-struct member_changed {
+struct node_status_changed {
   node_id node;
-  member_state state = member_state::unknown;
+  node_state state = node_state::unknown;
   std::uint64_t version = 0;
   std::string reason;     ///< plain words to follow its name: "was not heard for 412 ms"
   bool ended = false;  ///< the process that was heard before has died, as it seems
 };
 
 /// To the monitor: tell me. The watcher is dropped when it ends.
-struct watch_members {
+struct watch_nodes {
   caf::actor watcher;
   /// Is told `unknown` of a member as soon as its connection is closed, and of a silent one after
   /// half of the usual time; more often wrongly, for watchers that lose little by that.
@@ -58,25 +58,25 @@ struct link_up {
 /// The monitor listens under this key on every node.
 actor_key monitor_key();
 
-struct member_info {
+struct node_status {
   node_id node;
   std::string name;
-  member_state state = member_state::unknown;
+  node_state state = node_state::unknown;
   std::uint64_t version = 0;
   std::string reason;
   std::optional<time_point> last_heard;  ///< on this node's clock
 };
 
 /// The current state of every other member. Thread-safe.
-class member_table {
+class node_status_table {
  public:
-  std::vector<member_info> snapshot() const;  ///< in the order they were put
-  void put(const member_info& info);          ///< replaces what is there for info.node
+  std::vector<node_status> snapshot() const;  ///< in the order they were put
+  void put(const node_status& info);          ///< replaces what is there for info.node
   void heard(node_id node, time_point when);
 
  private:
   mutable std::mutex mutex_;
-  std::vector<member_info> members_;
+  std::vector<node_status> nodes_;
 };
 
 }  // namespace us

@@ -16,7 +16,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-using action = message::MemberAction;
+using action = message::ConfChangeAction;
 using change_kind = change_outcome::kind;
 
 cluster_options three_and_a_spare() {
@@ -195,7 +195,7 @@ TEST_F(Members, AChangeThatIsNotCommittedIsUndone) {
       cluster_.sim().run_until([&] { return !leader().empty() && leader() != former; }, 3s));
   EXPECT_TRUE(answers());
   EXPECT_TRUE(
-      cluster_.sim().run_until([&] { return reached(rare::member_change_undone) > 0; }, 6s));
+      cluster_.sim().run_until([&] { return reached(rare::conf_change_reverted) > 0; }, 6s));
   EXPECT_EQ(voters_seen_by(former), 3u);
   make_voter("d");
   finish_with_all();
@@ -252,7 +252,7 @@ TEST_F(MembersBySnapshot, AreKnownWhenTheLogHasForgottenTheEntry) {
   cluster_.sim().run_for(6s);
   expect_done(action::ADD, "d");
   ASSERT_TRUE(
-      cluster_.sim().run_until([&] { return reached(rare::members_by_snapshot) > 0; }, 10s));
+      cluster_.sim().run_until([&] { return reached(rare::configuration_from_snapshot) > 0; }, 10s));
   cluster_.sim().run_for(6s);
   promote("d");
   cluster_.sim().run_for(6s);

@@ -1,4 +1,4 @@
-#include "actors/leader_follower/membership/members.hpp"
+#include "actors/leader_follower/membership/conf_change.hpp"
 
 #include "actors/leader_follower/leader.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
@@ -9,11 +9,11 @@
 
 #include "messages/members.capnp.h"
 
-namespace us::members {
+namespace us::conf_change {
 
 namespace {
 
-using outcome = message::MembersReply::Outcome;
+using outcome = message::ConfChangeReply::Outcome;
 
 outcome outcome_of(change_verdict verdict) {
   switch (verdict) {
@@ -34,7 +34,7 @@ change_situation situation(leader_actor* self, const asked_change& asked) {
   now.own_epoch_committed = now.commit >= s.first_own;
   now.lag_max = self->group().acknowledge.in_sync_lag;
   const auto named = node_id_of(asked.what->name);
-  now.knows_address = !asked.what->address.empty() || self->node().is_member(named);
+  now.knows_address = !asked.what->address.empty() || self->node().has_node(named);
   const auto& listed = self->group().addresses;
   if (const auto at = listed.find(named); at != listed.end()) now.listed_at = at->second;
   for (const auto& [node, priority] : self->group().priorities)
@@ -46,12 +46,12 @@ change_situation situation(leader_actor* self, const asked_change& asked) {
   return now;
 }
 
-void count(change_verdict verdict, member_action action) {
-  if (verdict == change_verdict::later) probe(rare::member_change_waited);
+void count(change_verdict verdict, conf_change_action action) {
+  if (verdict == change_verdict::later) probe(rare::conf_change_deferred);
   if (verdict == change_verdict::rejected) probe(rare::conf_change_rejected);
   if (verdict != change_verdict::proposes) return;
-  probe(action == member_action::add       ? rare::member_added
-        : action == member_action::promote ? rare::member_promoted
+  probe(action == conf_change_action::add       ? rare::member_added
+        : action == conf_change_action::promote ? rare::member_promoted
                                            : rare::member_removed);
 }
 
@@ -59,13 +59,13 @@ void count(change_verdict verdict, member_action action) {
 
 asked_change read(const frame& f, const sender& from) {
   opened_frame opened{f};
-  const auto request = opened.body<message::MembersRequest>();
+  const auto request = opened.body<message::ConfChangeRequest>();
   asked_change asked{{}, request.getNonce(), from.where(), 0, {}};
-  member_change what{member_action::add, request.getNode(), request.getAddress(),
+  conf_change_spec what{conf_change_action::add, request.getNode(), request.getAddress(),
                      request.getWitness()};
-  if (request.getAction() == message::MemberAction::PROMOTE) what.action = member_action::promote;
-  if (request.getAction() == message::MemberAction::REMOVE) what.action = member_action::remove;
-  if (request.getAction() <= message::MemberAction::REMOVE) asked.what = std::move(what);
+  if (request.getAction() == message::ConfChangeAction::PROMOTE) what.action = conf_change_action::promote;
+  if (request.getAction() == message::ConfChangeAction::REMOVE) what.action = conf_change_action::remove;
+  if (request.getAction() <= message::ConfChangeAction::REMOVE) asked.what = std::move(what);
   return asked;
 }
 
@@ -77,7 +77,7 @@ judged_change judge(leader_actor* self, const asked_change& asked) {
               {}};
   else if (self->state.handing_over)
     judged = {change_verdict::later, "the leader is handing over to another node", {}};
-  else if (self->state.members.asked && asked.round == 0)
+  else if (self->state.conf_changes.asked && asked.round == 0)
     judged = {change_verdict::later, "another change of members is under way", {}};
   else if (self->log().full())
     judged = {change_verdict::rejected, "no space left on the leader's disk, free some", {}};
@@ -88,9 +88,9 @@ judged_change judge(leader_actor* self, const asked_change& asked) {
 }
 
 frame reply(leader_actor* self, const asked_change& asked, const judged_change& judged) {
-  return make_frame<message::MembersReply>(
+  return make_frame<message::ConfChangeReply>(
       {0, {self->node().id, self->group().replica}, asked.from.actor, self->epoch()},
-      [&](message::MembersReply::Builder reply) {
+      [&](message::ConfChangeReply::Builder reply) {
         reply.setNonce(asked.nonce);
         reply.setOutcome(outcome_of(judged.verdict));
         reply.setText(judged.text);
@@ -107,15 +107,15 @@ void wait_for_word(leader_actor* self, asked_change asked) {
   auto& s = self->state;
   asked.round = s.rounds.newest + 1;
   asked.until = self->now() + 2 * self->node().timing.election_timeout_min;
-  s.members.asked = std::move(asked);
+  s.conf_changes.asked = std::move(asked);
 }
 
 std::optional<asked_change> take_decided(leader_actor* self) {
-  auto& asked = self->state.members.asked;
+  auto& asked = self->state.conf_changes.asked;
   if (!asked) return std::nullopt;
   const auto changed = node_id_of(asked->what->name);
   const auto has_confirmed = [&](const progress& f) {
-    const bool stays = f.node == changed ? asked->what->action == member_action::promote : f.votes;
+    const bool stays = f.node == changed ? asked->what->action == conf_change_action::promote : f.votes;
     return !stays || f.round >= asked->round;
   };
   if (!std::ranges::all_of(self->state.followers, has_confirmed) && self->now() < asked->until)
@@ -146,15 +146,15 @@ void reconfigure(leader_actor* self) {
     if (!f.votes || f.witness) f.sync.in_sync = false;
   }
   in_sync::publish(self);
-  self->learn_members();
+  self->publish_member_addresses();
 }
 
 bool settle(leader_actor* self) {
   auto& s = self->state;
   const auto& now = self->configuration();
   if (now.index() > self->store().commit) return false;
-  if (now.index() > s.members.told) {
-    s.members.told = now.index();
+  if (now.index() > s.conf_changes.told) {
+    s.conf_changes.told = now.index();
     self->node().ports.log->write(
         self->group().of_changes(),
         "the members of " + self->group().name + " are " + to_string(now));

@@ -1,4 +1,4 @@
-#include "tests/leader_follower/member_operator.hpp"
+#include "tests/leader_follower/conf_change_driver.hpp"
 
 #include <algorithm>
 
@@ -36,12 +36,12 @@ void member_operator::next() {
 
 void member_operator::ask() {
   auto& chance = *work_->chance;
-  using message::MemberAction;
+  using message::ConfChangeAction;
   const auto dice = chance.between(0, 9);
-  auto action = dice < 3   ? MemberAction::ADD
-                : dice < 7 ? MemberAction::PROMOTE
-                           : MemberAction::REMOVE;
-  if (work_->only_more && action == MemberAction::REMOVE) action = MemberAction::ADD;
+  auto action = dice < 3   ? ConfChangeAction::ADD
+                : dice < 7 ? ConfChangeAction::PROMOTE
+                           : ConfChangeAction::REMOVE;
+  if (work_->only_more && action == ConfChangeAction::REMOVE) action = ConfChangeAction::ADD;
   const auto& node = work_->nodes[chance.between(0, work_->nodes.size() - 1)];
   const bool witness = std::ranges::find(work_->witnesses, node) != work_->witnesses.end();
   client_->ask({"lists", {}, action, node, node + ".example:7101", witness},

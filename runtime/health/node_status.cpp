@@ -1,0 +1,41 @@
+#include "runtime/health/node_status.hpp"
+
+#include <algorithm>
+
+namespace us {
+
+std::string to_string(node_state state) {
+  switch (state) {
+    case node_state::unknown: return "unknown";
+    case node_state::alive: return "alive";
+    case node_state::suspected: return "suspected";
+  }
+  return "unknown";
+}
+
+actor_key monitor_key() {
+  return actor_key_of("monitor");
+}
+
+std::vector<node_status> node_status_table::snapshot() const {
+  std::lock_guard lock{mutex_};
+  return nodes_;
+}
+
+void node_status_table::put(const node_status& info) {
+  std::lock_guard lock{mutex_};
+  auto same = [&](const node_status& m) { return m.node == info.node; };
+  auto at = std::find_if(nodes_.begin(), nodes_.end(), same);
+  if (at == nodes_.end())
+    nodes_.push_back(info);
+  else
+    *at = info;
+}
+
+void node_status_table::heard(node_id node, time_point when) {
+  std::lock_guard lock{mutex_};
+  for (auto& entry : nodes_)
+    if (entry.node == node) entry.last_heard = when;
+}
+
+}  // namespace us

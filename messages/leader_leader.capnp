@@ -60,6 +60,6 @@ struct RecordsSnapshotChunk {
   number @0 :UInt64;
   logRecords @1 :List(Data);      # as the receiver's log will have them
   next @2 :RecordsPlace;
-  anew @4 :Bool;             # these are the first: what came before does not belong to them
+  first @4 :Bool;             # these are the first: what came before does not belong to them
   whole @3 :Bool;            # that was all
 }

@@ -6,7 +6,7 @@ using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("us::message");
 
 struct WatchReplica {          # to an owner: say OwnerState now. It also says so whenever that changes
-  anew @0 :Bool;             # the sender had not heard it for a while: another owner may have executed requests meanwhile
+  reconnected @0 :Bool;             # the sender had not heard it for a while: another owner may have executed requests meanwhile
   executes @1 :Bool;         # the sender itself may have
   leaves @2 :Bool;           # the sender's clients ask another owner now, also for what they had asked of this one
 }

@@ -133,7 +133,7 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   const auto known = mutant(bug::unverified_committed) ? store.log->last_index() : verified;
   if (content->commit > known) probe(rare::commit_held_back);
   store.commit_up_to(std::min(content->commit, known));
-  self->look_after_state();
+  self->maintain_state();
   reading::look(self, s.reads);
   if (can_quiesce(self, *content, verified)) s.quiescent = true;
   if (mutant(bug::acknowledged_before_durable))
@@ -145,7 +145,7 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
 
 void on_durable(follower_actor* self) {
   auto& s = self->state;
-  self->look_after_state();
+  self->maintain_state();
   reading::look(self, s.reads);
   if (!s.acknowledges || self->leader().none()) return;
   appending::reply(self, self->leader(), appending::acknowledged(self), s.round);
@@ -215,7 +215,7 @@ void handle_read_point(follower_actor* self, message::ReadPointReply::Reader rep
   auto& s = self->state;
   if (from.node == self->leader() && from.epoch == self->epoch() && s.acknowledges) {
     self->store().commit_up_to(std::min(log_index{reply.getIndex()}, s.verified));
-    self->look_after_state();
+    self->maintain_state();
   }
   reading::learn(self, s.reads, reply);
 }

@@ -112,7 +112,7 @@ void handle_conf_change(leader_actor* self, asked_change asked) {
   if (judged.verdict == change_verdict::hands_over) handing::to_anyone(self);
 }
 
-void go_on_with_change(leader_actor* self) {
+void resume_conf_change(leader_actor* self) {
   if (auto asked = conf_change::take_decided(self)) handle_conf_change(self, std::move(*asked));
 }
 
@@ -128,8 +128,8 @@ void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
   quiescence::on_append_reply(self, from.node, reply.getQuiescent(), reply.getRound());
   committing::advance(self);
   replication::pump(self);
-  go_on_with_change(self);
-  handing::go_on(self);
+  resume_conf_change(self);
+  handing::resume(self);
 }
 
 /// This node was at work, or not scheduled, for so long. What others and its disk did meanwhile it
@@ -154,18 +154,18 @@ void schedule_heartbeat(leader_actor* self) {
                           "a majority was not heard for " + std::to_string(silence / 1ms) + " ms");
     }
     auto& s = self->state;
-    if (!handing::look_after(self)) return;
-    lead_balancing::look_after(self);
+    if (!handing::tick(self)) return;
+    lead_balancing::tick(self);
     for (auto& f : s.followers) {
       f.full = false;  // try again whether it has space now
       if (replication::silence(self, f) > silence) f.forget_inflight();
     }
     conf_change::forget_removed(self, silence);
-    surveying::look_after(self);
-    sending::look_after(self, silence);
-    go_on_with_change(self);
+    surveying::tick(self);
+    sending::tick(self, silence);
+    resume_conf_change(self);
     if (in_sync::review(self)) committing::release_replies(self);
-    marking::look_after(self);
+    marking::tick(self);
     if (quiescence::try_quiesce(self)) return;
     replication::broadcast_heartbeat(self, true);
     replication::pump(self);

@@ -166,7 +166,7 @@ class first_look {
     if (!standing) return begin(std::move(*opened), empty);
     if (standing->votes() && empty && !mutant(bug::votes_after_disk_loss))
       return rebuild(directory_ + ": the change log is gone", false);
-    return go_on(std::move(*opened), std::move(*standing));
+    return resume(std::move(*opened), std::move(*standing));
   }
 
  private:
@@ -178,7 +178,7 @@ class first_look {
   }
 
   /// What was found is synced now; what comes is marked before any of it is told.
-  result<std::unique_ptr<replica_store>> go_on(std::unique_ptr<replica_store> store,
+  result<std::unique_ptr<replica_store>> resume(std::unique_ptr<replica_store> store,
                                                us::standing standing) {
     const bool forgot = limits_.log.left == unsynced_tail::lost && !mutant(bug::boot_ignored);
     if (!forgot && !older_ && standing.boot == boot_)

@@ -160,7 +160,7 @@ void role_base::finish_when_idle() {
   quit();
 }
 
-void role_base::look_after_state() {
+void role_base::maintain_state() {
   if (store_->snapshots) store_->snapshots->advance();
   // Freeing millions of records takes its time: not on this thread.
   if (auto cleared = store_->state->take_cleared())

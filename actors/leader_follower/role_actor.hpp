@@ -114,7 +114,7 @@ class role_base : public node_actor, public inspected {
   void retire(role next, std::string reason, frame pending = {}, bool transfer = false);
 
   /// To be called when something was applied or became durable.
-  void look_after_state();
+  void maintain_state();
 
   /// Tells the seat who leads, or why nobody does; it tells the clients on this node.
   void announce(node_id leader, std::string reason = {});

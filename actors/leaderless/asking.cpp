@@ -47,11 +47,11 @@ void asking::poll_on(time_point until) {
 
 void asking::collected() {
   collects_ = false;
-  go_on();
+  start_round();
 }
 
 /// Asks for all that wait, unless more are to gather first.
-void asking::go_on() {
+void asking::start_round() {
   if (next_.empty() || gathers()) return;
   asked_at_ = self_.now();
   if (asked_.empty()) awake_ = asked_at_;
@@ -73,7 +73,7 @@ asking::row asking::take_next() {
     chunk.push_back(std::move(next_.front()));
   }
   // Not at the end of the turn: that comes before the links have had theirs.
-  if (!next_.empty()) self_.after_poll([this] { go_on(); });
+  if (!next_.empty()) self_.after_poll([this] { start_round(); });
   return chunk;
 }
 
@@ -98,7 +98,7 @@ bool asking::gathers() {
   if (!std::exchange(timer_, true))
     self_.after(left, [this] {
       timer_ = false;
-      go_on();
+      start_round();
     });
   return true;
 }
@@ -109,13 +109,13 @@ void asking::ask_all() {
 
 void asking::heard() {
   execute_completed_rounds();
-  go_on();
+  start_round();
 }
 
 /// This process stood still for so long that the next owner may have gone on. What waits here is
 /// executed there then, and the answers that came meanwhile are from before: executed once more, an
 /// old write would replace all that its client has written since.
-void asking::ask_anew_after_sleep() {
+void asking::restart_rounds_after_pause() {
   const auto now = self_.now();
   const auto since = now - std::exchange(awake_, now);
   if (since <= 2 * duration{self_.node().timing.leader_heartbeat} || asked_.empty()) return;
@@ -125,7 +125,7 @@ void asking::ask_anew_after_sleep() {
 
 /// The process may stand still between any two of them.
 void asking::execute_completed_rounds() {
-  for (ask_anew_after_sleep(); !asked_.empty() && over(asked_.front()); ask_anew_after_sleep()) {
+  for (restart_rounds_after_pause(); !asked_.empty() && over(asked_.front()); restart_rounds_after_pause()) {
     auto& requests = asked_.front().requests;
     if (requests.empty()) {
       asked_.pop_front();
@@ -144,7 +144,7 @@ bool asking::over(const question& of) {
 }
 
 void asking::tick() {
-  ask_anew_after_sleep();
+  restart_rounds_after_pause();
   const auto now = self_.now();
   // Who has asked so long ago has given up: the outcome is unknown to it.
   const auto given_up = now - 2 * duration{self_.node().timing.request_timeout};

@@ -80,11 +80,11 @@ class asking {
   };
   void poll_on(time_point until);
   void collected();
-  void go_on();
+  void start_round();
   row take_next();
   bool gathers();
   void execute_completed_rounds();
-  void ask_anew_after_sleep();
+  void restart_rounds_after_pause();
   bool over(const question& of);
   bool leased() const;
   void end(const waiting& one, const std::optional<rejection>& instead);

@@ -29,7 +29,7 @@ struct replica_status {
   bool gone = false;   ///< it is suspected: what comes of it now is late
   bool asked = false;  ///< and it has not answered since
   bool met = false;    ///< it has said what it can do, since this seat began
-  bool anew = false;   ///< it was silent, and has not answered since
+  bool reconnected = false;   ///< it was silent, and has not answered since
 };
 
 /// The first that executes requests, else the first that can say why it does not; none: nobody

@@ -91,7 +91,7 @@ std::vector<typed_handler> replica::more_frames() {
             tracker_.tell(from.where());
             if (watch.getLeaves() && !mutant(bug::leaving_node_executed_for))
               misdirected_.left(from.node);
-            if (!watch.getAnew() || !asking_) return;
+            if (!watch.getReconnected() || !asking_) return;
             if (watch.getExecutes()) expect(from.node);
             asking_->ask_all();
           }),

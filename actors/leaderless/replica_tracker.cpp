@@ -57,7 +57,7 @@ void replica_tracker::heard(const node_status_changed& change) {
   if (of == nullptr) return;
   of->lives = change.state == node_state::alive;
   of->gone = change.state == node_state::suspected;
-  of->anew = true;
+  of->reconnected = true;
   if (of->lives) ask(*of);
   // What it said before it fell silent, or was started anew, is over. What came since then stands.
   if (!of->lives || change.ended) learn(*of, ability::NONE, change.ended);
@@ -69,7 +69,7 @@ void replica_tracker::heard(message::ReplicaAvailability::Reader state, const se
   auto* of = find(from.node);
   if (of == nullptr || of->gone) return;  // its first heartbeat may come later
   of->met = true;
-  if (state.getIsReply()) of->asked = of->anew = false;
+  if (state.getIsReply()) of->asked = of->reconnected = false;
   // One that stops in order has said before that it takes no requests.
   if (state.getTable() == table_) return learn(*of, state.getAbility(), state.getEnded());
   learn(*of, ability::NONE);
@@ -96,7 +96,7 @@ void replica_tracker::ask(replica_status& of, bool leaves) {
       {of.node, self_.key()}, {},
       [&](message::WatchReplica::Builder watch) {
         watch.setLeaves(leaves);
-        watch.setAnew(of.anew);
+        watch.setReconnected(of.reconnected);
         watch.setExecutes(own_ != ability::NONE);
       },
       4);

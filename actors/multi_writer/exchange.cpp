@@ -135,7 +135,7 @@ void exchange::hear(message::ReplicaHas::Reader has, const sender& from) {
   if (has.getTable() != group_.table) return;
   const auto before = progress_of(*peer);
   const bool again = !hears(*peer) || peer->run != has.getRun();
-  if (peer->run != has.getRun()) begin_anew(*peer, has.getRun());
+  if (peer->run != has.getRun()) on_peer_restarted(*peer, has.getRun());
   peer->heard = self_.now();
   peer->doubted = false;
   peer->heartbeat = std::max(peer->heartbeat, has.getHeartbeat());
@@ -177,7 +177,7 @@ void exchange::hear(message::ReplicaHas::Reader has, const sender& from) {
 
 /// The peer was opened anew: it may have less than before. What comes late of its former run does
 /// this, too, and the next beat once more: nothing tells which of two runs is the newer.
-void exchange::begin_anew(peer& with, std::uint64_t run) {
+void exchange::on_peer_restarted(peer& with, std::uint64_t run) {
   with.run = run;
   if (group_.strict) forget_early();  // it may have taken them back
   with.heartbeat = with.confirmed = with.question = 0;

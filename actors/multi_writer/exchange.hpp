@@ -251,7 +251,7 @@ class exchange {
   bool has_news_for(const peer& to) const;
   void tell_all();
   void tell(peer& to);
-  void begin_anew(peer& with, std::uint64_t run);
+  void on_peer_restarted(peer& with, std::uint64_t run);
   void learn(peer& of, const versions::vector& more);
   void look_at_disk(peer& of, message::ReplicaHas::Reader has);
   void forget_taken_back(peer& by);

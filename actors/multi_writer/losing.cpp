@@ -120,10 +120,10 @@ void losing::look() {
     each.writes.clear();
   }
   next_ = std::max(next_, store_.contents().first());
-  go_on();
+  resume_scan();
 }
 
-void losing::go_on() {
+void losing::resume_scan() {
   const auto& contents = store_.contents();
   if (next_ < contents.first()) return give_up();
   while (next_ <= last_ && contents.at(next_).none()) next_ = next_.next();  // records, no entries
@@ -133,7 +133,7 @@ void losing::go_on() {
     for (const auto& each : *read)
       if (each.index <= last_) find_in(each);
     next_ = read->back().index.next();
-    go_on();
+    resume_scan();
   });
 }
 

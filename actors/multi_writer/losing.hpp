@@ -50,7 +50,7 @@ class losing {
   };
   void write_list();
   void look();
-  void go_on();
+  void resume_scan();
   void give_up();
   void find_in(const log_entry& record);
   contest* contest_of(const versions::entry& from, std::string_view key);

@@ -64,7 +64,7 @@ void records_transfer::give_entries(const place& from, std::uint64_t number, con
 }
 
 void records_transfer::send_chunk(const sender& to, std::uint64_t number,
-                              const std::vector<std::string>& chunks, const place& next, bool anew) {
+                              const std::vector<std::string>& chunks, const place& next, bool is_first) {
   std::size_t bytes = 0;
   for (const auto& each : chunks) bytes += each.size() + 16;
   (void)self_.send_frame<message::RecordsSnapshotChunk>(
@@ -74,7 +74,7 @@ void records_transfer::send_chunk(const sender& to, std::uint64_t number,
         auto list = chunk.initLogRecords(static_cast<unsigned>(chunks.size()));
         for (unsigned i = 0; i < list.size(); ++i) list.set(i, data_of(chunks[i]));
         fill(chunk.initNext(), next);
-        chunk.setAnew(anew);
+        chunk.setFirst(is_first);
         chunk.setWhole(!next.end.none() && next.next >= next.end);
       },
       32 + bytes / 8);
@@ -109,7 +109,7 @@ void records_transfer::ask() {
 bool records_transfer::take(message::RecordsSnapshotChunk::Reader chunk, const sender& from) {
   if (from_.none() || from.node != from_ || chunk.getNumber() != number_) return false;
   heard_ = self_.now();
-  if (chunk.getAnew()) {
+  if (chunk.getFirst()) {
     chunks_.clear();
     bytes_ = 0;
   }

@@ -47,7 +47,7 @@ class records_transfer {
   static void fill(message::RecordsPlace::Builder to, const place& from);
   void give_entries(const place& from, std::uint64_t number, const sender& to);
   void send_chunk(const sender& to, std::uint64_t number, const std::vector<std::string>& chunks,
-              const place& next, bool anew);
+              const place& next, bool is_first);
   void ask();
 
   node_actor& self_;

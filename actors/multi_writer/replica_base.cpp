@@ -141,7 +141,7 @@ void replica_base::rebuild_if_possible(message::ReplicaHas::Reader has, const us
                           node().name + ": data of " + name_ +
                               " is damaged and will be rebuilt from the other replicas; the old is "
                               "kept under a name ending in .damaged");
-  open(&store::open_anew);
+  open(&store::open_empty);
 }
 
 void replica_base::tick() {

@@ -80,11 +80,11 @@ void salvage::read(std::size_t file) {
                                         {{"service", group_.name()}, {"why", found.error().text}});
         if (!found || !*found) return end(found && file > 0);
         found_ = std::move(**found);
-        go_on(file);
+        resume(file);
       });
 }
 
-void salvage::go_on(std::size_t file) {
+void salvage::resume(std::size_t file) {
   for (std::size_t bytes = 0; !found_.empty() && bytes < group_.limits.chunk_bytes;) {
     if (store_.log().full()) break;
     bytes += (*found_.front()).size();
@@ -92,7 +92,7 @@ void salvage::go_on(std::size_t file) {
     found_.pop_front();
   }
   if (!found_.empty())
-    return self_.after(store_.log().full() ? 1s : pause, [this, file] { go_on(file); });
+    return self_.after(store_.log().full() ? 1s : pause, [this, file] { resume(file); });
   calls_.note([this, file](bool done) {
     if (done) return read(file + 1);
     phase_ = phase::unread;

@@ -41,7 +41,7 @@ class salvage {
 
   bool all_are_here() const;
   void read(std::size_t file);
-  void go_on(std::size_t file);
+  void resume(std::size_t file);
   void take(const entry_bytes& bundle);
   void end(bool any);
 

@@ -44,7 +44,7 @@ result<std::unique_ptr<store>> store::open(const ports& with, const std::string&
   return believed_when_found_twice([&] { return look(with, node, of); });
 }
 
-result<std::unique_ptr<store>> store::open_anew(const ports& with, const std::string& node,
+result<std::unique_ptr<store>> store::open_empty(const ports& with, const std::string& node,
                                                 const group& of) {
   if (auto aside = set_aside(*with.disk, of.directory); !aside) return aside.error();
   return open(with, node, of);
@@ -220,9 +220,9 @@ status store::each_entry(std::string_view bundle, const entry_function& f) {
     entries all{read_.data(), first && more && !*more ? count : 0};
     records_.expect(hashes_);
     for (std::size_t i = 0; i < count; ++i) {
-      const auto go_on = f(read_[i], std::exchange(all, {}));
-      if (!go_on || !*go_on) {
-        more = go_on;
+      const auto proceed = f(read_[i], std::exchange(all, {}));
+      if (!proceed || !*proceed) {
+        more = proceed;
         break;
       }
     }

@@ -43,7 +43,7 @@ class store {
   static result<std::unique_ptr<store>> open(const ports& with, const std::string& node,
                                              const group& of);
   /// The same with an empty log, as of a new directory. The damaged one is kept beside it.
-  static result<std::unique_ptr<store>> open_anew(const ports& with, const std::string& node,
+  static result<std::unique_ptr<store>> open_empty(const ports& with, const std::string& node,
                                                   const group& of);
 
   struct callbacks {

@@ -14,7 +14,7 @@ struct kept_up {
   std::string said = {};  ///< to the log, the last time
 };
 
-void go_on(node_actor& self, const std::shared_ptr<kept_up>& what, bool more) {
+void schedule_next_run(node_actor& self, const std::shared_ptr<kept_up>& what, bool more) {
   self.after(what->work.pause(more), [&self, what] {
     const auto ended = what->run(what->work);
     if (!ended) return;
@@ -24,7 +24,7 @@ void go_on(node_actor& self, const std::shared_ptr<kept_up>& what, bool more) {
                                                         what->group +
                                                         " failed and changed nothing: " + reason);
     what->said = std::move(reason);
-    go_on(self, what, ended->more);
+    schedule_next_run(self, what, ended->more);
   });
 }
 
@@ -33,7 +33,7 @@ void go_on(node_actor& self, const std::shared_ptr<kept_up>& what, bool more) {
 void keep_up(node_actor& self, const service& of, const std::string& group,
              std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run) {
   for (const auto& work : of.periodic_tasks())
-    go_on(self, std::make_shared<kept_up>(kept_up{work, group, run}), false);
+    schedule_next_run(self, std::make_shared<kept_up>(kept_up{work, group, run}), false);
 }
 
 }  // namespace us

@@ -36,14 +36,14 @@ reply_cache::standing reply_cache::look(session_id which, request_sequence seque
 }
 
 reply_cache::verdict reply_cache::judge(session_id which, request_sequence sequence) const {
-  static const cached_reply anew{message::Outcome::REJECTED,
+  static const cached_reply session_expired{message::Outcome::REJECTED,
                            message::Reason::SESSION_EXPIRED,
                            "this node has restarted and no longer knows this client",
                            {}};
   switch (look(which, sequence)) {
     case standing::fresh: return {true};
     case standing::completed: return {false, find(which, sequence)};
-    case standing::no_session: return {false, &anew};
+    case standing::no_session: return {false, &session_expired};
     // Not refused: it is not remembered, and a copy that comes later could be executed after all.
     case standing::crowded:
     case standing::under_way:

@@ -140,7 +140,7 @@ void raw_record::store() {
   if (!builder_) return;
   reader_.reset();  // it may read the bytes that are replaced now
   // The handler may hold a Builder and go on with it, so the message stays and is stored again.
-  anew_ ? view_.put_anew(key_, to_bytes(*builder_)) : view_.put(key_, to_bytes(*builder_));
+  overwrites_ ? view_.overwrite(key_, to_bytes(*builder_)) : view_.put(key_, to_bytes(*builder_));
 }
 
 capnp::MessageReader* raw_record::reader() {
@@ -166,8 +166,8 @@ std::vector<capnp::MessageReader*> raw_record::readers() {
   return all;
 }
 
-capnp::MessageBuilder& raw_record::fresh_builder(bool anew) {
-  anew_ = anew;
+capnp::MessageBuilder& raw_record::fresh_builder(bool overwrites) {
+  overwrites_ = overwrites;
   return builder_.emplace();
 }
 

@@ -32,7 +32,7 @@ class record_view {
   virtual record_bytes get(std::string_view key) = 0;
   virtual void put(std::string_view key, std::string value) = 0;
   /// The value was written from nothing, not by changing what get() gave.
-  virtual void put_anew(std::string_view key, std::string value) { put(key, std::move(value)); }
+  virtual void overwrite(std::string_view key, std::string value) { put(key, std::move(value)); }
   /// All versions that several replicas wrote without knowing of each other, the newest first; the
   /// one that get() gives where there are no others. Valid as long as that.
   virtual std::vector<record_bytes> versions(std::string_view key);
@@ -151,7 +151,7 @@ class raw_record {
  protected:
   capnp::MessageReader* reader();
   std::vector<capnp::MessageReader*> readers();  ///< of all versions
-  capnp::MessageBuilder& fresh_builder(bool anew);
+  capnp::MessageBuilder& fresh_builder(bool overwrites);
   capnp::MessageBuilder* builder() { return builder_ ? &*builder_ : nullptr; }
 
  private:
@@ -161,7 +161,7 @@ class raw_record {
   std::optional<capnp::FlatArrayMessageReader> reader_;
   std::optional<small_message_builder> builder_;
   bool loaded_ = false;
-  bool anew_ = false;  ///< what is built does not come from what was stored
+  bool overwrites_ = false;  ///< what is built does not come from what was stored
   std::vector<record_bytes> versions_;
   std::vector<std::unique_ptr<capnp::MessageReader>> version_readers_;
 };
@@ -222,7 +222,7 @@ class records {
     fill(message.template initRoot<T>());
     message.finish();
     if (auto* opened = find(key)) opened->forget();
-    view_.put_anew(key, std::move(bytes));
+    view_.overwrite(key, std::move(bytes));
   }
   /// Counts and walks see what this request stored before: stores first.
   std::uint64_t size() {

@@ -65,8 +65,8 @@ class kind_view final : public record_view {
   void put(std::string_view key, std::string value) override {
     all_.put(whole(key), std::move(value));
   }
-  void put_anew(std::string_view key, std::string value) override {
-    all_.put_anew(whole(key), std::move(value));
+  void overwrite(std::string_view key, std::string value) override {
+    all_.overwrite(whole(key), std::move(value));
   }
   std::vector<record_bytes> versions(std::string_view key) override {
     return all_.versions(whole(key));

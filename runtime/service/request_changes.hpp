@@ -21,16 +21,16 @@ struct change {
   change_kind kind;
   std::string key;
   std::string value;
-  bool anew = false;  ///< the value was written from nothing
+  bool overwrites = false;  ///< the value was written from nothing
 };
 
 class request_changes {
  public:
   using one = change;
 
-  void put(std::string_view key, std::string value, bool anew = false) {
-    anew = anew || cleared_ || is_anew(find(key));
-    made_.push_back({change_kind::put, std::string{key}, std::move(value), anew});
+  void put(std::string_view key, std::string value, bool overwrites = false) {
+    overwrites = overwrites || cleared_ || implies_overwrite(find(key));
+    made_.push_back({change_kind::put, std::string{key}, std::move(value), overwrites});
   }
   void erase(std::string_view key) { made_.push_back({change_kind::erased, std::string{key}, {}}); }
   void clear() {
@@ -94,8 +94,8 @@ class request_changes {
   };
   using places = std::unordered_map<std::string, std::size_t, text_hash, std::equal_to<>>;
 
-  static bool is_anew(const one* before) {
-    return before != nullptr && (before->kind != change_kind::put || before->anew);
+  static bool implies_overwrite(const one* before) {
+    return before != nullptr && (before->kind != change_kind::put || before->overwrites);
   }
   /// Made once it is needed.
   const places& newest() const {

@@ -45,7 +45,7 @@ bool same_expiry(const merge_plan& plan, capnp::DynamicStruct::Reader a,
 
 std::optional<std::string> addition(const merge_plan& plan, const record_write& made,
                                     const cells& seen, const cells::id_of& id) {
-  if (made.anew || !made.after) return std::nullopt;
+  if (made.replaces_record || !made.after) return std::nullopt;
   record_message shown{made.before};
   record_message left{made.after};
   const auto before = shown.as(plan.type);

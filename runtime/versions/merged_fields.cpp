@@ -103,8 +103,8 @@ class comparison {
         made_(made),
         seen_(seen),
         id_(id),
-        anew_(made.anew || !made.after || seen.find(whole_record) != nullptr) {
-    if (anew_) told_ = seen.taken(id);
+        replaces_all_(made.replaces_record || !made.after || seen.find(whole_record) != nullptr) {
+    if (replaces_all_) told_ = seen.taken(id);
   }
 
   cells_change run() {
@@ -115,7 +115,7 @@ class comparison {
     const auto after = left.as(plan_.type);
     before_ = leaves_of(plan_, before);
     after_ = leaves_of(plan_, after);
-    const bool all = anew_ || !made_.before ||
+    const bool all = replaces_all_ || !made_.before ||
                      (std::ranges::equal(before_, after_, same_leaf) &&
                       plain_bytes(plan_, before) == plain_bytes(plan_, after));
     if (has_plain_cell()) write_plain(before, after);
@@ -137,7 +137,7 @@ class comparison {
   void write_plain(capnp::DynamicStruct::Reader before, capnp::DynamicStruct::Reader after) {
     std::optional<field_ages> ages;
     const auto* cell = seen_.find(plain_cell);
-    if (!anew_ && cell != nullptr) {
+    if (!replaces_all_ && cell != nullptr) {
       small_message_builder shown;
       ages = join_plain(plan_, cell->versions, shown);
     }
@@ -155,13 +155,13 @@ class comparison {
     for (; old != before_.end(); ++old) remove(*old);
   }
   void remove(const leaf& old) {
-    if (!anew_) write(old.id);
+    if (!replaces_all_) write(old.id);
   }
   void put(const leaf* was, const leaf& now) {
     if (now.of != merge_kind::counter) {
       write(now.id).value = now.value;
     } else if (const auto adds =
-                   anew_ ? std::nullopt
+                   replaces_all_ ? std::nullopt
                          : seen_.adding(made_.by, now.id, was->number, now.number, id_)) {
       change_of(now.id).adds = adds;
     } else {
@@ -190,7 +190,7 @@ class comparison {
   const record_write& made_;
   const cells& seen_;
   const cells::id_of& id_;
-  bool anew_;  ///< it replaces all that is there
+  bool replaces_all_;  ///< it replaces all that is there
   std::vector<leaf> before_;
   std::vector<leaf> after_;
   std::deque<std::string> owned_;

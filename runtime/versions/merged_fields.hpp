@@ -25,7 +25,7 @@ struct record_write {
   origin_id by;
   std::optional<std::string_view> before;  ///< what its handler was shown; nullopt: no record
   std::optional<std::string_view> after;   ///< what it left; nullopt: it erased it
-  bool anew = false;                       ///< `after` was written from nothing
+  bool replaces_record = false;                       ///< `after` was written from nothing
 };
 
 /// The name of a field's cell; what is in a set or a map has its key behind that.

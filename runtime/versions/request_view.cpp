@@ -221,10 +221,10 @@ std::optional<std::string> request_view::merge_of(const request_changes::one& ma
                                                   const dot& of) const {
   const auto* plan = plans_.find(made.key);
   const bool puts = made.kind == us::change_kind::put;
-  const bool changes = puts && !made.anew;
+  const bool changes = puts && !made.overwrites;
   if (plan == nullptr || (!plan->uses_cells && !(plan->adds && changes))) return std::nullopt;
   const auto before = changes ? look(made.key) : view_of{std::nullopt, {}};
-  record_write write{of.origin, std::nullopt, std::nullopt, made.anew};
+  record_write write{of.origin, std::nullopt, std::nullopt, made.overwrites};
   if (before.value) write.before = *before.value;
   if (puts) write.after = made.value;
   const auto record_cells = on_.cells_of(made.key);

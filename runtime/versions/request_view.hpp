@@ -28,7 +28,7 @@ class request_view : public request_records {
   record_bytes get(std::string_view key) override;
   std::vector<record_bytes> versions(std::string_view key) override;
   void put(std::string_view key, std::string value) override { made_.put(key, std::move(value)); }
-  void put_anew(std::string_view key, std::string value) override {
+  void overwrite(std::string_view key, std::string value) override {
     made_.put(key, std::move(value), true);
   }
   void erase(std::string_view key) override;

@@ -35,11 +35,11 @@ class appender : public caf::event_based_actor {
  private:
   void begin() {
     log_->attach(caf::actor_cast<caf::actor>(this),
-                 {[this](log_index durable) { go_on(durable); },
+                 {[this](log_index durable) { resume(durable); },
                   [](const failure& why) { ADD_FAILURE() << why.text; }});
-    go_on(log_->durable_index());
+    resume(log_->durable_index());
   }
-  void go_on(log_index durable) {
+  void resume(log_index durable) {
     while (log_->last_index() < target_ && log_->last_index().value < durable.value + 7) append();
     if (durable >= target_ || (let_go_ && log_->last_index() == target_)) end();
   }

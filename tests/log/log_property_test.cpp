@@ -116,7 +116,7 @@ class random_run : simulated_log {
     ++epoch_;
     log->begin_after({last}, {epoch_});
     current_ = {last, {}};
-    begun_anew_ = true;
+    begun_again_ = true;
     model_.states.push_back(current_);
   }
   void vote() {
@@ -150,7 +150,7 @@ class random_run : simulated_log {
       model_.states = {current_};  // no truncation is on its way any more
       model_.votes = {log->vote()};
       vote_durable_ = 0;
-      begun_anew_ = false;
+      begun_again_ = false;
     }
   }
   void run_and_check() {
@@ -243,7 +243,7 @@ class random_run : simulated_log {
     auto begin = found;
     if (found.last() >= durable_entries.last() && found.base <= durable_entries.last())
       begin.resize(durable_entries.last());
-    EXPECT_TRUE(begun_anew_ || durable_entries.ends_as(begin))
+    EXPECT_TRUE(begun_again_ || durable_entries.ends_as(begin))
         << "a durable entry is lost: up to " << found.last() << " of " << durable_entries.last();
     EXPECT_TRUE(model_.allows(found, compacted_))
         << "holds " << found.base << " to " << found.last()
@@ -254,7 +254,7 @@ class random_run : simulated_log {
     for (std::size_t i = 0; i < found.all.size(); ++i)
       EXPECT_EQ(log->epoch_at({found.base + i + 1}), us::epoch{found.all[i].first});
     current_ = found;
-    begun_anew_ = false;
+    begun_again_ = false;
     compacted_ = found.base;
     model_.states = {current_};
     model_.votes = {log->vote()};
@@ -267,7 +267,7 @@ class random_run : simulated_log {
   content current_;
   std::uint64_t compacted_ = 0;
   bool power_was_lost_ = false;
-  bool begun_anew_ = false;  ///< in this life: until it is durable, the former entries may be back
+  bool begun_again_ = false;  ///< in this life: until it is durable, the former entries may be back
   std::uint64_t epoch_ = 1;
   std::size_t vote_durable_ = 0;
   int life_ = 0;

@@ -140,10 +140,10 @@ class articles : public random_replicas {
       return;
     }
     if (dice == 1) {
-      auto anew = target.reset();
-      anew.setTitle(text);
-      anew.setReads(7);
-      anew.initTags(1).set(0, "t0");
+      auto fresh = target.reset();
+      fresh.setTitle(text);
+      fresh.setReads(7);
+      fresh.initTags(1).set(0, "t0");
       made.title = {text, stamp};
       made.author = {"", stamp};
       made.replaces_all = true;

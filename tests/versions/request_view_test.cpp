@@ -72,10 +72,10 @@ TEST(RequestView, NamesOnceForEachRecordWhatItsChangeWasBuiltOn) {
   EXPECT_EQ(told[2].base, view_first);
   view.clear();
   view.put("y", "d");
-  const auto anew = view.changes(view_second);
-  ASSERT_EQ(anew.size(), 2u);
-  EXPECT_EQ(anew[0].kind, change_kind::clear);
-  EXPECT_EQ(anew[1].key, "y");
+  const auto fresh = view.changes(view_second);
+  ASSERT_EQ(fresh.size(), 2u);
+  EXPECT_EQ(fresh[0].kind, change_kind::clear);
+  EXPECT_EQ(fresh[1].key, "y");
 }
 
 TEST(RequestView, MarksChangeWithTheRecords) {

@@ -55,7 +55,7 @@ class gateway final : public node_actor {
       const auto all = std::make_shared<long_call>(long_call{call, std::move(series)});
       all->asked.options.once = 0;  // its requests are different ones, and only read
       all->asked.options = as_read(all->asked, call.if_read.who);
-      return go_on(all);
+      return send_next_pages(all);
     }
     if (call.if_read.who == reads::linearizable) return submit_as_asked(call);
     // A write must not wait for all owners just to be told that it is none of the reads.
@@ -120,7 +120,7 @@ class gateway final : public node_actor {
   }
 
   /// Sends what the series has to send now.
-  void go_on(const std::shared_ptr<long_call>& call) {
+  void send_next_pages(const std::shared_ptr<long_call>& call) {
     for (;;) {
       capnp::MallocMessageBuilder next;
       if (!call->asked.into || !call->series->next(next.getRoot<capnp::AnyPointer>())) break;
@@ -137,7 +137,7 @@ class gateway final : public node_actor {
       if (o.kind == outcome_kind::done) {
         capnp::FlatArrayMessageReader reply{as_words(o.reply), record_reader_options()};
         call->series->take(reply.getRoot<capnp::AnyPointer>());
-        go_on(call);
+        send_next_pages(call);
         if (call->open > 0 || !call->asked.into) return;
         o.reply = call->series->reply();
       }

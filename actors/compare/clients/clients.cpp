@@ -27,15 +27,15 @@ clients::clients(access& through, const combination& under, const us::service& s
 void clients::start() {
   began_ = through_.now();
   for (std::uint32_t i = 0; i < how_.clients; ++i)
-    go_on(i, began_ + how_.interval * i / how_.clients);
+    schedule_next(i, began_ + how_.interval * i / how_.clients);
 }
 
 /// What was due while this thread was busy is asked late, and not left out.
-void clients::go_on(std::uint32_t client, duration due) {
+void clients::schedule_next(std::uint32_t client, duration due) {
   through_.after(std::max(due - through_.now(), duration{0}), [this, client, due] {
     if (stopped_) return;
     ask(client);
-    go_on(client, due + how_.interval);
+    schedule_next(client, due + how_.interval);
   });
 }
 

@@ -50,7 +50,7 @@ class clients {
   };
 
   std::shared_ptr<marked_request> make_request(const workload::question& question);
-  void go_on(std::uint32_t client, duration due);
+  void schedule_next(std::uint32_t client, duration due);
   void ask(std::uint32_t client);
   void send(std::size_t request);
   void on_reply(std::size_t request, const node_reply& reply);

@@ -35,9 +35,9 @@ class watched_records final : public record_view {
     changed_ = true;
     all_.put(key, std::move(value));
   }
-  void put_anew(std::string_view key, std::string value) override {
+  void overwrite(std::string_view key, std::string value) override {
     changed_ = true;
-    all_.put_anew(key, std::move(value));
+    all_.overwrite(key, std::move(value));
   }
   void erase(std::string_view key) override {
     changed_ = true;

@@ -88,7 +88,7 @@ void exchange_loop::wait(duration until) {
   const auto due = now();
   for (std::size_t i = 0; i < watched.size(); ++i)
     if (ready > 0 && watched[i].revents != 0)
-      go_on(of[i]);
+      on_ready(of[i]);
     else if (of[i]->until <= due)
       end(of[i], of[i]->connected ? tcp_response{failure{errc::io_failed, "no answer in time"}}
                                   : tcp_response{unreachable("no connection in time")});
@@ -100,7 +100,7 @@ void exchange_loop::end(std::list<exchange>::iterator which, const tcp_response&
   then(how);
 }
 
-void exchange_loop::go_on(std::list<exchange>::iterator which) {
+void exchange_loop::on_ready(std::list<exchange>::iterator which) {
   if (!which->connected) {
     int error = 0;
     socklen_t size = sizeof error;

@@ -56,7 +56,7 @@ class exchange_loop {
   void wait(duration until);
   void end(std::list<exchange>::iterator which, const tcp_response& how);
   /// Does what the socket is ready for.
-  void go_on(std::list<exchange>::iterator which);
+  void on_ready(std::list<exchange>::iterator which);
   void send(std::list<exchange>::iterator which);
   void receive(std::list<exchange>::iterator which);
   void fire_timers();

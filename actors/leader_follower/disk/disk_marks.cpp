@@ -101,7 +101,7 @@ std::vector<disk_had> known_to_leader(const leader_actor& self) {
   return known;
 }
 
-void look_after(leader_actor* self) {
+void tick(leader_actor* self) {
   if (self->state.handing_over || self->log().full() || self->state.followers.empty()) return;
   if (new_marks(*self).empty()) return;
   auto& batch = *self->state.batch;

@@ -77,7 +77,7 @@ void tell(const std::vector<disk_had>& known, Request request) {
 }
 
 /// With every beat: puts into the log what is new of the disks.
-void look_after(leader_actor* self);
+void tick(leader_actor* self);
 
 /// False: this disk lacks what it has had. Then the replica becomes recovering, durably, and takes
 /// nothing until it is.

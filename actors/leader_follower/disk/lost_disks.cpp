@@ -41,7 +41,7 @@ void judge(const role_base& self, lost_disks& lost) {
 
 }  // namespace
 
-void look_after(leader_actor* self) {
+void tick(leader_actor* self) {
   auto& s = self->state;
   s.lost.nodes.clear();
   for (const auto& f : s.followers)

@@ -32,7 +32,7 @@ struct lost_disks {
 namespace surveying {
 
 /// With each beat.
-void look_after(role_actor<leader_state>* self);
+void tick(role_actor<leader_state>* self);
 
 /// With each attempt.
 void ask(role_actor<candidate_state>* self);

@@ -88,7 +88,7 @@ bool chooses(const role_base& self) {
   return !self.group().partition.only() || !self.group().priorities.empty();
 }
 
-void look_after(leader_actor* self) {
+void tick(leader_actor* self) {
   auto& s = self->state;
   const auto partition = self->group().partition;
   const auto& priorities = self->group().priorities;

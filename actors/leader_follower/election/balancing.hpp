@@ -65,7 +65,7 @@ namespace lead_balancing {
 bool chooses(const role_base& self);
 
 /// To be called at each beat.
-void look_after(leader_actor* self);
+void tick(leader_actor* self);
 
 /// An operator wants this node to lead, which does: it stays.
 void stay(leader_actor* self);

@@ -130,11 +130,11 @@ std::string to_node(leader_actor* self, node_id to, bool chosen) {
   return {};
 }
 
-void go_on(leader_actor* self) {
+void resume(leader_actor* self) {
   if (self->state.handing_over) ask_one(self);
 }
 
-bool look_after(leader_actor* self) {
+bool tick(leader_actor* self) {
   auto& s = self->state;
   if (s.handing_over && self->now() > s.handing_over->until) {
     const auto wanted = s.handing_over->wanted;

@@ -41,9 +41,9 @@ void to_anyone(leader_actor* self);
 /// Why that node cannot be handed over to; empty: it is begun. `chosen`: by an operator.
 std::string to_node(leader_actor* self, node_id to, bool chosen);
 /// To be called when a follower has answered.
-void go_on(leader_actor* self);
+void resume(leader_actor* self);
 /// To be called at each beat. False: the leader has retired.
-bool look_after(leader_actor* self);
+bool tick(leader_actor* self);
 
 }  // namespace handing
 }  // namespace us

@@ -127,7 +127,7 @@ void advance(leader_actor* self) {
     if (s.uncommitted.entries.empty() && !s.batch->empty()) schedule_flush(self);
   }
   if (conf_change::settle(self)) leave_when_told(self);
-  self->look_after_state();
+  self->maintain_state();
   s.rounds.confirmed = replication::confirmed_round(self);
   release_replies(self);
 }

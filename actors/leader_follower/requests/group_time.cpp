@@ -17,7 +17,7 @@ constexpr std::int64_t far_behind_ms = milliseconds{std::chrono::hours{24}}.coun
 
 }  // namespace
 
-void group_time::go_on(time_point now) {
+void group_time::tick(time_point now) {
   if (!at_) at_ = now;
   const auto passed = std::max<std::int64_t>(0, (now - *at_) / milliseconds{1});
   *at_ += milliseconds{passed};
@@ -31,7 +31,7 @@ std::int64_t group_time::correction() {
 
 void group_time::told(std::int64_t ms, time_point now) {
   if (ms <= 0) return;
-  go_on(now);
+  tick(now);
   // A message that was long on its way does not set it back; a clock that runs fast is corrected.
   ms_ = std::max(ms, ms_ - correction());
   known_ = true;
@@ -40,13 +40,13 @@ void group_time::told(std::int64_t ms, time_point now) {
 
 void group_time::reach(std::int64_t ms, time_point now) {
   if (ms <= 0) return;
-  go_on(now);
+  tick(now);
   ms_ = std::max(ms, ms_);
   known_ = true;
 }
 
 void group_time::lead(std::int64_t newest_ms, const clock& own, const wall_clocks& all) {
-  go_on(own.now());
+  tick(own.now());
   found(newest_ms);
   uncorrected_ = 0;
   leads_ = true;
@@ -57,7 +57,7 @@ void group_time::lead(std::int64_t newest_ms, const clock& own, const wall_clock
 }
 
 std::int64_t group_time::now_ms(const clock& own, const wall_clocks& all) {
-  go_on(own.now());
+  tick(own.now());
   // A follower that has not heard from a leader since its start uses the median wall clock.
   if (!known_ && !leads_) return std::max(ms_, middle_of(all.shown(own)).low_ms);
   if (!leads_ || uncorrected_ < correction_each) return ms_;

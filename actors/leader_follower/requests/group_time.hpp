@@ -39,7 +39,7 @@ class group_time {
   bool known() const { return known_; }
 
  private:
-  void go_on(time_point now);
+  void tick(time_point now);
   /// By how many milliseconds it may be corrected now.
   std::int64_t correction();
 

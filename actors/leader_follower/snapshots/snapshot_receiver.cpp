@@ -229,7 +229,7 @@ void install(follower_actor* self, node_id leader, loaded_snapshot& found) {
   tell(self, leader, id, total, true);
 }
 
-void go_on(follower_actor* self, node_id leader);
+void resume(follower_actor* self, node_id leader);
 
 /// The snapshot takes the place of everything that is not committed here.
 bool may_install(follower_actor* self, node_id leader) {
@@ -241,14 +241,14 @@ bool may_install(follower_actor* self, node_id leader) {
                                            auto& again = self->state.receiving;
                                            if (!again || again->id != id) return;
                                            again->busy = false;
-                                           if (noted_now) return go_on(self, leader);
+                                           if (noted_now) return resume(self, leader);
                                            again.reset();  // the leader asks again how far it is
                                          });
   if (noted) now.busy = false;
   return noted;
 }
 
-void go_on(follower_actor* self, node_id leader) {
+void resume(follower_actor* self, node_id leader) {
   auto& now = *self->state.receiving;
   if (now.written < now.total || now.total == 0)
     return tell(self, leader, now.id, now.written, false);
@@ -287,7 +287,7 @@ void begin(follower_actor* self, node_id leader, const snapshot_chunk& chunk) {
       [self, leader](outcome& found) {
         if (found.written > 0) probe(rare::transfer_resumed);
         self->state.receiving->written = found.written;
-        go_on(self, leader);
+        resume(self, leader);
       });
 }
 
@@ -324,7 +324,7 @@ void take(follower_actor* self, message::SnapshotChunk::Reader from_leader, cons
       },
       [self, leader = from.node, end](outcome&) {
         self->state.receiving->written = end;
-        go_on(self, leader);
+        resume(self, leader);
       });
 }
 

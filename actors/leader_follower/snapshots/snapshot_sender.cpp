@@ -188,7 +188,7 @@ void accept(leader_actor* self, message::SnapshotReply::Reader reply, const send
   if (t->offset < t->what.bytes) send_when_due(self, *t);
 }
 
-void look_after(leader_actor* self, duration silence) {
+void tick(leader_actor* self, duration silence) {
   auto& s = self->state;
   for (std::size_t i = s.transfers.size(); i-- > 0;) {
     auto& t = s.transfers[i];

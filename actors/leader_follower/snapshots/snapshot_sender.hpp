@@ -42,7 +42,7 @@ namespace sending {
 void consider(leader_actor* self, progress& to);
 void accept(leader_actor* self, message::SnapshotReply::Reader reply, const sender& from);
 /// With every beat: repeats what was not answered, ends what nobody waits for any more.
-void look_after(leader_actor* self, duration silence);
+void tick(leader_actor* self, duration silence);
 
 /// It is followed no more.
 void forget(leader_actor* self, node_id to);

@@ -80,7 +80,7 @@ void key_scan::read(Reply::Reader reply) {
   }
   take_keys(fields[1].getArray());
   if (ended_) return;
-  random_ ? go_on_randomly(*cursor) : go_on(*cursor);
+  random_ ? advance_random(*cursor) : advance(*cursor);
 }
 
 void key_scan::fail(std::string error) {
@@ -109,7 +109,7 @@ void key_scan::take_keys(capnp::List<Reply>::Reader keys) {
 }
 
 /// A cursor at a partition's end is the next one's beginning, which is walked through by itself.
-void key_scan::go_on(std::uint64_t cursor) {
+void key_scan::advance(std::uint64_t cursor) {
   if (cursor % us::state::slots != 0)
     wanted_.push_back(cursor);
   else if (partitions_begun_ < how_.partitions)
@@ -117,7 +117,7 @@ void key_scan::go_on(std::uint64_t cursor) {
 }
 
 /// Once around, from where it began.
-void key_scan::go_on_randomly(std::uint64_t cursor) {
+void key_scan::advance_random(std::uint64_t cursor) {
   const bool at_end = cursor == 0;
   const bool around = wrapped_ && (at_end || cursor >= begun_at_);
   if (around || (at_end && begun_at_ == 0)) return end();

@@ -53,8 +53,8 @@ class key_scan {
  private:
   void read(Reply::Reader reply);
   void take_keys(capnp::List<Reply>::Reader keys);
-  void go_on(std::uint64_t cursor);
-  void go_on_randomly(std::uint64_t cursor);
+  void advance(std::uint64_t cursor);
+  void advance_random(std::uint64_t cursor);
   void end();
 
   options how_;

@@ -10,21 +10,21 @@ struct VoteRequest {
   lastEpoch @1 :UInt64;
   preVote @2 :Bool;          # would you vote for me in this epoch? changes nothing (thesis 9.6)
   transfer @3 :Bool;         # the leader asked for this election (thesis 3.10)
-  had @4 :List(DiskHad);     # by the candidate's log: who lacks it has forgotten votes, too
-  disk @5 :UInt64;           # number of the candidate's data directory; echoed
+  durablePositions @4 :List(DurablePosition);     # by the candidate's log: who lacks it has forgotten votes, too
+  diskId @5 :UInt64;           # number of the candidate's data directory; echoed
 }
 
 struct VoteReply {
   granted @0 :Bool;
   preVote @1 :Bool;
   forEpoch @2 :UInt64;       # the epoch that was asked for
-  unsure @3 :Bool;           # the voter may have forgotten what it acknowledged
-  asker @4 :UInt64;          # the directory that asked: a vote for a former one counts for nothing
+  uncertain @3 :Bool;           # the voter may have forgotten what it acknowledged
+  candidateDiskId @4 :UInt64;          # the directory that asked: a vote for a former one counts for nothing
   timeMillis @5 :Int64;      # the group's time, as the voter knows it; 0: it has not heard it since it started
   wallMillis @6 :Int64;      # what the voter's wall clock shows
 }
 
-struct DiskHad {             # the disk of this node has had this entry
+struct DurablePosition {             # the disk of this node has had this entry
   node @0 :UInt64;
   index @1 :UInt64;
   epoch @2 :UInt64;
@@ -38,7 +38,7 @@ struct AppendRequest {
   entries @4 :List(Data);    # each a LogEntry as a Cap'n Proto stream message, as in the log
   quiesce @5 :Bool;            # nothing is under way: agree, and there are no beats until something is
   witness @6 :Bool;          # the receiver is one: the entries are without what they write
-  had @7 :List(DiskHad);     # in beats: who lacks it has lost what it acknowledged
+  durablePositions @7 :List(DurablePosition);     # in beats: who lacks it has lost what it acknowledged
   timeMillis @8 :Int64;      # the group's time
 }
 
@@ -46,28 +46,28 @@ struct AppendReply {
   match @0 :UInt64;          # durable here and equal to the leader's log up to this index
   round @1 :UInt64;
   rejected @2 :Bool;          # the previous entry was not there
-  hint @3 :UInt64;           # refused: try from here
-  full @4 :Bool;             # no space on this disk
-  disk @5 :UInt64;           # number of this replica's data directory
+  rejectHint @3 :UInt64;           # refused: try from here
+  diskFull @4 :Bool;             # no space on this disk
+  diskId @5 :UInt64;           # number of this replica's data directory
   recovering @6 :Bool;       # it lost its former directory: counts for nothing
-  asks @7 :Bool;             # recovering: wants to be admitted once it has caught up
-  keepsVotes @8 :Bool;       # recovering: only the newest of its entries may be lost
-  promiseMicros @9 :UInt32;  # by its clock, from when the request of `round` came: it votes for nobody else
+  requestsAdmission @7 :Bool;             # recovering: wants to be admitted once it has caught up
+  votesIntact @8 :Bool;       # recovering: only the newest of its entries may be lost
+  leaseGrantMicros @9 :UInt32;  # by its clock, from when the request of `round` came: it votes for nobody else
   quiescent @10 :Bool;           # it agrees, and relies on its node's heartbeat monitor
-  run @11 :UInt64;           # another number each time that the replica is opened
-  keepsNewestVote @12 :Bool; # though its directory has a new number: it set its log aside, and not its vote
+  incarnation @11 :UInt64;           # another number each time that the replica is opened
+  lastVoteIntact @12 :Bool; # though its directory has a new number: it set its log aside, and not its vote
 }
 
-struct LeadNow {             # the leader hands over: start an election at once (thesis 3.10)
-  chosen @0 :Bool;           # an operator wants this node to lead: it stays leader
+struct TimeoutNow {             # the leader hands over: start an election at once (thesis 3.10)
+  pinned @0 :Bool;           # an operator wants this node to lead: it stays leader
   timeMillis @1 :Int64;      # the group's time
 }
 
-struct ReadPoint {           # a follower asks its leader how far the group is, for reads that it answers itself
+struct ReadIndex {           # a follower asks its leader how far the group is, for reads that it answers itself
   nonce @0 :UInt64;          # echoed
 }
 
-struct ReadPointReply {      # sent once this leadership was confirmed after the question came
+struct ReadIndexReply {      # sent once this leadership was confirmed after the question came
   nonce @0 :UInt64;
   index @1 :UInt64;          # all that was committed then is up to here, and this is committed
   timeMillis @2 :Int64;      # the group's time when the question came
@@ -75,12 +75,12 @@ struct ReadPointReply {      # sent once this leadership was confirmed after the
 
 struct TransferRequest {     # an operator wants that node to lead; to the leader's seat, on its own node
   node @0 :UInt64;
-  number @1 :UInt64;         # echoed
+  nonce @1 :UInt64;         # echoed
 }
 
 struct TransferReply {
-  number @0 :UInt64;
-  begun @1 :Bool;            # it is asked to lead; who leads then tells whether it does
+  nonce @0 :UInt64;
+  started @1 :Bool;            # it is asked to lead; who leads then tells whether it does
   reason @2 :Text;              # not begun
 }
 
@@ -88,10 +88,10 @@ struct SnapshotChunk {       # a part of the leader's newest snapshot; without b
   index @0 :UInt64;          # what the snapshot covers: up to this entry,
   entryEpoch @1 :UInt64;     # which is of this epoch
   salt @2 :UInt64;           # tells snapshots of the same index apart
-  total @3 :UInt64;          # bytes
+  totalBytes @3 :UInt64;          # bytes
   offset @4 :UInt64;
   bytes @5 :Data;
-  check @6 :UInt64;          # XXH3 of the bytes, seeded by salt and offset
+  checksum @6 :UInt64;          # XXH3 of the bytes, seeded by salt and offset
   witness @7 :Bool;          # the receiver is one: the snapshot is without records
 }
 
@@ -100,27 +100,27 @@ struct SnapshotReply {
   salt @1 :UInt64;
   offset @2 :UInt64;         # durable here up to it: go on from there
   finished @3 :Bool;         # installed, or not needed (any more)
-  damaged @4 :Bool;          # it was whole and did not verify
+  corrupted @4 :Bool;          # it was whole and did not verify
 }
 
-struct StandingQuery {       # from a replica on an empty directory: does the group exist?
-  disk @0 :UInt64;           # number of that directory; echoed
+struct RecoveryStateRequest {       # from a replica on an empty directory: does the group exist?
+  diskId @0 :UInt64;           # number of that directory; echoed
 }
 
-struct StandingReply {
+struct RecoveryStateReply {
   kind @0 :UInt8;            # 1 fresh, 2 recovering, 3 member
-  disk @1 :UInt64;
+  diskId @1 :UInt64;
   initialMembers @2 :List(InitialMember);
-  asker @3 :UInt64;          # the directory that asked: an answer to a former one counts for nothing
+  requesterDiskId @3 :UInt64;          # the directory that asked: an answer to a former one counts for nothing
 
   struct InitialMember {
     node @0 :UInt64;
-    disk @1 :UInt64;
+    diskId @1 :UInt64;
   }
 }
 
 struct Admitted {            # to a recovering replica: it has caught up, and counts again
-  disk @0 :UInt64;           # that it had when it asked
+  diskId @0 :UInt64;           # that it had when it asked
 }
 
 struct LogEntry {
@@ -128,18 +128,18 @@ struct LogEntry {
   epoch @1 :UInt64;
   changes @2 :List(Change);
   outcomes @3 :List(RequestOutcome);
-  sessions @4 :List(SessionMark);
-  wallMillis @5 :Int64;      # the group's time when the leader made the entry
+  sessions @4 :List(SessionUpdate);
+  createdMillis @5 :Int64;      # the group's time when the leader made the entry
   leader @6 :UInt64;         # the node that made it
-  early @7 :List(EarlyRequest);
+  asyncRequests @7 :List(AsyncRequest);
   members @8 :List(GroupMember);  # the group's members from this entry on; empty: as before
-  disks @9 :List(DiskMark);  # how far some of their disks have got
+  durableMarks @9 :List(DurableMark);  # how far some of their disks have got
 }
 
-struct DiskMark {            # see disk_marks.hpp
+struct DurableMark {            # see rollback_detector.hpp
   node @0 :UInt64;
-  run @1 :UInt64;
-  since @2 :UInt64;          # the entry that named this run first
+  incarnation @1 :UInt64;
+  announcedIndex @2 :UInt64;          # the entry that named this run first
   index @3 :UInt64;          # this entry was on the disk
   epoch @4 :UInt64;
 }
@@ -151,16 +151,16 @@ struct GroupMember {
   kind @3 :UInt8;            # 1 voter, 2 learner, 3 witness, 4 a learner that is to be a witness
 }
 
-struct EarlyRequest {        # may be answered before a majority has it: kept for the loss journal
-  outcome @0 :UInt32;        # its place in `outcomes`
+struct AsyncRequest {        # may be answered before a majority has it: kept for the loss journal
+  outcomeIndex @0 :UInt32;        # its place in `outcomes`
   changesBegin @1 :UInt32;   # what it changed: [begin, end) of `changes`
   changesEnd @2 :UInt32;
   type @3 :UInt64;           # capnp type id of the request
   body @4 :Data;             # as a Cap'n Proto stream message, without what one of its changes repeats:
-  repeatedAt @5 :UInt32;     # from here in the body,
-  repeatedSize @6 :UInt32;   # so many bytes; 0: nothing
-  repeatedChange @7 :UInt32; # are those of this one of `changes`,
-  repeatedFrom @8 :UInt32;   # from here in its value
+  sharedBodyOffset @5 :UInt32;     # from here in the body,
+  sharedSize @6 :UInt32;   # so many bytes; 0: nothing
+  sharedChangeIndex @7 :UInt32; # are those of this one of `changes`,
+  sharedValueOffset @8 :UInt32;   # from here in its value
 }
 
 struct Change {
@@ -178,7 +178,7 @@ struct RequestOutcome {      # so that a retry is answered, not executed
   reply @2 :Data;
 }
 
-struct SessionMark {         # a session was opened, or its client has its answers below firstOpen
+struct SessionUpdate {         # a session was opened, or its client has its answers below firstOpen
   session @0 :UInt64;
   firstOpen @1 :UInt64;
 }

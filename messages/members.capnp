@@ -26,6 +26,6 @@ struct ConfChangeReply {
   enum Outcome {
     done @0;                 # and committed
     rejected @1;              # certainly not done
-    later @2;                # not done by this request; ask again
+    retryLater @2;                # not done by this request; ask again
   }
 }

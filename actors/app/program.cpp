@@ -72,7 +72,7 @@ struct plan {
     const auto* how = find(service);
     return how != nullptr && how->state == state_kind::rocksdb ? rocks : memory_engine();
   }
-  rules::priorities priorities;
+  rules::priority_map priorities;
   std::map<node_id, std::string> addresses;  ///< of nodes
   bool existing = false;
   group_limits limits;
@@ -102,7 +102,7 @@ caf::actor start_follower(caf::actor_system& system, const node_ptr& node, const
                           .priorities = plan->priorities,
                           .addresses = plan->addresses,
                           .existing = plan->existing,
-                          .alone = plan->application.services.size() <= 1});
+                          .is_only_service = plan->application.services.size() <= 1});
 }
 
 versions::merge_plans plans_of(const service& of, const service_config* how) {
@@ -114,18 +114,18 @@ versions::merge_plans plans_of(const service& of, const service_config* how) {
 
 /// Of which several replicas take writes.
 multi_writer::group group_of(const plan& plan, const service& of, const partition_id& partition) {
-  const auto limits = share_of(plan.limits_of(of.name()), partition.count);
+  const auto limits = partition_limits(plan.limits_of(of.name()), partition.count);
   const auto files = traits_of(plan.replication(of.name())).directory(of.name());
   return {.service = of,
           .partition = partition,
           .limits = {.log = limits.log,
-                     .retain = limits.retain,
+                     .retain = limits.retention,
                      .snapshot_bytes = limits.snapshot_bytes,
                      .snapshot_rate = limits.snapshot_rate,
-                     .losses_bytes = limits.losses_bytes,
+                     .losses_bytes = limits.loss_journal_bytes,
                      .frame_bytes = limits.frame_bytes},
           .words = traits_of(plan.replication(of.name())).words,
-          .acknowledge = plan.acknowledge(of.name()).when,
+          .acknowledge = plan.acknowledge(of.name()).mode,
           .plans = plans_of(of, plan.find(of.name())),
           .existing = plan.existing,
           .directory = log_directory(files, partition)};
@@ -305,10 +305,10 @@ group_limits limits_of(const log_config& log, const link_config& link) {
   limits.entry_bytes = link.max_frame / 4;
   limits.snapshot_bytes = log.snapshot_bytes;
   limits.snapshot_rate = log.snapshot_rate;
-  limits.transfers_max = log.snapshots_at_once;
-  limits.retain = {log.retain_bytes, log.retain_for};
+  limits.snapshot_transfers_max = log.snapshots_at_once;
+  limits.retention = {log.retain_bytes, log.retain_for};
   limits.log.segment_bytes = log.segment_bytes;
-  limits.losses_bytes = log.losses_bytes;
+  limits.loss_journal_bytes = log.losses_bytes;
   return limits;
 }
 
@@ -320,10 +320,10 @@ engine_ptr rocks_for(const cluster_config& config) {
   return any ? rocks_engine() : nullptr;
 }
 
-rules::priorities priorities_of(const cluster_config& config) {
-  rules::priorities given;
+rules::priority_map priorities_of(const cluster_config& config) {
+  rules::priority_map given;
   for (const auto& node : config.nodes)
-    if (node.priority != rules::priority_usual) given[node_id_of(node.name)] = node.priority;
+    if (node.priority != rules::default_priority) given[node_id_of(node.name)] = node.priority;
   return given;
 }
 

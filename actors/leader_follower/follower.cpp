@@ -1,11 +1,11 @@
 #include "actors/leader_follower/follower.hpp"
 
-#include "actors/leader_follower/disk/disk_marks.hpp"
-#include "actors/leader_follower/disk/losing.hpp"
-#include "actors/leader_follower/election/listening.hpp"
+#include "actors/leader_follower/disk/rollback_detector.hpp"
+#include "actors/leader_follower/disk/truncation_journal.hpp"
+#include "actors/leader_follower/election/election_timer.hpp"
 #include "actors/leader_follower/election/vote_messages.hpp"
-#include "actors/leader_follower/membership/witnessing.hpp"
-#include "actors/leader_follower/replication/appending.hpp"
+#include "actors/leader_follower/membership/witness.hpp"
+#include "actors/leader_follower/replication/log_appender.hpp"
 #include "actors/leader_follower/replication/log_matching.hpp"
 #include "actors/leader_follower/snapshots/snapshot_receiver.hpp"
 #include "runtime/ensure.hpp"
@@ -25,264 +25,264 @@ using namespace std::chrono_literals;
 void follow(follower_actor* self, node_id leader) {
   auto& s = self->state;
   if (self->leader() != leader) {
-    s.acknowledges = false;
-    self->announce(leader);
-    reading::look(self, s.reads);
+    s.log_matched = false;
+    self->announce_leader(leader);
+    follower_reads::serve_ready(self, s.reads);
   }
-  listening::heard(self);
+  election_timer::on_leader_contact(self);
 }
 
 /// Takes over a newer epoch, and the vote that is cast in it, if any is yet; `then` as for
 /// store_vote().
 void adopt_epoch(
-    follower_actor* self, const vote& newer, std::function<void()> then = [] {}) {
+    follower_actor* self, const vote& new_vote, std::function<void()> on_done = [] {}) {
   auto& s = self->state;
-  listening::wake(self);
-  self->store_vote(newer, std::move(then));
-  s.acknowledges = false;
+  election_timer::unquiesce(self);
+  self->store_vote(new_vote, std::move(on_done));
+  s.log_matched = false;
   // The next leader counts its rounds from one: those of the former would confirm them unheard.
   if (!mutant(bug::read_confirmed_by_former_leader)) s.round = 0;
-  self->announce({});
+  self->announce_leader({});
 }
 
-bool votes(follower_actor* self) {
-  return self->store().standing.votes();
+bool can_vote(follower_actor* self) {
+  return self->store().recovery.can_vote();
 }
 
-bool counts(follower_actor* self) {
-  return self->store().standing.counts();
+bool counts_for_quorum(follower_actor* self) {
+  return self->store().recovery.counts_for_quorum();
 }
 
 /// The promise counts from when the request came, not from when it is answered.
-void promise(follower_actor* self) {
+void grant_lease(follower_actor* self) {
   if (!self->group().acknowledge.read_lease) return;
-  auto& until = self->store().promised_until;
-  until = std::max(until, self->now() + self->promise());
+  auto& until = self->store().lease_granted_until;
+  until = std::max(until, self->now() + self->lease_grant_duration());
 }
 
 /// It has all that the leader has, committed and durable, and the leader's node is heard.
-bool can_quiesce(follower_actor* self, const appending::content& content, log_index verified) {
+bool can_quiesce(follower_actor* self, const log_appender::append_request& content, log_index verified) {
   const auto& store = self->store();
   const auto last = store.log->last_index();
   const bool committed = content.commit == last && store.commit == last && store.applied == last &&
                          store.log->durable_index() == last;
   return content.quiesce && content.entries.empty() && verified == last &&
-         (committed || mutant(bug::quiesces_with_uncommitted)) && store.standing.counts() &&
-         listening::can_quiesce(self);
+         (committed || mutant(bug::quiesces_with_uncommitted)) && store.recovery.counts_for_quorum() &&
+         election_timer::can_quiesce(self);
 }
 
 /// Writes the vote of the log that was set aside into the new log. A replica that forgets its vote
 /// may not vote again until a leader admits it: were a majority such replicas, no leader could be
 /// elected.
-void carry_vote_over(follower_actor* self) {
-  const auto former = self->store().carried_over;
-  if (!former) return;
-  self->log().store_vote(former->newest, nullptr);  // durable before the standing is
-  auto next = self->store().standing;
-  next.keeps_votes = former->keeps_votes;
-  next.went_back = former->went_back;
-  store_standing_durably(self, std::move(next), [self] {
-    self->store().carried_over.reset();
-    self->store().keeps_newest_vote = true;
+void restore_salvaged_vote(follower_actor* self) {
+  const auto salvaged = self->store().salvaged;
+  if (!salvaged) return;
+  self->log().store_vote(salvaged->last_vote, nullptr);  // durable before the standing is
+  auto next = self->store().recovery;
+  next.votes_intact = salvaged->votes_intact;
+  next.rolled_back = salvaged->rolled_back;
+  persist_recovery_state(self, std::move(next), [self] {
+    self->store().salvaged.reset();
+    self->store().last_vote_intact = true;
   });
 }
-bool carries_vote_over(follower_actor* self) {
-  return self->store().carried_over.has_value();
+bool is_restoring_vote(follower_actor* self) {
+  return self->store().salvaged.has_value();
 }
 
 void handle_append(follower_actor* self, const frame& f, const sender& from) {
   opened_frame opened{f};
   const auto request = opened.body<message::AppendRequest>();
-  auto content = appending::read(request, f);
-  if (!content || carries_vote_over(self)) return;
-  const bool old = from.epoch < self->epoch() && !mutant(bug::old_epoch_append_taken);
-  if (old) {  // its sender leads no more; the reply's epoch tells it
+  auto content = log_appender::read_request(request, f);
+  if (!content || is_restoring_vote(self)) return;
+  const bool is_stale = from.epoch < self->epoch() && !mutant(bug::old_epoch_append_taken);
+  if (is_stale) {  // its sender leads no more; the reply's epoch tells it
     probe(rare::append_of_old_epoch);
     // Its round is one of that epoch: told in this one, it could confirm a round not sent yet when
     // the same node leads again.
-    return appending::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
+    return log_appender::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
   }
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
   follow(self, from.node);
-  if (self->state.overruled || !witnessing::fits(self, request.getWitness()) ||
-      !marking::fits(self, request.getHad()))
+  if (self->state.diverged || !witness::check_directory_kind(self, request.getWitness()) ||
+      !rollback_detector::check_local_disk(self, request.getDurablePositions()))
     return;
-  self->store().time.told(request.getTimeMillis(), self->now());
-  promise(self);
+  self->store().clock.sync_to_leader(request.getTimeMillis(), self->now());
+  grant_lease(self);
   auto& s = self->state;
-  listening::wake(self);
+  election_timer::unquiesce(self);
   auto& store = self->store();
   // The snapshot that is being installed would drop new entries, which the loss journal does not
   // have.
-  if (!content->entries.empty() && s.receiving && s.receiving->installing)
-    return appending::send_rejection(self, from.node, store.log->last_index().next(), content->round,
+  if (!content->entries.empty() && s.incoming_snapshot && s.incoming_snapshot->installing)
+    return log_appender::send_rejection(self, from.node, store.log->last_index().next(), content->round,
                              false);
-  if (!content->entries.empty() && !store.log->has_room(appending::bytes_of(content->entries)))
-    return appending::send_rejection(self, from.node, store.log->last_index().next(), content->round, true);
+  if (!content->entries.empty() && !store.log->has_room(log_appender::log_bytes_of(content->entries)))
+    return log_appender::send_rejection(self, from.node, store.log->last_index().next(), content->round, true);
   auto verdict =
       rules::match_previous(*store.log, content->previous, content->previous_epoch, store.commit);
-  if (verdict.overrules) return losing::overruled(self, store.log->first_index());
+  if (verdict.diverged) return truncation_journal::handle_divergence(self, store.log->first_index());
   if (!verdict.accepted)
-    return appending::send_rejection(self, from.node, verdict.hint, content->round, false);
-  const auto taken = appending::take(self, *content);
-  if (!taken) return;
-  const auto verified = *taken;
-  s.verified = s.acknowledges ? std::max(s.verified, verified) : verified;
-  s.acknowledges = true;
+    return log_appender::send_rejection(self, from.node, verdict.hint, content->round, false);
+  const auto last_matched = log_appender::append_entries(self, *content);
+  if (!last_matched) return;
+  const auto verified = *last_matched;
+  s.verified_index = s.log_matched ? std::max(s.verified_index, verified) : verified;
+  s.log_matched = true;
   s.round = std::max(s.round, content->round);
-  const auto known = mutant(bug::unverified_committed) ? store.log->last_index() : verified;
-  if (content->commit > known) probe(rare::commit_held_back);
-  store.commit_up_to(std::min(content->commit, known));
+  const auto commit_limit = mutant(bug::unverified_committed) ? store.log->last_index() : verified;
+  if (content->commit > commit_limit) probe(rare::commit_held_back);
+  store.commit_up_to(std::min(content->commit, commit_limit));
   self->maintain_state();
-  reading::look(self, s.reads);
+  follower_reads::serve_ready(self, s.reads);
   if (can_quiesce(self, *content, verified)) s.quiescent = true;
   if (mutant(bug::acknowledged_before_durable))
-    return appending::reply(self, from.node, s.verified, content->round);
+    return log_appender::send_ack(self, from.node, s.verified_index, content->round);
   // New entries are acknowledged when they are durable; a beat at once with what is.
   if (store.log->durable_index() >= verified || content->entries.empty())
-    appending::reply(self, from.node, appending::acknowledged(self), content->round);
+    log_appender::send_ack(self, from.node, log_appender::durable_match(self), content->round);
 }
 
 void on_durable(follower_actor* self) {
   auto& s = self->state;
   self->maintain_state();
-  reading::look(self, s.reads);
-  if (!s.acknowledges || self->leader().none()) return;
-  appending::reply(self, self->leader(), appending::acknowledged(self), s.round);
+  follower_reads::serve_ready(self, s.reads);
+  if (!s.log_matched || self->leader().none()) return;
+  log_appender::send_ack(self, self->leader(), log_appender::durable_match(self), s.round);
 }
 
-void handle_vote(follower_actor* self, message::VoteRequest::Reader request, const sender& from) {
-  const auto asked = read_ballot(request, from);
-  if (self->state.overruled || !votes(self) || !marking::fits(self, request.getHad())) {
+void handle_vote_request(follower_actor* self, message::VoteRequest::Reader request, const sender& from) {
+  const auto ballot = read_ballot(request, from);
+  if (self->state.diverged || !can_vote(self) || !rollback_detector::check_local_disk(self, request.getDurablePositions())) {
     probe(rare::vote_rejected_recovering);
-    return reply_vote(self, asked, request.getPreVote(), false);
+    return send_vote_reply(self, ballot, request.getPreVote(), false);
   }
-  const bool promised = self->promised() && !request.getTransfer();
+  const bool lease_granted = self->has_granted_lease() && !request.getTransfer();
   if (request.getPreVote())
-    return reply_vote(
-        self, asked, true,
-        rules::grants_pre_vote(self->epoch(), self->log_end(),
-                               listening::hears_leader(self, from.node) || promised, asked));
-  listening::wake(self);
-  if (promised) probe(rare::vote_rejected_by_lease);
-  if (asked.epoch < self->epoch() || promised) return reply_vote(self, asked, false, false);
-  const auto newer = asked.epoch > self->epoch();
-  if (!rules::grants_vote(self->log().vote(), self->log_end(), asked)) {
-    if (newer) adopt_epoch(self, {asked.epoch, {}});
-    return reply_vote(self, asked, false, false);
+    return send_vote_reply(
+        self, ballot, true,
+        rules::should_grant_pre_vote(self->epoch(), self->log_end(),
+                               election_timer::is_leader_alive(self, from.node) || lease_granted, ballot));
+  election_timer::unquiesce(self);
+  if (lease_granted) probe(rare::vote_rejected_by_lease);
+  if (ballot.epoch < self->epoch() || lease_granted) return send_vote_reply(self, ballot, false, false);
+  const auto is_newer_epoch = ballot.epoch > self->epoch();
+  if (!rules::should_grant_vote(self->log().vote(), self->log_end(), ballot)) {
+    if (is_newer_epoch) adopt_epoch(self, {ballot.epoch, {}});
+    return send_vote_reply(self, ballot, false, false);
   }
-  const auto granted = [self, asked] {
-    if (self->epoch() != asked.epoch) return;
-    reply_vote(self, asked, false, true);
-    if (!self->ending()) listening::wait(self);
+  const auto on_vote_durable = [self, ballot] {
+    if (self->epoch() != ballot.epoch) return;
+    send_vote_reply(self, ballot, false, true);
+    if (!self->is_ending()) election_timer::reset(self);
   };
-  if (newer)
-    adopt_epoch(self, {asked.epoch, asked.candidate}, granted);
+  if (is_newer_epoch)
+    adopt_epoch(self, {ballot.epoch, ballot.candidate}, on_vote_durable);
   else
-    self->store_vote({asked.epoch, asked.candidate}, granted);
-  listening::wait(self);
-  if (mutant(bug::vote_told_early)) reply_vote(self, asked, false, true);
+    self->store_vote({ballot.epoch, ballot.candidate}, on_vote_durable);
+  election_timer::reset(self);
+  if (mutant(bug::vote_told_early)) send_vote_reply(self, ballot, false, true);
 }
 
 /// A client's frame goes to the leader as it is: the leader answers the client directly. What
 /// came from another node already is not passed on twice.
-void pass_to_leader(follower_actor* self, const frame& f, const sender& from) {
+void forward_to_leader(follower_actor* self, const frame& f, const sender& from) {
   const auto leader = self->leader();
-  const bool own = from.node == self->node().id;
-  listening::wake(self);  // a leader that lives beats when it gets this
-  if (own && !leader.none() && self->node().send(leader, f) == errc::none) return;
-  redirect(*self, f, from, own ? node_id{} : leader);
+  const bool is_local = from.node == self->node().id;
+  election_timer::unquiesce(self);  // a leader that lives beats when it gets this
+  if (is_local && !leader.none() && self->node().send(leader, f) == errc::none) return;
+  redirect(*self, f, from, is_local ? node_id{} : leader);
 }
 
 template <class Body>
-typed_handler passes_to_leader(follower_actor* self) {
+typed_handler forwarding_handler(follower_actor* self) {
   return on_frame<Body>(
-      [self](const frame& f, const sender& from) { pass_to_leader(self, f, from); });
+      [self](const frame& f, const sender& from) { forward_to_leader(self, f, from); });
 }
 
 /// One that was removed refuses also what it could pass on: it is told of no further leader.
 void handle_submit(follower_actor* self, const frame& f, const sender& from) {
-  if (from.node == self->node().id && self->removed())
-    return reading::reject(self, f, from, message::Reason::NO_LEADER, self->removed_text());
-  const bool has_records = !self->store().standing.witness;
-  if (!has_records || !reading::take(self, self->state.reads, f, from))
-    pass_to_leader(self, f, from);
+  if (from.node == self->node().id && self->is_removed())
+    return follower_reads::reject(self, f, from, message::Reason::NO_LEADER, self->removed_text());
+  const bool has_records = !self->store().recovery.witness;
+  if (!has_records || !follower_reads::try_enqueue(self, self->state.reads, f, from))
+    forward_to_leader(self, f, from);
 }
 
 /// What the leader says is committed is so here, too, as far as this log is known to equal its.
-void handle_read_point(follower_actor* self, message::ReadPointReply::Reader reply,
+void handle_read_index_reply(follower_actor* self, message::ReadIndexReply::Reader reply,
                        const sender& from) {
   auto& s = self->state;
-  if (from.node == self->leader() && from.epoch == self->epoch() && s.acknowledges) {
-    self->store().commit_up_to(std::min(log_index{reply.getIndex()}, s.verified));
+  if (from.node == self->leader() && from.epoch == self->epoch() && s.log_matched) {
+    self->store().commit_up_to(std::min(log_index{reply.getIndex()}, s.verified_index));
     self->maintain_state();
   }
-  reading::learn(self, s.reads, reply);
+  follower_reads::handle_read_index_reply(self, s.reads, reply);
 }
 
-void handle_snapshot(follower_actor* self, message::SnapshotChunk::Reader chunk,
+void handle_snapshot_chunk(follower_actor* self, message::SnapshotChunk::Reader chunk,
                      const sender& from) {
-  if (carries_vote_over(self)) return;
+  if (is_restoring_vote(self)) return;
   if (from.epoch < self->epoch())  // its sender leads no more; the reply's epoch tells it
-    return appending::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
+    return log_appender::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
   follow(self, from.node);
-  listening::wake(self);
-  if (witnessing::fits(self, chunk.getWitness())) receiving::take(self, chunk, from);
+  election_timer::unquiesce(self);
+  if (witness::check_directory_kind(self, chunk.getWitness())) snapshot_receiver::handle_chunk(self, chunk, from);
 }
 
 /// The leader has seen that this replica has caught up. Its vote in this epoch may have been given
 /// before the disk was lost: now it is the leader's, who has won already. One that was kept stays.
 void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, const sender& from) {
   auto& s = self->state;
-  auto next = self->store().standing;
-  const bool mine = from.epoch == self->epoch() && from.node == self->leader() &&
-                    admitted.getDisk() == next.disk && !next.counts();
-  if (!mine || s.being_admitted || s.stopping) return;
-  s.being_admitted = true;
+  auto next = self->store().recovery;
+  const bool applies = from.epoch == self->epoch() && from.node == self->leader() &&
+                    admitted.getDiskId() == next.disk_id && !next.counts_for_quorum();
+  if (!applies || s.admission_pending || s.stopping) return;
+  s.admission_pending = true;
   // One that went back in time may have voted for another in this epoch.
   const bool has_voted = !self->log().vote().candidate.none();
-  if (!next.keeps_votes && !has_voted) self->log().store_vote({from.epoch, from.node}, nullptr);
+  if (!next.votes_intact && !has_voted) self->log().store_vote({from.epoch, from.node}, nullptr);
   next.admit();
-  store_standing_durably(self, std::move(next), [self] {
+  persist_recovery_state(self, std::move(next), [self] {
     probe(rare::admitted);
-    self->node().ports.log->write(self->group().of_changes(),
+    self->node().ports.log->write(self->group().partition_event_severity(),
                                   self->node().name + " has caught up and counts again");
   });
 }
 
-void handle_lead_now(follower_actor* self, message::LeadNow::Reader now, const sender& from) {
-  if (!counts(self) || !listening::may_stand(self) || self->state.stopping) return;
-  const bool leads = from.epoch == self->epoch() && from.node == self->leader();
-  if (!leads && !mutant(bug::late_lead_now_taken)) return;
-  if (now.getChosen()) self->store().chosen = self->store().next_epoch();
-  self->store().time.told(now.getTimeMillis(), self->now());
-  self->retire(role::candidate, self->name_of(from.node) + " handed over", {}, true);
+void handle_timeout_now(follower_actor* self, message::TimeoutNow::Reader request, const sender& from) {
+  if (!counts_for_quorum(self) || !election_timer::can_campaign(self) || self->state.stopping) return;
+  const bool from_leader = from.epoch == self->epoch() && from.node == self->leader();
+  if (!from_leader && !mutant(bug::late_lead_now_taken)) return;
+  if (request.getPinned()) self->store().pinned_epoch = self->store().next_epoch();
+  self->store().clock.sync_to_leader(request.getTimeMillis(), self->now());
+  self->transition_to(role::candidate, self->name_of(from.node) + " handed over", {}, true);
 }
 
 }  // namespace
 
 void follower_state::check_invariants(const replica_store& store) const {
-  if (acknowledges) ensure(verified <= store.log->last_index(), verified.value);
+  if (log_matched) ensure(verified_index <= store.log->last_index(), verified_index.value);
 }
 
 caf::behavior follower(follower_actor* self) {
   self->attach_log([self] { on_durable(self); });
-  carry_vote_over(self);
-  listening::begin(self);
+  restore_salvaged_vote(self);
+  election_timer::start(self);
   dispatch_table table{{
       on_frame<message::AppendRequest>(std::bind_front(handle_append, self)),
-      on<message::VoteRequest>(std::bind_front(handle_vote, self)),
-      on<message::LeadNow>(std::bind_front(handle_lead_now, self)),
-      on<message::SnapshotChunk>(std::bind_front(handle_snapshot, self)),
+      on<message::VoteRequest>(std::bind_front(handle_vote_request, self)),
+      on<message::TimeoutNow>(std::bind_front(handle_timeout_now, self)),
+      on<message::SnapshotChunk>(std::bind_front(handle_snapshot_chunk, self)),
       on<message::Admitted>(std::bind_front(handle_admitted, self)),
       on_frame<message::SubmitBatch>(std::bind_front(handle_submit, self)),
-      on<message::ReadPointReply>(std::bind_front(handle_read_point, self)),
-      passes_to_leader<message::OpenSession>(self),
-      passes_to_leader<message::ConfChangeRequest>(self),
+      on<message::ReadIndexReply>(std::bind_front(handle_read_index_reply, self)),
+      forwarding_handler<message::OpenSession>(self),
+      forwarding_handler<message::ConfChangeRequest>(self),
   }};
   return self->serve_role(std::move(table), {.on_node_status = [self](const node_status_changed& m) {
-                            listening::hear_of(self, m);
+                            election_timer::on_node_status(self, m);
                           }});
 }
 

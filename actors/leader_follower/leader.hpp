@@ -8,7 +8,7 @@
 /// life), SnapshotChunk, Admitted, ReplyBatch, and LeadNow when it hands over.
 ///
 /// - What arrives in one turn becomes one entry, one append, and one answer for each client that
-///   asked. When a turn ends, and when followers get its entry: committing.hpp.
+///   asked. When a turn ends, and when followers get its entry: commit_pipeline.hpp.
 /// - Reads need no entry. They are answered once a majority has confirmed this leadership since
 ///   (read index), or at once while a majority has promised not to replace it (lease.hpp).
 /// - A request with `async` asks for this leader's word alone. After a long piece of work, or a
@@ -20,12 +20,12 @@
 /// committed by counting; answers of one mode leave in the order of their gates.
 /// Source: Ongaro's thesis 3.5, 3.6, 3.10, 6.2, 6.4, 10.2.
 
-#include "actors/leader_follower/disk/lost_disks.hpp"
-#include "actors/leader_follower/election/balancing.hpp"
-#include "actors/leader_follower/election/hand_over.hpp"
+#include "actors/leader_follower/disk/quorum_loss_detector.hpp"
+#include "actors/leader_follower/election/leader_balancer.hpp"
+#include "actors/leader_follower/election/leadership_transfer.hpp"
 #include "actors/leader_follower/election/lease.hpp"
 #include "actors/leader_follower/membership/conf_change.hpp"
-#include "actors/leader_follower/replication/committing.hpp"
+#include "actors/leader_follower/replication/commit_pipeline.hpp"
 #include "actors/leader_follower/replication/progress.hpp"
 #include "actors/leader_follower/replication/quiescence.hpp"
 #include "actors/leader_follower/role_actor.hpp"
@@ -36,30 +36,30 @@
 namespace us {
 
 struct leader_state {
-  static constexpr role is = role::leader;
+  static constexpr role role_kind = role::leader;
   void check_invariants(const replica_store& store) const;
 
   /// Null: it is no follower.
-  progress* find(node_id node);
+  follower_progress* find(node_id node);
 
-  time_point began;
-  log_index first_own;  ///< the entry that began this leadership
-  std::vector<progress> followers;
-  leader_rounds rounds;
+  time_point started_at;
+  log_index epoch_start_index;  ///< the entry that began this leadership
+  std::vector<follower_progress> followers;
+  heartbeat_rounds rounds;
 
-  std::optional<speculation> ahead;
+  std::optional<uncommitted_state> uncommitted;
   std::optional<us::request_batch> batch;
   us::flush_state flush;
   linger_state linger;
-  uncommitted_entries uncommitted;
-  reply_queue gated;
+  commit_backlog backlog;
+  reply_queue pending_replies;
 
-  std::vector<transfer> transfers;
+  std::vector<outgoing_snapshot> snapshot_transfers;
   conf_change_state conf_changes;
-  lost_disks lost;
-  std::optional<hand_over> handing_over;
-  disk_watch disk;
-  us::balance balance{};
+  quorum_loss_state quorum_loss;
+  std::optional<transfer_attempt> transfer;
+  disk_progress local_disk;
+  us::balancer_state balance{};
   quiescence_state quiescence;
 };
 

@@ -11,7 +11,7 @@
 
 namespace us {
 
-result<std::unique_ptr<replica_store>> open_store(const ports& with, const std::string& directory,
+result<std::unique_ptr<replica_store>> open_store(const ports& node_ports, const std::string& directory,
                                                   const group_limits& limits = {},
                                                   const engine_ptr& engine = memory_engine());
 
@@ -20,7 +20,7 @@ std::string snapshot_directory(const std::string& log_directory);
 /// "lists/log" -> "lists/records", where an engine keeps them.
 std::string record_directory(const std::string& log_directory);
 /// "lists/log" -> "lists/standing".
-std::string standing_file(const std::string& log_directory);
+std::string recovery_state_file(const std::string& log_directory);
 /// "lists/log" -> "lists/losses".
 std::string loss_directory(const std::string& log_directory);
 

@@ -20,7 +20,7 @@
 namespace us {
 
 /// What a role is started with.
-struct role_start {
+struct role_args {
   node_ptr node;
   group_ptr group;
   caf::actor supervisor;
@@ -30,16 +30,16 @@ struct role_start {
 };
 
 /// What a role does beside handling frames. Each may be null.
-struct role_functions {
+struct role_hooks {
   std::function<void(const node_status_changed&)> on_node_status = {};
-  std::function<void()> on_wind_down = {};  ///< null: it ends at once
+  std::function<void()> on_stop = {};  ///< null: it ends at once
   /// Adds to the status what only this role knows.
   std::function<void(message::ServiceStatus::Builder)> on_status = {};
 };
 
 class role_base : public node_actor, public inspected {
  public:
-  role_base(caf::actor_config& config, role_start start, role what);
+  role_base(caf::actor_config& config, role_args args, role kind);
   ~role_base() override;
 
   /// The store's log, the seat and the monitor hold this actor: a role that was killed lets go of
@@ -51,40 +51,40 @@ class role_base : public node_actor, public inspected {
   change_log& log() { return *store_->log; }
   us::epoch epoch() const { return store_->epoch(); }
   const us::group& group() const { return *group_; }
-  const std::string& start_reason() const { return start_.reason; }
-  bool transfer() const { return start_.transfer; }
-  bool ending() const { return ending_; }
+  const std::string& start_reason() const { return args_.reason; }
+  bool started_by_transfer() const { return args_.transfer; }
+  bool is_ending() const { return ending_; }
   /// As announced last; none: nobody is known to lead.
   node_id leader() const { return leader_; }
   bool is_leader() const { return leader_ == node().id; }
   /// The members of the group, as this replica's log has it.
-  const us::configuration& configuration() const { return store_->configurations.now(); }
+  const us::group_configuration& configuration() const { return store_->configurations.latest(); }
   /// This node was removed from the group, and knows it: it no longer gets what is written. One
   /// that was never added has nothing that could be out of date.
-  bool removed() const;
+  bool is_removed() const;
   std::string removed_text() const;
   /// Lets links and monitor know where members are whose address is in the log. To be called when
   /// another configuration may be in force.
   void publish_member_addresses();
   /// A node's name, also of one that the configuration file does not have.
   std::string name_of(node_id node) const;
-  rules::log_end log_end() const { return {store_->log->last_epoch(), store_->log->last_index()}; }
+  rules::log_position log_end() const { return {store_->log->last_epoch(), store_->log->last_index()}; }
 
-  /// What time it is in the group; see group_time.hpp.
-  std::int64_t group_ms() { return store_->time.now_ms(*node().ports.clock, *node().clocks); }
+  /// What time it is in the group; see group_clock.hpp.
+  std::int64_t group_time_ms() { return store_->clock.now_ms(*node().ports.clock, *node().clocks); }
 
   /// How long it promises not to vote, each time.
-  duration promise() const { return node().timing.election_timeout_min; }
+  duration lease_grant_duration() const { return node().timing.election_timeout_min; }
   /// It has promised not to vote, and the time is not over.
-  bool promised() const;
+  bool has_granted_lease() const;
 
   /// A time in [min, 2 min], so that two candidates seldom stand at once; several times as long
   /// after elections that nobody won, and longer by far than votes take.
   duration election_timeout();
   /// `durable`: more of the log is. A log that fails ends this role.
-  void attach_log(std::function<void()> durable = [] {});
+  void attach_log(std::function<void()> on_durable = [] {});
   /// As change_log::store_vote(), and notes how long it takes.
-  void store_vote(const vote& v, std::function<void()> then);
+  void store_vote(const vote& new_vote, std::function<void()> on_done);
 
   /// Sends to the same group's seat on another node, in this role's epoch. Votes and answers do not
   /// wait until a large value is through.
@@ -106,22 +106,22 @@ class role_base : public node_actor, public inspected {
 
   /// The store stays here until release_store() was called as often: what is on its way to the disk
   /// belongs to it.
-  void hold_store() { ++holds_; }
+  void hold_store() { ++store_holds_; }
   void release_store();
 
   /// Ends this role: hands the store back once nothing waits for the disk, then quits.
   /// `pending`: a frame that the next role should handle first.
-  void retire(role next, std::string reason, frame pending = {}, bool transfer = false);
+  void transition_to(role next, std::string reason, frame pending = {}, bool transfer = false);
 
   /// To be called when something was applied or became durable.
   void maintain_state();
 
   /// Tells the seat who leads, or why nobody does; it tells the clients on this node.
-  void announce(node_id leader, std::string reason = {});
+  void announce_leader(node_id leader, std::string reason = {});
 
   /// The behavior of a role: its own handlers, and what every role answers. A message of the group
   /// that the role has no handler for is dropped: whoever waits for an answer asks again.
-  caf::behavior serve_role(dispatch_table table, role_functions functions = {});
+  caf::behavior serve_role(dispatch_table table, role_hooks hooks = {});
 
   // -- inspected
   replica_view view() const override;
@@ -133,21 +133,21 @@ class role_base : public node_actor, public inspected {
  private:
   /// Adds the frames that the role has kept and the next one had better handle. What it was loading
   /// is given up.
-  virtual void hand_on(std::vector<frame>& to) { (void)to; }
+  virtual void drain_pending(std::vector<frame>& out) { (void)out; }
   void finish_when_idle();
-  void attach_losses();
+  void attach_loss_journal();
   void fill_status(message::ServiceStatus::Builder status);
   void fill_members(message::ServiceStatus::Builder status) const;
 
   role role_;
   node_id leader_;
-  role_start start_;
+  role_args args_;
   group_ptr group_;
   std::unique_ptr<replica_store> store_;
-  std::optional<retired> ending_as_;
+  std::optional<role_ended> transition_;
   log_index published_conf_index_;
   bool ending_ = false;
-  unsigned holds_ = 0;
+  unsigned store_holds_ = 0;
 };
 
 /// A role with its state, which dies with the role. State::is says which role it is;
@@ -157,8 +157,8 @@ class role_actor final : public role_base {
  public:
   using behavior_function = caf::behavior (*)(role_actor*);
 
-  role_actor(caf::actor_config& config, role_start start, behavior_function begin)
-      : role_base(config, std::move(start), State::is), begin_(begin) {}
+  role_actor(caf::actor_config& config, role_args args, behavior_function make)
+      : role_base(config, std::move(args), State::role_kind), make_behavior_(make) {}
 
   State state;
 
@@ -168,15 +168,15 @@ class role_actor final : public role_base {
   }
 
  protected:
-  caf::behavior make_behavior() override { return begin_(this); }
+  caf::behavior make_behavior() override { return make_behavior_(this); }
 
  private:
-  void hand_on(std::vector<frame>& to) override {
-    if constexpr (requires { state.reads; }) state.reads.hand_on(to);
-    if constexpr (requires { state.receiving; }) state.receiving.reset();
+  void drain_pending(std::vector<frame>& out) override {
+    if constexpr (requires { state.reads; }) state.reads.drain(out);
+    if constexpr (requires { state.incoming_snapshot; }) state.incoming_snapshot.reset();
   }
 
-  behavior_function begin_;
+  behavior_function make_behavior_;
 };
 
 }  // namespace us

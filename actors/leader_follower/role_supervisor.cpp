@@ -18,188 +18,188 @@ namespace us {
 
 namespace {
 
-constexpr std::size_t kept_max = 1024;
+constexpr std::size_t stash_max = 1024;
 constexpr std::uint64_t epochs_skipped_max = 1023;
 
 }  // namespace
 
-caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group of) {
-  of.name = group_name(of.service.name(), of.partition);
-  of.directory = log_directory(of.service.name(), of.partition);
-  of.replica = replica_key(of.service.name(), of.partition);
-  of.limits = share_of(of.limits, of.partition.count);
-  return system.spawn<role_supervisor>(node, std::make_shared<const group>(std::move(of)));
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group spec) {
+  spec.name = group_name(spec.service.name(), spec.partition);
+  spec.directory = log_directory(spec.service.name(), spec.partition);
+  spec.replica = replica_key(spec.service.name(), spec.partition);
+  spec.limits = partition_limits(spec.limits, spec.partition.count);
+  return system.spawn<role_supervisor>(node, std::make_shared<const group>(std::move(spec)));
 }
 
 role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group)
     : node_actor(config, std::move(node)), group_(std::move(group)) {
   set_down_handler([this](const caf::down_msg& down) { on_role_down(down); });
-  when_stopped([this] { wind_down_role(); });
+  when_stopped([this] { stop_role(); });
 }
 
 void role_supervisor::on_exit() {
   node_actor::on_exit();
   node().directory->remove(opening_key(group_->replica), handle());
-  count_led(false);
+  update_leader_gauge(false);
   if (role_) caf::anon_send_exit(role_, caf::exit_reason::kill);
   role_ = nullptr;  // it holds its seat
-  next_.reset();
-  kept_.clear();
-  closing_.reset();
+  pending_transition_.reset();
+  stash_.clear();
+  closing_store_.reset();
 }
 
 caf::behavior role_supervisor::make_behavior() {
   listen_as(group_->replica);
-  open();
+  start_opening();
   dispatch_table table{{on<message::WatchLeader>([this](auto, const us::sender& from) {
     watchers_.add(from, {.leader = leader_.leader, .epoch = leader_.epoch, .reason = leader_.reason});
   })}};
   return serve(std::move(table),
-               {[this](const retired& last) { on_retired(last); },
-                [this](const leads& now) { on_leads(now); }},
-               [this](const frame& f) { pass(f); });
+               {[this](const role_ended& ended) { on_role_ended(ended); },
+                [this](const leader_update& update) { on_leader_update(update); }},
+               [this](const frame& f) { forward_to_role(f); });
 }
 
-void role_supervisor::open() {
+void role_supervisor::start_opening() {
   node().directory->add(opening_key(group_->replica), handle());
   run_job(
       lane::log,
-      [ports = node().ports, of = group_]() -> result<std::unique_ptr<replica_store>> {
+      [ports = node().ports, spec = group_]() -> result<std::unique_ptr<replica_store>> {
         try {
-          auto fits = claim_partitions(*ports.disk, of->service.name(), of->partition.count);
-          if (!fits) return fits.error();
-          return open_store(ports, of->directory, of->limits, of->engine);
+          auto checked = claim_partitions(*ports.disk, spec->service.name(), spec->partition.count);
+          if (!checked) return checked.error();
+          return open_store(ports, spec->directory, spec->limits, spec->engine);
         } catch (const std::exception& e) {
           return failure{errc::corrupted,
                          std::string{"the change log cannot be applied: "} + e.what()};
         }
       },
-      [this](auto store) { opened(std::move(store)); });
+      [this](auto store) { on_store_opened(std::move(store)); });
 }
 
-void role_supervisor::opened(result<std::unique_ptr<replica_store>> store) {
+void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> store) {
   node().directory->remove(opening_key(group_->replica), handle());
-  if (stopping()) return store ? close(std::move(*store)) : quit();
+  if (stopping()) return store ? close_store(std::move(*store)) : quit();
   if (!store) {
     node().ports.log->write(severity::event, node().name + " cannot use its change log of " +
                                                  group_->name + ": " + store.error().text);
     return fail(store.error().text);
   }
-  const bool fresh = (*store)->standing.kind == standing_kind::fresh;
-  (*store)->opened = now();
-  (*store)->run = node().ports.random->next() | 1;
+  const bool fresh = (*store)->recovery.kind == recovery_kind::fresh;
+  (*store)->opened_at = now();
+  (*store)->incarnation = node().ports.random->next() | 1;
   // If a majority of the disks went back in time, nobody remembers which epochs there were since.
   // A second leader of one of these epochs would write other entries under the same index and
   // epoch.
-  if (!(*store)->epoch().none()) (*store)->skips = (*store)->run >> 1 & epochs_skipped_max;
-  (*store)->led = (*store)->epoch();
+  if (!(*store)->epoch().none()) (*store)->epochs_to_skip = (*store)->incarnation >> 1 & epochs_skipped_max;
+  (*store)->last_leader_epoch = (*store)->epoch();
   // A restart forgets the lease promise, and whether there was one: assume the longest.
   if (!fresh && !mutant(bug::promise_forgotten_at_start))
-    (*store)->promised_until = now() + node().timing.election_timeout_min;
-  start(fresh ? role::bootstrap : role::follower,
+    (*store)->lease_granted_until = now() + node().timing.election_timeout_min;
+  start_role(fresh ? role::bootstrap : role::follower,
         std::make_shared<std::unique_ptr<replica_store>>(std::move(*store)), "the node started",
         false);
 }
 
-void role_supervisor::start(role next, store_box store, std::string reason, bool transfer) {
-  role_start with{shared_node(), group_, handle(), std::move(store), std::move(reason), transfer};
-  role_now_ = next;
+void role_supervisor::start_role(role next, store_box store, std::string reason, bool transfer) {
+  role_args args{shared_node(), group_, handle(), std::move(store), std::move(reason), transfer};
+  current_role_ = next;
   node().ports.log->write(
       severity::info, "role_started",
-      {{"service", group_->name}, {"role", to_string(next)}, {"why", with.reason}});
+      {{"service", group_->name}, {"role", to_string(next)}, {"why", args.reason}});
   switch (next) {
-    case role::bootstrap: role_ = system().spawn<bootstrap_actor>(std::move(with), bootstrap); break;
-    case role::follower: role_ = system().spawn<follower_actor>(std::move(with), follower); break;
+    case role::bootstrap: role_ = system().spawn<bootstrap_actor>(std::move(args), bootstrap); break;
+    case role::follower: role_ = system().spawn<follower_actor>(std::move(args), follower); break;
     case role::candidate:
-      role_ = system().spawn<candidate_actor>(std::move(with), candidate);
+      role_ = system().spawn<candidate_actor>(std::move(args), candidate);
       break;
     case role::leader:
       node().ports.log->write(
-          group_->of_changes(),
+          group_->partition_event_severity(),
           node().name + " is leader" +
-              (group_->partition.only() && group_->alone ? "" : " of " + group_->name) +
-              ", epoch " + to_string((*with.store)->epoch()) + ": " + with.reason);
-      role_ = system().spawn<leader_actor>(std::move(with), leader);
+              (group_->partition.only() && group_->is_only_service ? "" : " of " + group_->name) +
+              ", epoch " + to_string((*args.store)->epoch()) + ": " + args.reason);
+      role_ = system().spawn<leader_actor>(std::move(args), leader);
       break;
   }
   monitor(role_);
-  for (auto& f : std::exchange(kept_, {})) post(role_, std::move(f));
+  for (auto& f : std::exchange(stash_, {})) post(role_, std::move(f));
   node().directory->divert(group_->replica, role_);
 }
 
-void role_supervisor::on_retired(const retired& last) {
-  if (!stopping() && !legal(role_now_, last.next))
-    return fail("no transition from " + to_string(role_now_) + " to " + to_string(last.next));
+void role_supervisor::on_role_ended(const role_ended& ended) {
+  if (!stopping() && !is_valid_transition(current_role_, ended.next))
+    return fail("no transition from " + to_string(current_role_) + " to " + to_string(ended.next));
   // Whoever listens must not take this node for the leader until the next role hears of one.
-  if (role_now_ == role::leader) on_leads({{}, leader_.epoch});
-  next_ = last;
+  if (current_role_ == role::leader) on_leader_update({{}, leader_.epoch});
+  pending_transition_ = ended;
 }
 
 // A role is replaced only once it is down: until then the store could still be in use.
 void role_supervisor::on_role_down(const caf::down_msg& down) {
   if (!role_ || down.source != role_.address()) return;
   role_ = nullptr;
-  if (!next_ || !next_->store) {
+  if (!pending_transition_ || !pending_transition_->store) {
     if (stopping()) return quit();
-    if (next_) return fail("the replica is opened anew: " + next_->reason);
+    if (pending_transition_) return fail("the replica is opened anew: " + pending_transition_->reason);
     node().ports.log->write(severity::error, "role_crashed",
                             {{"service", group_->name},
-                             {"role", to_string(role_now_)},
+                             {"role", to_string(current_role_)},
                              {"reason", caf::to_string(down.reason)}});
-    return fail(to_string(role_now_) + " crashed: " + caf::to_string(down.reason));
+    return fail(to_string(current_role_) + " crashed: " + caf::to_string(down.reason));
   }
-  auto last = std::move(*next_);
-  next_.reset();
-  if (stopping()) return close(std::move(*last.store));
-  kept_.insert(kept_.begin(), last.pending.begin(), last.pending.end());
-  start(last.next, std::move(last.store), std::move(last.reason), last.transfer);
+  auto ended = std::move(*pending_transition_);
+  pending_transition_.reset();
+  if (stopping()) return close_store(std::move(*ended.store));
+  stash_.insert(stash_.begin(), ended.pending.begin(), ended.pending.end());
+  start_role(ended.next, std::move(ended.store), std::move(ended.reason), ended.transfer);
 }
 
-void role_supervisor::wind_down_role() {
+void role_supervisor::stop_role() {
   if (role_)
-    post(role_, wind_down{});
-  else if (next_)
+    post(role_, stop_request{});
+  else if (pending_transition_)
     quit();
   // else: the store is being opened; opened() ends the seat
 }
 
 /// Notes that everything is synced, so that the next start need not mistrust it. If that cannot be
 /// noted, it does mistrust it, which costs time and is safe.
-void role_supervisor::close(std::unique_ptr<replica_store> store) {
-  if (!store || store->standing.boot == 0) return quit();
-  closing_ = std::move(store);
-  auto& log = *closing_->log;
+void role_supervisor::close_store(std::unique_ptr<replica_store> store) {
+  if (!store || store->recovery.boot_id == 0) return quit();
+  closing_store_ = std::move(store);
+  auto& log = *closing_store_->log;
   log.attach(handle(), {[](log_index) {}, [this](const failure&) { quit(); }});
   log.store_vote(log.vote(), [this] {
-    auto closed = closing_->standing;
-    closed.boot = 0;
+    auto closed = closing_store_->recovery;
+    closed.boot_id = 0;
     run_job(
         lane::bulk,
-        [closed, where = node().ports.disk, path = closing_->standing_path] {
-          return store_standing(*where, path, closed);
+        [closed, storage = node().ports.disk, path = closing_store_->recovery_path] {
+          return store_recovery_state(*storage, path, closed);
         },
         [this](const status&) { quit(); });
   });
 }
 
-void role_supervisor::pass(const frame& f) {
-  if (role_ && !next_) return post(role_, f);
-  if (kept_.size() < kept_max) kept_.push_back(f);
+void role_supervisor::forward_to_role(const frame& msg) {
+  if (role_ && !pending_transition_) return post(role_, msg);
+  if (stash_.size() < stash_max) stash_.push_back(msg);
 }
 
-void role_supervisor::on_leads(const leads& now) {
-  leader_ = now;
-  count_led(now.leader == node().id);
-  watchers_.tell({.leader = now.leader, .epoch = now.epoch, .reason = now.reason});
+void role_supervisor::on_leader_update(const leader_update& update) {
+  leader_ = update;
+  update_leader_gauge(update.leader == node().id);
+  watchers_.tell({.leader = update.leader, .epoch = update.epoch, .reason = update.reason});
 }
 
-void role_supervisor::count_led(bool leading) {
-  if (leading == std::exchange(leading_, leading) || !node().metrics) return;
+void role_supervisor::update_leader_gauge(bool is_leader) {
+  if (is_leader == std::exchange(is_leader_, is_leader) || !node().metrics) return;
   node()
       .metrics
       ->make_gauge("understudy_groups_led", "Groups of the service that this node leads",
                    {{"service", group_->service.name()}})
-      .add(leading ? 1 : -1);
+      .add(is_leader ? 1 : -1);
 }
 
 }  // namespace us

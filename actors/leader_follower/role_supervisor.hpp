@@ -20,7 +20,7 @@ namespace us {
 
 /// Starts the group's seat on the node: opens the store, then begins as follower. Name, directory
 /// and seat follow from service and partition; the limits are given as those of the whole service.
-caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group of);
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group spec);
 
 class role_supervisor final : public node_actor {
  public:
@@ -34,26 +34,26 @@ class role_supervisor final : public node_actor {
  private:
   using store_box = std::shared_ptr<std::unique_ptr<replica_store>>;
 
-  void open();
-  void opened(result<std::unique_ptr<replica_store>> store);
-  void start(role next, store_box store, std::string reason, bool transfer);
-  void on_retired(const retired& last);
+  void start_opening();
+  void on_store_opened(result<std::unique_ptr<replica_store>> store);
+  void start_role(role next, store_box store, std::string reason, bool transfer);
+  void on_role_ended(const role_ended& ended);
   void on_role_down(const caf::down_msg& down);
-  void on_leads(const leads& now);
-  void count_led(bool leading);
-  void wind_down_role();
-  void close(std::unique_ptr<replica_store> store);
-  void pass(const frame& f);
+  void on_leader_update(const leader_update& update);
+  void update_leader_gauge(bool is_leader);
+  void stop_role();
+  void close_store(std::unique_ptr<replica_store> store);
+  void forward_to_role(const frame& msg);
 
   group_ptr group_;
   caf::actor role_;
-  us::role role_now_ = role::follower;
-  std::optional<retired> next_;
-  std::deque<frame> kept_;
+  us::role current_role_ = role::follower;
+  std::optional<role_ended> pending_transition_;
+  std::deque<frame> stash_;
   leader_watchers watchers_{*this};
-  leads leader_;
-  bool leading_ = false;  ///< as it is counted
-  std::unique_ptr<replica_store> closing_;
+  leader_update leader_;
+  bool is_leader_ = false;  ///< as it is counted
+  std::unique_ptr<replica_store> closing_store_;
 };
 
 }  // namespace us

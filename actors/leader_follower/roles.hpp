@@ -30,7 +30,7 @@ inline std::string to_string(role r) {
 
 /// Whether a role may be followed by another. Every role may also crash; then the replica is
 /// opened anew and begins as follower.
-constexpr bool legal(role from, role to) {
+constexpr bool is_valid_transition(role from, role to) {
   switch (from) {
     case role::bootstrap: return to == role::follower;
     case role::follower: return to == role::candidate;
@@ -49,7 +49,7 @@ using candidate_actor = role_actor<struct candidate_state>;
 using leader_actor = role_actor<struct leader_state>;
 
 /// A role's last word to its seat.
-struct retired {
+struct role_ended {
   role next;
   std::string reason;        ///< plain words: "a was not heard for 412 ms"
   bool transfer = false;  ///< to candidate: the leader asked for it, stand without asking first
@@ -58,13 +58,13 @@ struct retired {
 };
 
 /// A role tells its seat who leads, for the clients on this node.
-struct leads {
+struct leader_update {
   node_id leader;  ///< 0: none known
   us::epoch epoch;
   std::string reason = {};  ///< none is, for people
 };
 
 /// The seat asks its role to end in order: a leader hands over first.
-struct wind_down {};
+struct stop_request {};
 
 }  // namespace us

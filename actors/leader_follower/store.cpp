@@ -1,7 +1,7 @@
 #include "actors/leader_follower/store.hpp"
 
-#include "actors/leader_follower/disk/losing.hpp"
-#include "actors/leader_follower/snapshots/load_snapshot.hpp"
+#include "actors/leader_follower/disk/truncation_journal.hpp"
+#include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 #include "messages/text.hpp"
 #include "runtime/ensure.hpp"
 
@@ -22,13 +22,13 @@ state_change view_of(message::Change::Reader change) {
 }
 
 /// What was given up here may be committed after all.
-void settle_losses(loss_journal& losses, const log_entry& entry,
+void resolve_losses(loss_journal& losses, const log_entry& entry,
                    message::LogEntry::Reader content) {
   losses.entry_survived(entry.epoch, entry.index);
   const auto outcomes = content.getOutcomes();
   std::vector<bool> changed(outcomes.size(), false);  // a retry asks for the same mode
-  for (auto early : content.getEarly())
-    if (early.getOutcome() < changed.size()) changed[early.getOutcome()] = true;
+  for (auto request : content.getAsyncRequests())
+    if (request.getOutcomeIndex() < changed.size()) changed[request.getOutcomeIndex()] = true;
   for (unsigned i = 0; i < outcomes.size(); ++i)
     losses.request_executed({outcomes[i].getSession()}, {outcomes[i].getSequence()}, changed[i]);
 }
@@ -37,30 +37,30 @@ void settle_losses(loss_journal& losses, const log_entry& entry,
 
 void replica_store::append(const log_entry& entry) {
   log->append(entry, commit);
-  waiting.push_back(entry);
-  note(entry);
+  unapplied.push_back(entry);
+  track_metadata(entry);
 }
 
 bool replica_store::truncate_after(log_index last) {
   ensure(last >= commit, last.value, commit.value);
   log->truncate_after(last);
-  while (!waiting.empty() && waiting.back().index > last) waiting.pop_back();
-  return configurations.cut_after(last);
+  while (!unapplied.empty() && unapplied.back().index > last) unapplied.pop_back();
+  return configurations.truncate_after(last);
 }
 
-void replica_store::note(const log_entry& entry) {
-  opened_entry opened{entry};
-  const auto content = opened.get();
-  if (content.hasDisks())
-    for (const auto& mark : marks_in(entry)) marks.take(mark);
+void replica_store::track_metadata(const log_entry& entry) {
+  entry_reader opened_at{entry};
+  const auto content = opened_at.get();
+  if (content.hasDurableMarks())
+    for (const auto& mark : durable_marks_of(entry)) marks.update(mark);
   if (!content.hasMembers()) return;
-  if (auto found = configuration_in(entry)) configurations.take(std::move(*found));
+  if (auto found = configuration_of(entry)) configurations.append(std::move(*found));
 }
 
 void replica_store::apply(const log_entry& entry) {
   ensure(entry.index == applied.next(), entry.index.value, applied.value);
-  opened_entry opened{entry};
-  auto content = opened.get();
+  entry_reader opened_at{entry};
+  auto content = opened_at.get();
   // Records on a disk may be ahead of the snapshot that the store was opened from.
   if (entry.index > state->applied().index) {
     changes_.clear();
@@ -68,18 +68,18 @@ void replica_store::apply(const log_entry& entry) {
     state->apply(changes_, {entry.index, entry.epoch});
   }
   for (auto mark : content.getSessions())
-    sessions.mark({mark.getSession()}, {mark.getFirstOpen()}, entry.index);
+    sessions.open_or_advance({mark.getSession()}, {mark.getFirstOpen()}, entry.index);
   for (auto outcome : content.getOutcomes())
     sessions.record({outcome.getSession()}, {outcome.getSequence()},
                     std::string{text_of(outcome.getReply())}, entry.index);
-  history.note(entry.epoch, entry.index);
-  if (losses && losses->watching()) settle_losses(*losses, entry, content);
+  history.record(entry.epoch, entry.index);
+  if (losses && losses->watching()) resolve_losses(*losses, entry, content);
   applied = entry.index;
-  configurations.committed(applied);
+  configurations.compact(applied);
   bytes_since_snapshot += entry.bytes->size();
 }
 
-bool replica_store::applies(const log_entry& entry) try {
+bool replica_store::try_apply(const log_entry& entry) try {
   apply(entry);
   return true;
 } catch (const state_failure& e) {
@@ -90,7 +90,7 @@ bool replica_store::applies(const log_entry& entry) try {
 void replica_store::check_invariants() const {
   ensure(applied <= commit, applied.value, commit.value);
   ensure(commit <= log->last_index(), commit.value, log->last_index().value);
-  ensure(waiting.size() == log->last_index().value - applied.value, waiting.size(),
+  ensure(unapplied.size() == log->last_index().value - applied.value, unapplied.size(),
          log->last_index().value, applied.value);
 }
 
@@ -99,19 +99,19 @@ void replica_store::install(loaded_snapshot& snapshot) {
   sessions = std::move(snapshot.sessions);
   history = std::move(snapshot.epochs);
   configurations.restore(std::move(snapshot.members));
-  waiting.clear();
+  unapplied.clear();
   const auto& info = snapshot.info;
   commit = applied = info.id.index;
-  complete = info.complete;
+  consistent_index = info.complete;
   log->begin_after(info.id.index, info.id.epoch);
-  settle_losses_by_snapshot();
+  resolve_losses_from_snapshot();
   if (snapshots) snapshots->add(info);
 }
 
-void replica_store::settle_losses_by_snapshot() {
+void replica_store::resolve_losses_from_snapshot() {
   if (!losses || !losses->watching()) return;
   losses->settle([this](const loss_key& key, session_id session, request_sequence sequence) {
-    return rules::judge_by_snapshot(key, session, sequence, applied, history, sessions);
+    return rules::loss_state_from_snapshot(key, session, sequence, applied, history, sessions);
   });
 }
 

@@ -63,7 +63,7 @@ caf::behavior replica_base::make_behavior() {
        on<message::TransferRequest>([this](auto request, const us::sender& from) {
          (void)send_frame<message::TransferReply>(
              from.where(), {}, [&](message::TransferReply::Builder reply) {
-               reply.setNumber(request.getNumber());
+               reply.setNonce(request.getNonce());
                reply.setReason(name_ + " " + std::string{group_.words.not_chosen});
              });
        }),

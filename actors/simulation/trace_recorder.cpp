@@ -21,7 +21,7 @@ std::map<std::uint64_t, std::string> names_of(const std::vector<std::string>& na
 
 std::string type_name(std::uint64_t type) {
   using namespace message;
-  static const auto names = names_of<VoteRequest, VoteReply, AppendRequest, AppendReply, LeadNow,
+  static const auto names = names_of<VoteRequest, VoteReply, AppendRequest, AppendReply, TimeoutNow,
                                      SubmitBatch, ReplyBatch, OpenSession, SessionOpened>(
       {"VoteRequest", "VoteReply", "AppendRequest", "AppendReply", "LeadNow", "SubmitBatch",
        "ReplyBatch", "OpenSession", "SessionOpened"});

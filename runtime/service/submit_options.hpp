@@ -18,7 +18,7 @@ struct submit_options {
   bool only_reads = false;
   /// The client's own name for the only request of the batch, or its hash; 0: none. Of all that
   /// come under one name, by whatever node, one is executed and the others get its answer, for as
-  /// long as the group remembers it: see session_table.hpp.
+  /// long as the group remembers it: see client_sessions.hpp.
   std::uint64_t once = 0;
   /// Leader-follower: rejected (changed) unless the records that it changes have this digest, see
   /// records_digest; 0: whatever they are.

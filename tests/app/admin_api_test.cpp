@@ -125,7 +125,7 @@ TEST_F(AdminApi, ChangesMembers) {
 
 // Asked again until the timeout: every answer says that it is not done, so that is certain.
 TEST_F(AdminApi, TellsAChangeThatIsNotDoneInTimeFromOneThatMayBe) {
-  says->change = us::message::ConfChangeReply::Outcome::LATER;
+  says->change = us::message::ConfChangeReply::Outcome::RETRY_LATER;
   auto response = post("things/members", R"({"action":"remove","node":"b"})");
   EXPECT_EQ(response.status, 409) << response.body;
   EXPECT_THAT(response.body, HasSubstr("not done in time"));

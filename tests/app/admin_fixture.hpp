@@ -78,8 +78,8 @@ class fake_replica final : public us::node_actor {
             [this](auto, const us::sender& from) { tell_leader(from, us::node_id_of("b")); }),
         us::on<us::message::TransferRequest>([this](auto request, const us::sender& from) {
           send_frame<us::message::TransferReply>(from.where(), {}, [&](auto answer) {
-            answer.setNumber(request.getNumber());
-            answer.setBegun(says_->transfer_refused.empty());
+            answer.setNonce(request.getNonce());
+            answer.setStarted(says_->transfer_refused.empty());
             answer.setReason(says_->transfer_refused);
           });
           if (says_->successor_leads) tell_leader(from, {request.getNode()});

@@ -25,7 +25,7 @@ const std::vector<capnp::StructSchema>& known_schemas() {
   static const auto known =
       schemas_of<Hello, HelloRejected, Heartbeat, Goodbye, OpenSession, SessionOpened, SubmitBatch,
                  ReplyBatch, LeaderChanged, WatchLeader, VoteRequest, VoteReply, AppendRequest,
-                 AppendReply, LeadNow, LogEntry, NodeStatus, ServiceStatus, StatusRequest>();
+                 AppendReply, TimeoutNow, LogEntry, NodeStatus, ServiceStatus, StatusRequest>();
   return known;
 }
 

@@ -65,7 +65,7 @@ std::vector<us::frame> samples() {
           us::test::append_frame(3, 40),
           us::test::append_frame(30, 60, 1),  // of several segments
           sample<us::message::VoteRequest>([](auto request) { request.setLastIndex(3); }),
-          sample<us::message::LeadNow>([](auto) {}),
+          sample<us::message::TimeoutNow>([](auto) {}),
           submit(),
           replies(),
           append(),

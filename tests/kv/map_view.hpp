@@ -2,7 +2,7 @@
 /// Records in memory under a clock that the test moves: what a service's handlers run on when no
 /// pattern is around them.
 
-#include "actors/leader_follower/requests/record_marks.hpp"
+#include "actors/leader_follower/requests/record_revisions.hpp"
 #include "runtime/service/record.hpp"
 #include "runtime/state/memory_state.hpp"
 
@@ -27,7 +27,7 @@ class map_view final : public us::record_view {
   std::int64_t now_ms() const override { return now; }
   us::partition_id partition() const override { return part; }
   std::uint64_t mark(std::string_view key) override {
-    return marks_.of(key, state_->get(key).has_value());
+    return marks_.revision(key, state_->get(key).has_value());
   }
 
   us::partition_id part;
@@ -39,13 +39,13 @@ class map_view final : public us::record_view {
   void change(const us::state_change& how) {
     state_->apply({&how, 1}, {});
     if (how.kind == us::change_kind::cleared)
-      marks_.cleared();
+      marks_.on_cleared();
     else
-      marks_.changed(how.key);
+      marks_.on_changed(how.key);
     ++writes;
   }
 
-  us::record_marks marks_{{1}};
+  us::record_revisions marks_{{1}};
   std::unique_ptr<us::state> state_ = us::make_memory_state();
 };
 

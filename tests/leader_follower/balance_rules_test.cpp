@@ -1,6 +1,6 @@
 // Who should lead which partition.
 
-#include "actors/leader_follower/election/balancing.hpp"
+#include "actors/leader_follower/election/leader_balancer.hpp"
 
 #include <gmock/gmock.h>
 
@@ -72,7 +72,7 @@ TEST(PreferredLeader, IsNobodyWhenNobodyIsFit) {
 }
 
 TEST(LeaderOrder, HasThoseOfHigherPriorityFirstAndThoseOfPriorityZeroNever) {
-  const priorities given{{{97}, 0}, {{98}, 7}, {{100}, 3}};  // 96 and 99 have the usual one
+  const priority_map given{{{97}, 0}, {{98}, 7}, {{100}, 3}};  // 96 and 99 have the usual one
   for (std::uint32_t partition = 0; partition < 50; ++partition) {
     const auto order = leader_order(partition, nodes(5), given);
     ASSERT_EQ(order.size(), 4u);
@@ -83,13 +83,13 @@ TEST(LeaderOrder, HasThoseOfHigherPriorityFirstAndThoseOfPriorityZeroNever) {
 }
 
 TEST(LeaderOrder, IsTheUsualOneWhenAllPrioritiesAreEqual) {
-  const priorities given{{{98}, 7}, {{99}, 7}, {{100}, 7}};
+  const priority_map given{{{98}, 7}, {{99}, 7}, {{100}, 7}};
   for (std::uint32_t partition = 0; partition < 50; ++partition)
     EXPECT_EQ(leader_order(partition, nodes(3), given), leader_order(partition, nodes(3)));
 }
 
 TEST(PreferredLeader, IsSpreadOverThoseOfTheHighestPriorityThatLive) {
-  const priorities given{{{97}, 0}, {{99}, 7}, {{100}, 7}};
+  const priority_map given{{{97}, 0}, {{99}, 7}, {{100}, 7}};
   const auto all = [](node_id) { return true; };
   EXPECT_EQ(led(36, nodes(4), all).size(), 4u);
   const auto count = [&](const std::function<bool(node_id)>& fit) {
@@ -107,13 +107,13 @@ TEST(PreferredLeader, IsSpreadOverThoseOfTheHighestPriorityThatLive) {
 }
 
 TEST(Outranked, ByOneOfHigherPriorityThatIsUp) {
-  const priorities given{{{98}, 7}, {{100}, 3}};
+  const priority_map given{{{98}, 7}, {{100}, 3}};
   const auto up = [](node_id node) { return node != node_id{98}; };
-  EXPECT_TRUE(outranked({99}, nodes(3), up, given));
-  EXPECT_FALSE(outranked({100}, nodes(3), up, given)) << "98 is down";
-  EXPECT_TRUE(outranked(
+  EXPECT_TRUE(is_outranked({99}, nodes(3), up, given));
+  EXPECT_FALSE(is_outranked({100}, nodes(3), up, given)) << "98 is down";
+  EXPECT_TRUE(is_outranked(
       {100}, nodes(3), [](node_id) { return true; }, given));
-  EXPECT_FALSE(outranked({99}, nodes(3), [](node_id) { return true; }, {}));
+  EXPECT_FALSE(is_outranked({99}, nodes(3), [](node_id) { return true; }, {}));
 }
 
 }  // namespace

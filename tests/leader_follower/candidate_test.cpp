@@ -13,8 +13,8 @@
 namespace us::test {
 namespace {
 
-caf::behavior listen_to_role(caf::event_based_actor*, const std::shared_ptr<retired>& kept) {
-  return {local_handlers{[kept](const retired& last) { *kept = last; }}};
+caf::behavior listen_to_role(caf::event_based_actor*, const std::shared_ptr<role_ended>& kept) {
+  return {local_handlers{[kept](const role_ended& last) { *kept = last; }}};
 }
 
 // A voter of epoch 5 refuses one of epoch 0 for its epoch: as long as that stays behind, nobody
@@ -23,7 +23,7 @@ TEST(Candidate, TakesOverTheNewerEpochForWhichItIsRefused) {
   manual_node at;
   auto store = store_with(std::make_unique<fake_log>());
   const auto* log = store->log.get();
-  auto kept = std::make_shared<retired>();
+  auto kept = std::make_shared<role_ended>();
   auto replica = at.system().spawn(listen_to_role, kept);
   auto role =
       at.system().spawn<candidate_actor>(start_alone(at, std::move(store), replica), candidate);
@@ -63,7 +63,7 @@ TEST(Candidate, HandsOnARequestForItsVoteWhenItGivesWay) {
   manual_node at;
   auto log = std::make_unique<busy_log>();
   auto& disk = *log;
-  auto kept = std::make_shared<retired>();
+  auto kept = std::make_shared<role_ended>();
   auto replica = at.system().spawn(listen_to_role, kept);
   auto role = at.system().spawn<candidate_actor>(start_alone(at, store_with(std::move(log)), replica),
                                                  candidate);
@@ -148,7 +148,7 @@ TEST(Candidate, DoesNotStandAgainBeforeItsOwnVoteIsDurable) {
 TEST(Candidate, AsksAgainSoonThoughItSkippedEpochs) {
   manual_node at;
   auto store = store_with(std::make_unique<fake_log>());
-  store->skips = 500;
+  store->epochs_to_skip = 500;
   auto role = at.system().spawn<candidate_actor>(start_alone(at, std::move(store)), candidate);
   at.run();
   caf::anon_send(role, make_frame<message::VoteReply>(
@@ -203,7 +203,7 @@ class AskedToStand : public testing::Test {
 
   manual_node at_;
   slow_vote_log* disk_ = nullptr;
-  std::shared_ptr<retired> kept_ = std::make_shared<retired>();
+  std::shared_ptr<role_ended> kept_ = std::make_shared<role_ended>();
   caf::actor replica_;
   caf::actor role_;
 };

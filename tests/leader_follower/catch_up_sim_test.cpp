@@ -1,5 +1,5 @@
 // Catching up by snapshot, and disks that are lost or damaged, step by step.
-#include "actors/leader_follower/disk/standing.hpp"
+#include "actors/leader_follower/disk/recovery_state.hpp"
 #include "runtime/log/segment_files.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -40,8 +40,8 @@ class CatchUp : public testing::Test {
   std::string a_follower() const { return cluster_.leader() == "a" ? "b" : "a"; }
   std::uint64_t reached(rare what) { return cluster_.sim().probes().of(what); }
   bool votes(const std::string& name) {
-    auto found = load_standing(*cluster_.disk_of(name), "lists/standing");
-    return found && found->counts();
+    auto found = load_recovery_state(*cluster_.disk_of(name), "lists/standing");
+    return found && found->counts_for_quorum();
   }
   std::vector<std::string> files(const std::string& name, const std::string& directory) {
     return *cluster_.disk_of(name)->list(directory);

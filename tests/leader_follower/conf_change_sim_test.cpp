@@ -1,6 +1,6 @@
 // Members of a group come, go and are replaced, step by step. What happens to them at random is in
 // sweep_test.cpp.
-#include "actors/leader_follower/disk/standing.hpp"
+#include "actors/leader_follower/disk/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
@@ -81,8 +81,8 @@ class Members : public testing::Test {
   bool votes(const std::string& name) {
     auto disk =
         sim::make_disk_port(std::make_shared<sim::disk_access>(cluster_.sim().node(name).disk()));
-    auto standing = load_standing(*disk, "lists/standing");
-    return standing && standing->votes();
+    auto standing = load_recovery_state(*disk, "lists/standing");
+    return standing && standing->can_vote();
   }
   /// What the replica of that node thinks: how many voters there are.
   std::size_t voters_seen_by(const std::string& name) {

@@ -23,7 +23,7 @@ struct noted {
 }  // namespace
 
 cut_observer::content cut_observer::content_of(const log_entry& entry) {
-  opened_entry opened{entry};
+  entry_reader opened{entry};
   auto from = opened.get();
   content of;
   if (from.getOutcomes().size() == 0) return of;  // upkeep
@@ -31,16 +31,16 @@ cut_observer::content cut_observer::content_of(const log_entry& entry) {
     const auto key = change.getKey().asChars();
     of.keys.emplace(key.begin(), key.size());
   }
-  for (auto early : from.getEarly()) of.acknowledged.insert(early.getOutcome());
+  for (auto early : from.getAsyncRequests()) of.acknowledged.insert(early.getOutcomeIndex());
   return of;
 }
 
 /// The same last entry: the same entries before it (Raft's log matching).
 bool cut_observer::is_same(const replica& before, const replica_store& store) {
-  if (before.tail.empty() || store.waiting.empty())
-    return before.tail.empty() && store.waiting.empty();
-  const auto& last = store.waiting.back();
-  return before.opened == store.opened && before.tail.size() == store.waiting.size() &&
+  if (before.tail.empty() || store.unapplied.empty())
+    return before.tail.empty() && store.unapplied.empty();
+  const auto& last = store.unapplied.back();
+  return before.opened == store.opened_at && before.tail.size() == store.unapplied.size() &&
          before.tail.rbegin()->first == last.index &&
          before.tail.rbegin()->second.epoch == last.epoch;
 }
@@ -48,23 +48,23 @@ bool cut_observer::is_same(const replica& before, const replica_store& store) {
 void cut_observer::look(const std::string& name, const replica_store& store) {
   auto& seen = replicas_[name];
   if (is_same(seen, store)) {
-    seen.opened = store.opened;
+    seen.opened = store.opened_at;
     return;
   }
   std::map<log_index, log_entry> now;
-  for (const auto& entry : store.waiting) now.emplace(entry.index, entry);
+  for (const auto& entry : store.unapplied) now.emplace(entry.index, entry);
   for (const auto& [index, entry] : seen.tail) {
     const auto there = now.find(index);
     if (there != now.end() && there->second.epoch == entry.epoch) continue;
-    if (index <= store.applied && store.history.at(index) == entry.epoch) continue;
+    if (index <= store.applied && store.history.epoch_at(index) == entry.epoch) continue;
     const entry_id id{entry.epoch, index};
-    if (seen.opened != store.opened)
+    if (seen.opened != store.opened_at)
       seen.not_on_disk.insert(id);
     else
       seen.cut.emplace(id, content_of(entry));
   }
   seen.tail = std::move(now);
-  seen.opened = store.opened;
+  seen.opened = store.opened_at;
 }
 
 std::size_t cut_observer::cut() const {

@@ -1,6 +1,6 @@
 // Entries synced at intervals (durability = "interval"): who may forget what, and what becomes of
 // it.
-#include "actors/leader_follower/disk/standing.hpp"
+#include "actors/leader_follower/disk/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
@@ -31,15 +31,15 @@ class Durability : public testing::Test {
     return all;
   }
   std::uint64_t reached(rare what) { return sim().probes().of(what); }
-  standing standing_of(const std::string& name) {
+  recovery_state standing_of(const std::string& name) {
     auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim().node(name).disk()));
-    auto found = load_standing(*disk, "lists/standing");
+    auto found = load_recovery_state(*disk, "lists/standing");
     if (!found) throw std::runtime_error{found.error().text};
     return *found;
   }
   bool all_count() {
     for (const auto& name : sim().nodes())
-      if (!standing_of(name).counts()) return false;
+      if (!standing_of(name).counts_for_quorum()) return false;
     return true;
   }
   void expect_all_count() {
@@ -77,12 +77,12 @@ TEST_F(Durability, OneThatLosesPowerCountsOnceItHasCaughtUp) {
 TEST_F(Durability, OneThatWasStoppedInOrderIsTrustedAfterAnyPowerLoss) {
   const auto away = followers().front();
   ASSERT_TRUE(sim().node(away).stop());
-  EXPECT_EQ(standing_of(away).boot, 0u);
+  EXPECT_EQ(standing_of(away).boot_id, 0u);
   sim().node(away).disk().lose_unsynced();
   sim().node(away).start();
   sim().run_for(1s);
   EXPECT_EQ(reached(rare::power_lost), 0u);
-  EXPECT_TRUE(standing_of(away).counts());
+  EXPECT_TRUE(standing_of(away).counts_for_quorum());
   cluster_.start_clients();
   cluster_.finish();
 }

@@ -77,13 +77,13 @@ class Execution : public ::testing::Test {
   std::function<log_index()> end_entry() {
     return [this] {
       ++entries_ended;
-      store.append(encode_entry(next(), {1}, now->take()));
+      store.append(encode_entry(next(), {1}, now->seal()));
       return next();
     };
   }
 
   template <class Body, class Fill>
-  gated_reply submit(session_id session, std::uint64_t sequence, std::uint64_t first_open,
+  pending_reply submit(session_id session, std::uint64_t sequence, std::uint64_t first_open,
                      Fill fill, batch_limits limits = {}) {
     auto f = make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder b) {
       b.setSession(session.value);
@@ -100,7 +100,7 @@ class Execution : public ::testing::Test {
     return now->execute(opened.body<message::SubmitBatch>(), from, {1}, next(), limits,
                         end_entry());
   }
-  gated_reply write(session_id session, std::uint64_t sequence, std::uint64_t value,
+  pending_reply write(session_id session, std::uint64_t sequence, std::uint64_t value,
                     std::uint64_t first_open = 1, batch_limits limits = {}) {
     return submit<test::Write>(
         session, sequence, first_open,
@@ -110,7 +110,7 @@ class Execution : public ::testing::Test {
         },
         limits);
   }
-  gated_reply write_if_absent(session_id session, std::uint64_t sequence, std::uint64_t value,
+  pending_reply write_if_absent(session_id session, std::uint64_t sequence, std::uint64_t value,
                               batch_limits limits = {}) {
     return submit<test::AppendOnce>(
         session, sequence, 1,
@@ -120,15 +120,15 @@ class Execution : public ::testing::Test {
         },
         limits);
   }
-  gated_reply erase(session_id session, std::uint64_t sequence) {
+  pending_reply erase(session_id session, std::uint64_t sequence) {
     return submit<test::Erase>(session, sequence, 1, [](test::Erase::Builder e) { e.setKey("x"); });
   }
-  gated_reply read(session_id session, std::uint64_t sequence) {
+  pending_reply read(session_id session, std::uint64_t sequence) {
     return submit<test::Read>(session, sequence, 1, [](test::Read::Builder r) { r.setKey("x"); });
   }
 
   /// The only reply of an answer, as "done 5", "rejected <reason number>" or "nothing".
-  static std::string text(const gated_reply& gated) {
+  static std::string text(const pending_reply& gated) {
     opened_frame opened{gated.frames.at(0)};
     auto replies = opened.body<message::ReplyBatch>().getReplies();
     if (replies.size() == 0) return "nothing";
@@ -144,10 +144,10 @@ class Execution : public ::testing::Test {
 
   /// Ends the turn as the leader does, and commits it when `commit`.
   void end_turn(bool commit) {
-    store.append(encode_entry(next(), {1}, now->take()));
+    store.append(encode_entry(next(), {1}, now->seal()));
     if (commit)
       store.commit_up_to(store.log->last_index(),
-                         [&](const log_entry& e) { ahead->committed(e.index); });
+                         [&](const log_entry& e) { ahead->on_applied(e.index); });
     store.check_invariants();
   }
 
@@ -165,7 +165,7 @@ class Execution : public ::testing::Test {
            .monitor = {},
            .limits = {}};
   sender from{node_id_of("a"), {5}, {1}};
-  std::optional<speculation> ahead;
+  std::optional<uncommitted_state> ahead;
   std::optional<request_batch> now;
 };
 

@@ -16,7 +16,7 @@ TEST_F(Execution, SeesItsOwnUncommittedWrites) {
   EXPECT_EQ(text(read(session, 3)), "done 5");
   EXPECT_FALSE(store.state->get("x").has_value()) << "nothing is in the state before commit";
   store.commit_up_to(store.log->last_index(),
-                     [&](const log_entry& e) { ahead->committed(e.index); });
+                     [&](const log_entry& e) { ahead->on_applied(e.index); });
   EXPECT_TRUE(store.state->get("x").has_value());
   EXPECT_EQ(text(read(session, 4)), "done 5");
 }
@@ -30,7 +30,7 @@ TEST_F(Execution, AKeyWrittenInTwoEntriesOutlivesTheFirst) {
   end_turn(false);
   EXPECT_EQ(ahead->size(), 1u);
   EXPECT_FALSE(ahead->empty());
-  store.commit_up_to({1}, [&](const log_entry& e) { ahead->committed(e.index); });
+  store.commit_up_to({1}, [&](const log_entry& e) { ahead->on_applied(e.index); });
   EXPECT_EQ(text(read(session, 3)), "done 6");
   EXPECT_EQ(ahead->size(), 1u);
   erase(session, 4);
@@ -58,7 +58,7 @@ TEST_F(Execution, ARetryIsAnsweredAndNotExecuted) {
   EXPECT_EQ(text(write(session, 1, 5)), "done 5") << "before commit";
   EXPECT_TRUE(now->empty());
   store.commit_up_to(store.log->last_index(),
-                     [&](const log_entry& e) { ahead->committed(e.index); });
+                     [&](const log_entry& e) { ahead->on_applied(e.index); });
   EXPECT_EQ(text(write(session, 1, 5)), "done 5") << "after commit";
   EXPECT_TRUE(now->empty());
   EXPECT_EQ(text(read(session, 3)), "done 6") << "and did not undo what came after it";
@@ -68,10 +68,10 @@ TEST_F(Execution, ARetryIsKnownToTheNextLeaderBeforeItIsCommitted) {
   auto session = open();
   write(session, 1, 5);
   end_turn(false);
-  speculation next_leader{store};
+  uncommitted_state next_leader{store};
   request_batch next_turn{node, of, next_leader};
-  EXPECT_NE(next_leader.find(session, {1}), nullptr);
-  EXPECT_TRUE(next_leader.knows(session));
+  EXPECT_NE(next_leader.find_reply(session, {1}), nullptr);
+  EXPECT_TRUE(next_leader.has_session(session));
 }
 
 TEST_F(Execution, ForgetsRepliesThatTheClientHasAndIgnoresWhatComesLate) {
@@ -148,9 +148,9 @@ TEST_F(Execution, AFullDiskTakesWritesWithoutEffectWhileThereIsMuchReserve) {
   auto session = open();
   write(session, 1, 5);
   end_turn(true);
-  batch_limits full{.disk_full = true, .reserve_bytes = 64u << 10, .much_reserve = true};
+  batch_limits full{.disk_full = true, .reserve_bytes = 64u << 10, .has_spare_reserve = true};
   EXPECT_EQ(text(write_if_absent(session, 2, 6, full)), "done 5");
-  full.much_reserve = false;
+  full.has_spare_reserve = false;
   EXPECT_EQ(text(write_if_absent(session, 3, 6, full)),
             "rejected " + std::to_string(static_cast<int>(message::Reason::DISK_FULL)));
 }
@@ -167,18 +167,18 @@ TEST_F(Execution, HandingOverRedirectsWhatIsNewAndAnswersRetries) {
 // What a request asks for goes before what the service is configured for.
 TEST_F(Execution, AnswersAsTheRequestOrElseTheServiceSays) {
   const auto session = open();
-  of.acknowledge.when = acknowledgement::async;
-  EXPECT_EQ(write(session, 1, 5).when, acknowledgement::async);
-  EXPECT_EQ(read(session, 2).when, acknowledgement::async);
+  of.acknowledge.mode = acknowledgement::async;
+  EXPECT_EQ(write(session, 1, 5).mode, acknowledgement::async);
+  EXPECT_EQ(read(session, 2).mode, acknowledgement::async);
   when = message::Acknowledge::QUORUM;
-  EXPECT_EQ(write(session, 3, 6).when, acknowledgement::quorum);
+  EXPECT_EQ(write(session, 3, 6).mode, acknowledgement::quorum);
   when = message::Acknowledge::ALL;
-  EXPECT_EQ(write(session, 4, 7).when, acknowledgement::all);
-  EXPECT_EQ(write(session, 4, 7).when, acknowledgement::all) << "a retry is told of the same write";
-  EXPECT_EQ(read(session, 5).when, acknowledgement::quorum) << "a read writes nothing anywhere";
+  EXPECT_EQ(write(session, 4, 7).mode, acknowledgement::all);
+  EXPECT_EQ(write(session, 4, 7).mode, acknowledgement::all) << "a retry is told of the same write";
+  EXPECT_EQ(read(session, 5).mode, acknowledgement::quorum) << "a read writes nothing anywhere";
   const auto request = make_frame<message::OpenSession>({}, [](auto b) { b.setNonce(7); });
   opened_frame opened{request};
-  EXPECT_EQ(now->open_session(opened.body<message::OpenSession>(), from, {1}, next()).when,
+  EXPECT_EQ(now->open_session(opened.body<message::OpenSession>(), from, {1}, next()).mode,
             acknowledgement::quorum)
       << "a lost tail must not take sessions along";
 }
@@ -192,11 +192,11 @@ TEST_F(Execution, KeepsRequestsThatMayBeAnsweredEarlyInTheirEntry) {
   write(session, 2, 6);
   write_if_absent(session, 3, 7);  // it is there: nothing is changed, so nothing can be lost
   read(session, 4);
-  const auto content = now->take();
-  ASSERT_EQ(content.early.size(), 1u);
-  const auto& kept = content.early[0];
+  const auto content = now->seal();
+  ASSERT_EQ(content.async_requests.size(), 1u);
+  const auto& kept = content.async_requests[0];
   EXPECT_EQ(content.leader, node_id_of("a"));
-  EXPECT_EQ(content.outcomes.at(kept.outcome).sequence, request_sequence{2});
+  EXPECT_EQ(content.outcomes.at(kept.outcome_index).sequence, request_sequence{2});
   EXPECT_EQ(kept.changes_begin, 1u);
   EXPECT_EQ(kept.changes_end, 2u);
   EXPECT_EQ(kept.type, capnp::typeId<test::Write>());
@@ -253,26 +253,26 @@ TEST(BySequence, IsTheSameInWhateverOrderTheyCome) {
 }
 
 TEST(SessionTable, EvictsTheOneUsedLongestAgo) {
-  session_table table{2};
-  table.mark({1}, {1}, {1});
-  table.mark({2}, {1}, {2});
+  client_sessions table{2};
+  table.open_or_advance({1}, {1}, {1});
+  table.open_or_advance({2}, {1}, {2});
   table.record({1}, {1}, "r", {3});
-  table.mark({3}, {1}, {4});
-  EXPECT_TRUE(table.known({1}));
-  EXPECT_FALSE(table.known({2}));
-  EXPECT_TRUE(table.known({3}));
+  table.open_or_advance({3}, {1}, {4});
+  EXPECT_TRUE(table.contains({1}));
+  EXPECT_FALSE(table.contains({2}));
+  EXPECT_TRUE(table.contains({3}));
 }
 
 // An entry with a mark may have been made before the session's end was known.
 TEST(SessionTable, AnExpiredSessionIsNotRevivedByALaterMark) {
-  session_table table{1};
-  table.mark({1}, {1}, {1});
+  client_sessions table{1};
+  table.open_or_advance({1}, {1}, {1});
   table.record({1}, {1}, "r", {2});
   table.record({1}, {2}, "s", {2});
-  table.mark({2}, {1}, {3});
-  ASSERT_FALSE(table.known({1}));
-  table.mark({1}, {2}, {4});
-  EXPECT_FALSE(table.known({1})) << "it would not know that it has executed its request 2";
+  table.open_or_advance({2}, {1}, {3});
+  ASSERT_FALSE(table.contains({1}));
+  table.open_or_advance({1}, {2}, {4});
+  EXPECT_FALSE(table.contains({1})) << "it would not know that it has executed its request 2";
   EXPECT_EQ(table.size(), 1u);
 }
 
@@ -306,7 +306,7 @@ TEST_F(Execution, WalksInPiecesOverWhatIsCommittedAndWhatIsNot) {
     const auto kind = i % 2 == 0 ? change_kind::put : change_kind::erased;
     ahead->add({kind, name(i), "new"}, {1});
   }
-  transaction t{*ahead, 0};
+  request_view t{*ahead, 0};
   t.put("own", "new");
   t.erase("0");
   std::map<std::string, std::string> seen;
@@ -327,13 +327,13 @@ TEST_F(Execution, WalksInPiecesOverWhatIsCommittedAndWhatIsNot) {
 
 TEST_F(Execution, TransactionsSeeClearsCountsAndSlotsAsTheyWillBe) {
   {
-    transaction t{*ahead, 0};
+    request_view t{*ahead, 0};
     t.put("a", "1");
     t.put("b", "2");
-    for (auto& c : t.take()) ahead->add(c, {1});
+    for (auto& c : t.take_changes()) ahead->add(c, {1});
   }
   EXPECT_EQ(ahead->size(), 2u);
-  transaction t{*ahead, 0};
+  request_view t{*ahead, 0};
   t.erase("a");
   EXPECT_EQ(t.size(), 1u);
   t.clear();
@@ -345,7 +345,7 @@ TEST_F(Execution, TransactionsSeeClearsCountsAndSlotsAsTheyWillBe) {
   scan_budget budget;
   EXPECT_EQ(t.scan(0, budget, [&](auto key, auto) { seen.emplace_back(key); }), 0u);
   EXPECT_EQ(seen, std::vector<std::string>{"c"});
-  for (auto& c : t.take()) ahead->add(c, {2});
+  for (auto& c : t.take_changes()) ahead->add(c, {2});
   EXPECT_EQ(ahead->size(), 1u);
   EXPECT_FALSE(ahead->get("a").has_value());
 }

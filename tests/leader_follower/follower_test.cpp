@@ -39,15 +39,15 @@ class slow_log final : public fake_log {
 
 class Follower : public testing::Test {
  protected:
-  explicit Follower(const acknowledge_policy& acknowledge = {}, const standing& own = {}) {
+  explicit Follower(const acknowledge_policy& acknowledge = {}, const recovery_state& own = {}) {
     auto log = std::make_unique<slow_log>();
     log_ = log.get();
     auto store = store_with(std::move(log));
-    store->standing = own;
+    store->recovery = own;
     std::shared_ptr<disk> disk = sim::make_disk_port(access_);
     for (const auto* directory : {"lists", "lists/snapshots"})
       if (!disk->make_directory(directory)) throw std::runtime_error{"no directory"};
-    store->snapshots = std::make_unique<snapshots>(
+    store->snapshots = std::make_unique<snapshot_manager>(
         at_.node()->ports, own_directory(disk, "lists/snapshots"), std::vector<snapshot_info>{});
     role_ = at_.system().spawn<follower_actor>(start_alone(at_, std::move(store), {}, acknowledge),
                                                follower);
@@ -98,10 +98,10 @@ class Follower : public testing::Test {
               chunk.setIndex(id.index.value);
               chunk.setEntryEpoch(id.epoch.value);
               chunk.setSalt(id.salt);
-              chunk.setTotal(whole.size());
+              chunk.setTotalBytes(whole.size());
               chunk.setOffset(offset);
               chunk.setBytes({reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()});
-              chunk.setCheck(chunk_check(id, offset, bytes));
+              chunk.setChecksum(chunk_check(id, offset, bytes));
             }));
     at_.run();
   }
@@ -223,7 +223,7 @@ TEST_F(Follower, LeavesToItsSeatWhatIsTheSeatsOwnOnceItEnds) {
   append("b", {1}, 1, false);
   log_->hangs = true;
   const address from{node_id_of("b"), replica_key_};
-  caf::anon_send(role_, make_frame<message::LeadNow>({0, from, replica_key_, {1}}, [](auto) {}));
+  caf::anon_send(role_, make_frame<message::TimeoutNow>({0, from, replica_key_, {1}}, [](auto) {}));
   at_.run();
   EXPECT_TRUE(directory.deliver(
       make_frame<message::WatchLeader>({0, {at_.node()->id, {}}, replica_key_, {}}, [](auto) {})));
@@ -237,7 +237,7 @@ class OlderFollower : public Follower {
  protected:
   OlderFollower()
       : Follower(
-            {}, {.kind = standing_kind::recovering, .disk = 7, .initial_members = {}, .went_back = true}) {
+            {}, {.kind = recovery_kind::recovering, .disk_id = 7, .initial_members = {}, .rolled_back = true}) {
   }
 };
 
@@ -248,7 +248,7 @@ TEST_F(OlderFollower, IsAdmittedWithTheVoteThatAnotherHas) {
   const address from{node_id_of("b"), replica_key_};
   caf::anon_send(role_, make_frame<message::Admitted>(
                             {0, from, replica_key_, {3}},
-                            [](message::Admitted::Builder admitted) { admitted.setDisk(7); }));
+                            [](message::Admitted::Builder admitted) { admitted.setDiskId(7); }));
   at_.run();
   EXPECT_EQ(log_->vote().candidate, node_id_of("c"));
 }
@@ -273,7 +273,7 @@ TEST_F(PromisingFollower, VotesForNobodyUntilItsPromiseIsOver) {
 // that voters break for an election in their leader's name.
 TEST_F(PromisingFollower, StandsInNobodysNameButItsPresentLeaders) {
   const auto asks_it_to_lead = [this](const std::string& leader, epoch when) {
-    caf::anon_send(role_, make_frame<message::LeadNow>(
+    caf::anon_send(role_, make_frame<message::TimeoutNow>(
                               {0, {node_id_of(leader), replica_key_}, replica_key_, when}, [](auto) {}));
     at_.run();
   };

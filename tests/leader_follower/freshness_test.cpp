@@ -1,4 +1,4 @@
-#include "actors/leader_follower/requests/freshness.hpp"
+#include "actors/leader_follower/requests/staleness_bound.hpp"
 
 #include <gtest/gtest.h>
 
@@ -16,31 +16,31 @@ constexpr read_policy within(duration staleness) {
 }
 
 TEST(Freshness, CountsAPointOnceItsIndexIsApplied) {
-  freshness fresh;
+  staleness_bound fresh;
   EXPECT_FALSE(fresh.as_of());
-  fresh.learn({at(1s), {10}}, {9});
+  fresh.add({at(1s), {10}}, {9});
   EXPECT_FALSE(fresh.as_of());
-  EXPECT_EQ(fresh.newest(), at(1s));
-  fresh.reach({10});
+  EXPECT_EQ(fresh.latest_sample_time(), at(1s));
+  fresh.on_applied({10});
   EXPECT_EQ(fresh.as_of(), at(1s));
-  fresh.learn({at(2s), {10}}, {10});
+  fresh.add({at(2s), {10}}, {10});
   EXPECT_EQ(fresh.as_of(), at(2s));
 }
 
 TEST(Freshness, IgnoresWhatIsOlderThanItKnows) {
-  freshness fresh;
-  fresh.learn({at(2s), {5}}, {5});
-  fresh.learn({at(1s), {9}}, {5});
-  EXPECT_EQ(fresh.newest(), at(2s));
-  fresh.reach({9});
+  staleness_bound fresh;
+  fresh.add({at(2s), {5}}, {5});
+  fresh.add({at(1s), {9}}, {5});
+  EXPECT_EQ(fresh.latest_sample_time(), at(2s));
+  fresh.on_applied({9});
   EXPECT_EQ(fresh.as_of(), at(2s));
 }
 
 // Entries come steadily, and each question names more than there is: it still gets newer.
 TEST(Freshness, ComesForwardWhileItLagsBehind) {
-  freshness fresh;
+  staleness_bound fresh;
   for (std::uint64_t i = 1; i <= 1000; ++i) {
-    fresh.learn({at(i * 1ms), {i * 10}}, {i * 10 - 100});
+    fresh.add({at(i * 1ms), {i * 10}}, {i * 10 - 100});
     if (i > 80) {
       EXPECT_TRUE(fresh.as_of() && *fresh.as_of() >= at((i - 80) * 1ms)) << i;
     }

@@ -1,6 +1,6 @@
 // Opens the golden data directory (tests/data/formats/README.md) as a starting node does. These
 // tests fail when a file format changes.
-#include "actors/leader_follower/disk/losing.hpp"
+#include "actors/leader_follower/disk/truncation_journal.hpp"
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "runtime/live/live_disk.hpp"
@@ -105,10 +105,10 @@ TEST_F(GoldenFiles, HoldTheRecordsAndSessions) {
 // The loss journal needs the original request of an uncommitted entry.
 TEST_F(GoldenFiles, KeepTheRequestsOfTheTail) {
   open();
-  ASSERT_EQ(store_->waiting.size(), 1u);
+  ASSERT_EQ(store_->unapplied.size(), 1u);
   node_context node;
   node.ports = ports_;
-  const auto losses = losses_of(store_->waiting.front(), "kv", {}, node, "");
+  const auto losses = losses_of(store_->unapplied.front(), "kv", {}, node, "");
   ASSERT_EQ(losses.size(), 1u);
   EXPECT_EQ(losses.front().keys, std::vector<std::string>{"w"});
   EXPECT_EQ(losses.front().type, 0xfeedu);
@@ -126,12 +126,12 @@ TEST_F(GoldenFiles, AcceptNewEntries) {
 }
 
 TEST_F(GoldenFiles, HoldTheStanding) {
-  auto own = load_standing(*disk_, "kv/standing");
+  auto own = load_recovery_state(*disk_, "kv/standing");
   ASSERT_TRUE(own) << own.error().text;
-  EXPECT_EQ(own->disk, 0xd15cu);
+  EXPECT_EQ(own->disk_id, 0xd15cu);
   EXPECT_EQ(own->initial_members, (std::vector<initial_member>{{{1}, 0xd15c}, {{2}, 0xd25c}}));
-  EXPECT_EQ(own->kind, standing_kind::recovering);
-  EXPECT_TRUE(own->keeps_votes);
+  EXPECT_EQ(own->kind, recovery_kind::recovering);
+  EXPECT_TRUE(own->votes_intact);
   EXPECT_FALSE(own->witness);
 }
 
@@ -139,8 +139,8 @@ TEST_F(GoldenFiles, HoldTheIdentityMembersAndLosses) {
   EXPECT_TRUE(claim_directory(*disk_, "demo", "a"));
   EXPECT_EQ(claim_directory(*disk_, "demo", "b").error().code, errc::wrong_owner);
   open();
-  EXPECT_EQ(to_string(store_->configurations.now()), "a, b; learner c");
-  EXPECT_EQ(store_->configurations.now().index(), log_index{1});
+  EXPECT_EQ(to_string(store_->configurations.latest()), "a, b; learner c");
+  EXPECT_EQ(store_->configurations.latest().index(), log_index{1});
   std::vector<loss> losses;
   auto read =
       read_loss_files(*disk_, "kv/losses",
@@ -159,17 +159,17 @@ TEST_F(GoldenFiles, HoldTheIdentityMembersAndLosses) {
 std::string sample_entry(std::uint64_t index, std::uint64_t term, const std::string& key,
                          const std::string& value) {
   entry_content content;
-  content.made_ms = 1'700'000'000'000 + static_cast<std::int64_t>(index);
+  content.created_ms = 1'700'000'000'000 + static_cast<std::int64_t>(index);
   content.leader = {2};
   content.changes.push_back({change_kind::put, key, value});
   content.sessions.push_back({{7}, {1}});
   content.outcomes.push_back({{7}, {index}, "reply " + std::to_string(index)});
-  auto& request = content.early.emplace_back();
+  auto& request = content.async_requests.emplace_back();
   request.changes_end = 1;
   request.type = 0xfeed;
-  content.bodies = "put " + key + " " + value;
-  content.bodies.resize(16);
-  request.body_end = content.bodies.size();
+  content.async_bodies = "put " + key + " " + value;
+  content.async_bodies.resize(16);
+  request.body_end = content.async_bodies.size();
   return std::string{*encode_entry({index}, {term}, content).bytes};
 }
 
@@ -197,18 +197,18 @@ std::string sample_segment(const segment_name& name) {
 
 std::string sample_snapshot() {
   const snapshot_info info{.id = {{2}, {1}, 0x5a17}, .complete = {2}, .records = 2};
-  session_table sessions;
-  sessions.mark({7}, {1}, {1});
+  client_sessions sessions;
+  sessions.open_or_advance({7}, {1}, {1});
   epoch_history epochs;
   for (std::uint64_t i = 1; i <= 2; ++i) {
     sessions.record({7}, {i}, "reply " + std::to_string(i), {i});
-    epochs.note({1}, {i});
+    epochs.record({1}, {i});
   }
-  const configuration members{{1},
+  const group_configuration members{{1},
                               {{{1}, "a", {}, member_kind::voter},
                                {{2}, "b", "127.0.0.1:7102", member_kind::voter},
                                {{3}, "c", {}, member_kind::learner}}};
-  auto bytes = encode_snapshot_begin(info, sessions, epochs, members);
+  auto bytes = encode_snapshot_prefix(info, sessions, epochs, members);
   const auto at = begin_block(bytes);
   encode_record("x", "1", bytes);
   encode_record("y", "2", bytes);
@@ -247,11 +247,11 @@ TEST(GoldenFilesGenerator, DISABLED_Regenerate) {
   const segment_name segment{1, 0x5eed};
   write(path_in("kv/log", segment), sample_segment(segment));
   write("kv/snapshots/0000000000000002-0000000000005a17.installed", sample_snapshot());
-  ASSERT_TRUE(store_standing(**disk, "kv/standing",
-                             {.kind = standing_kind::recovering,
-                              .disk = 0xd15c,
+  ASSERT_TRUE(store_recovery_state(**disk, "kv/standing",
+                             {.kind = recovery_kind::recovering,
+                              .disk_id = 0xd15c,
                               .initial_members = {{{1}, 0xd15c}, {{2}, 0xd25c}},
-                              .keeps_votes = true}));
+                              .votes_intact = true}));
   loss_writer journal{*disk, "kv/losses", loss_file_kind::losses, 1 << 20};
   const std::vector<std::string> entries{encode(sample_loss())};
   ASSERT_TRUE(journal.append(entries));

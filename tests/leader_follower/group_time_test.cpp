@@ -1,5 +1,5 @@
 // The time of a group, whatever wall clocks show.
-#include "actors/leader_follower/requests/group_time.hpp"
+#include "actors/leader_follower/requests/group_clock.hpp"
 #include "tests/support/hand_set_clock.hpp"
 
 #include <gtest/gtest.h>
@@ -33,48 +33,48 @@ class GroupTime : public ::testing::Test {
   std::int64_t b_ahead_ms = 0;
   std::int64_t c_ahead_ms = 0;
   std::int64_t last = 0;
-  group_time time;
+  group_clock time;
 };
 
 TEST_F(GroupTime, BeginsWithTheMiddleClockAndNotWithTheLeaders) {
   own.ahead_ms = 3'600'000;
   hear_clocks();
-  time.lead(0, own, all);
+  time.become_leader(0, own, all);
   EXPECT_EQ(ahead(), 0);
 }
 
 TEST_F(GroupTime, GoesOnFromWhatTheFormerLeaderTold) {
   own.ahead_ms = 60'000;
-  time.told(own.right_ms() - 5, own.now());
+  time.sync_to_leader(own.right_ms() - 5, own.now());
   pass(10s);
-  time.lead(0, own, all);
+  time.become_leader(0, own, all);
   EXPECT_EQ(ahead(), -5);
 }
 
 TEST_F(GroupTime, GoesOnFromTheLatestThatAVoterKnows) {
-  time.told(own.right_ms() - 20, own.now());
-  time.reach(own.right_ms() - 3, own.now());
-  time.reach(own.right_ms() - 8, own.now());
-  time.reach(0, own.now());  // it does not know
-  time.lead(0, own, all);
+  time.sync_to_leader(own.right_ms() - 20, own.now());
+  time.advance_to(own.right_ms() - 3, own.now());
+  time.advance_to(own.right_ms() - 8, own.now());
+  time.advance_to(0, own.now());  // it does not know
+  time.become_leader(0, own, all);
   EXPECT_EQ(ahead(), -3);
 }
 
 TEST_F(GroupTime, IsThatOfTheClocksWhereNoLeaderTellsIt) {
-  time.found(own.right_ms() - 15'000);
+  time.observe_entry(own.right_ms() - 15'000);
   pass(2s);
   EXPECT_EQ(ahead(), 0);
 }
 
 TEST_F(GroupTime, IsNeverBeforeTheNewestEntry) {
   hear_clocks();
-  time.lead(own.right_ms() + 700, own, all);
+  time.become_leader(own.right_ms() + 700, own, all);
   EXPECT_EQ(ahead(), 700);
 }
 
 TEST_F(GroupTime, StaysInItsPaceWhenTheLeadersClockIsSet) {
   hear_clocks();
-  time.lead(0, own, all);
+  time.become_leader(0, own, all);
   for (const auto ahead_ms : {60'000, -60'000, 7'200'000, -7'200'000}) {
     own.ahead_ms = ahead_ms;
     pass(60s);
@@ -84,7 +84,7 @@ TEST_F(GroupTime, StaysInItsPaceWhenTheLeadersClockIsSet) {
 
 TEST_F(GroupTime, FollowsMostClocksByLessThanOnePartInAHundred) {
   hear_clocks();
-  time.lead(0, own, all);
+  time.become_leader(0, own, all);
   own.ahead_ms = b_ahead_ms = 60'000;
   pass(100s);
   EXPECT_GT(ahead(), 700);
@@ -104,10 +104,10 @@ TEST_F(GroupTime, FollowsMostClocksByLessThanOnePartInAHundred) {
 
 // Two nodes of three are up. One of them is wrong, and nobody can say which.
 TEST_F(GroupTime, IsNotCorrectedWhereNoMostClocksAgree) {
-  time.told(own.right_ms(), own.now());
+  time.sync_to_leader(own.right_ms(), own.now());
   own.ahead_ms = -60'000;
   all.heard(b, own.right_ms(), own.now());
-  time.lead(0, own, all);
+  time.become_leader(0, own, all);
   own.passed += 1h;
   EXPECT_EQ(ahead(), 0);
 }
@@ -115,30 +115,30 @@ TEST_F(GroupTime, IsNotCorrectedWhereNoMostClocksAgree) {
 // All were down for a day, and the first that leads has a wrong clock.
 TEST_F(GroupTime, AfterAllWereDownTheClocksTell) {
   for (const auto ahead_ms : {3'600'000, -3'600'000, 100'000'000, -100'000'000}) {
-    group_time opened;
+    group_clock opened;
     own.ahead_ms = ahead_ms;
-    opened.found(own.right_ms() - 86'400'000);
+    opened.observe_entry(own.right_ms() - 86'400'000);
     hear_clocks();
-    opened.lead(0, own, all);
+    opened.become_leader(0, own, all);
     EXPECT_EQ(opened.now_ms(own, all), own.right_ms()) << "own clock ahead by " << ahead_ms;
   }
 }
 
 // Two of three start again. One has a clock that shows less than the log does.
 TEST_F(GroupTime, AClockThatIsBehindTheLogIsNotAsked) {
-  group_time opened;
+  group_clock opened;
   own.ahead_ms = -7'200'000;
   all.heard(b, own.right_ms(), own.now());
-  opened.found(own.right_ms() - 60'000);
-  opened.lead(0, own, all);
+  opened.observe_entry(own.right_ms() - 60'000);
+  opened.become_leader(0, own, all);
   EXPECT_EQ(opened.now_ms(own, all), own.right_ms());
 }
 
 TEST_F(GroupTime, AMessageThatWasLongOnItsWayDoesNotSetItBack) {
   const auto sent = own.right_ms();
-  time.told(sent, own.now());
+  time.sync_to_leader(sent, own.now());
   own.passed += 10s;
-  time.told(sent + 100, own.now());
+  time.sync_to_leader(sent + 100, own.now());
   EXPECT_GT(ahead(), -100);
 }
 
@@ -146,7 +146,7 @@ TEST_F(GroupTime, AMessageThatWasLongOnItsWayDoesNotSetItBack) {
 TEST_F(GroupTime, CatchesUpAtOnceWhenItIsDaysBehind) {
   own.ahead_ms = b_ahead_ms = c_ahead_ms = -1'600'000'000'000;
   hear_clocks();
-  time.lead(0, own, all);
+  time.become_leader(0, own, all);
   own.ahead_ms = b_ahead_ms = c_ahead_ms = 0;
   pass(20s);
   EXPECT_EQ(ahead(), 0);

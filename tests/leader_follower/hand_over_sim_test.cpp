@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 // who takes over in order has everything that was answered all the same.
 TEST(HandOver, LosesNothingThatWasAnsweredEarly) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
-    sim_cluster run{{.seed = seed}, small_segments(), {.when = acknowledgement::async}};
+    sim_cluster run{{.seed = seed}, small_segments(), {.mode = acknowledgement::async}};
     run.watch_cuts();
     ASSERT_TRUE(run.wait_for_leader(2s));
     run.work().interval = 5ms;

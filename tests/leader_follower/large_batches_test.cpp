@@ -11,7 +11,7 @@ namespace {
 class LargeBatches : public Execution {
  protected:
   /// One batch of writes to x, of requests 1 to `count`.
-  gated_reply writes(session_id session, unsigned count, const batch_limits& limits) {
+  pending_reply writes(session_id session, unsigned count, const batch_limits& limits) {
     const auto f = make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder b) {
       b.setSession(session.value);
       b.setFirstOpen(1);
@@ -29,7 +29,7 @@ class LargeBatches : public Execution {
     return now->execute(opened.body<message::SubmitBatch>(), from, {1}, next(), limits,
                         end_entry());
   }
-  static std::vector<message::Outcome> outcomes(const gated_reply& gated) {
+  static std::vector<message::Outcome> outcomes(const pending_reply& gated) {
     std::vector<message::Outcome> all;
     for (const auto& part : gated.frames) {
       opened_frame opened{part};
@@ -50,7 +50,7 @@ TEST_F(LargeBatches, AreSpreadOverEntries) {
   EXPECT_EQ(gated.index, store.log->last_index()) << "the answers wait for the last of them";
   EXPECT_EQ(outcomes(gated), std::vector(5, message::Outcome::DONE));
   store.commit_up_to(store.log->last_index(),
-                     [&](const log_entry& e) { ahead->committed(e.index); });
+                     [&](const log_entry& e) { ahead->on_applied(e.index); });
   EXPECT_EQ(text(read(session, 6)), "done 5");
   EXPECT_EQ(text(write(session, 2, 2)), "done 2") << "a retry";
   EXPECT_TRUE(now->empty());
@@ -59,7 +59,7 @@ TEST_F(LargeBatches, AreSpreadOverEntries) {
 TEST_F(LargeBatches, AreRefusedWhatGoesBeyondTheRoom) {
   const auto session = open();
   end_turn(true);
-  const auto told = outcomes(writes(session, 10, {.room = 150}));
+  const auto told = outcomes(writes(session, 10, {.available_bytes = 150}));
   const auto done = std::ranges::count(told, message::Outcome::DONE);
   EXPECT_GE(done, 1);
   EXPECT_LT(done, 5);

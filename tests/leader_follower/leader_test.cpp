@@ -65,9 +65,9 @@ class Leader : public testing::Test {
                               [&](message::AppendReply::Builder reply) {
                                 reply.setMatch(told.match);
                                 reply.setRound(told.round);
-                                reply.setDisk(told.disk);
+                                reply.setDiskId(told.disk);
                                 reply.setRecovering(told.recovering);
-                                reply.setAsks(told.recovering);
+                                reply.setRequestsAdmission(told.recovering);
                               }));
     at_.run();
   }
@@ -275,7 +275,7 @@ class LeaderOfAWitness : public Leader {
   LeaderOfAWitness()
       : Leader(append_service(), [](us::group& of) {
           of.witnesses = {node_id_of("b")};
-          of.limits.request_bytes = 1;
+          of.limits.append_bytes = 1;
         }) {}
 };
 
@@ -299,8 +299,8 @@ TEST_F(LeaderOfAWitness, TellsEachWhatItIsPastALargeEntry) {
 
 // It was restored from a snapshot that may have seen a part of entries that are not applied yet.
 TEST_F(Leader, AnswersALocalReadOnceItsStateIsExact) {
-  store_->complete = store_->log->last_index();
-  ASSERT_LT(store_->applied, store_->complete);
+  store_->consistent_index = store_->log->last_index();
+  ASSERT_LT(store_->applied, store_->consistent_index);
   at_.network().sent.clear();
   caf::anon_send(role_, make_frame<message::SubmitBatch>({0, client_, replica_key_, {}},
                                                          [](message::SubmitBatch::Builder b) {
@@ -320,7 +320,7 @@ TEST_F(Leader, AnswersALocalReadOnceItsStateIsExact) {
     opened_frame opened{f};
     round = std::max(round, opened.body<message::AppendRequest>().getRound());
   }
-  hears("b", {.disk = 1, .match = store_->complete.value, .round = round});
+  hears("b", {.disk = 1, .match = store_->consistent_index.value, .round = round});
   EXPECT_TRUE(answered());
 }
 

@@ -16,8 +16,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr acknowledge_policy async{.when = acknowledgement::async};
-constexpr acknowledge_policy all{.when = acknowledgement::all, .in_sync_lag = 600ms};
+constexpr acknowledge_policy async{.mode = acknowledgement::async};
+constexpr acknowledge_policy all{.mode = acknowledgement::all, .in_sync_lag = 600ms};
 
 class Modes : public testing::Test {
  protected:

@@ -53,27 +53,27 @@ TEST_F(Execution, ANameIsTakenOnlyByWhatWasExecutedAndMayChangeSomething) {
 }
 
 TEST(SessionTable, NamesLeaveTheSessionsOfClientsAlone) {
-  session_table table{1};
+  client_sessions table{1};
   const session_id client{5};
-  table.mark(client, {1}, {1});
-  const auto name = [](std::uint64_t i) { return session_of_name(i); };
-  for (std::uint64_t i = 1; i <= session_table::names_max + 1; ++i) {
-    table.mark(name(i), {1}, {i + 1});
+  table.open_or_advance(client, {1}, {1});
+  const auto name = [](std::uint64_t i) { return idempotency_session(i); };
+  for (std::uint64_t i = 1; i <= client_sessions::idempotency_keys_max + 1; ++i) {
+    table.open_or_advance(name(i), {1}, {i + 1});
     table.record(name(i), {1}, "reply", {i + 1});
   }
-  EXPECT_TRUE(table.known(client));
-  EXPECT_FALSE(table.known(name(1))) << "the oldest goes";
-  EXPECT_TRUE(table.known(name(2)));
-  const std::string large(session_table::names_bytes_max, 'x');
-  table.mark(name(1), {1}, {100'000});
+  EXPECT_TRUE(table.contains(client));
+  EXPECT_FALSE(table.contains(name(1))) << "the oldest goes";
+  EXPECT_TRUE(table.contains(name(2)));
+  const std::string large(client_sessions::idempotency_bytes_max, 'x');
+  table.open_or_advance(name(1), {1}, {100'000});
   table.record(name(1), {1}, large, {100'000});
   EXPECT_NE(table.find(name(1), {1}), nullptr) << "the newest is kept, however large";
   EXPECT_EQ(table.size(), 2u);
   std::string saved;
   table.save(saved);
-  session_table loaded{1};
+  client_sessions loaded{1};
   ASSERT_TRUE(loaded.load(saved));
-  loaded.mark(name(2), {1}, {100'001});
+  loaded.open_or_advance(name(2), {1}, {100'001});
   EXPECT_EQ(loaded.size(), 3u) << "its reply has no bytes yet";
   loaded.record(name(2), {1}, "reply", {100'001});
   EXPECT_EQ(loaded.size(), 2u);
@@ -81,7 +81,7 @@ TEST(SessionTable, NamesLeaveTheSessionsOfClientsAlone) {
 }
 
 TEST_F(Execution, AMarkHoldsUntilItsRecordIsChanged) {
-  const auto mark = [this] { return transaction{*ahead, 0}.mark("x"); };
+  const auto mark = [this] { return request_view{*ahead, 0}.mark("x"); };
   auto session = open();
   const auto absent = mark();
   EXPECT_NE(absent, 0u);
@@ -100,38 +100,38 @@ TEST_F(Execution, AMarkHoldsUntilItsRecordIsChanged) {
 }
 
 TEST_F(Execution, ClearingChangesTheRecordsThatThereAre) {
-  const auto mark = [this](const char* key) { return transaction{*ahead, 0}.mark(key); };
+  const auto mark = [this](const char* key) { return request_view{*ahead, 0}.mark(key); };
   write(open(), 1, 5);
   const auto there = mark("x");
   const auto absent = mark("y");
-  transaction clears{*ahead, 0};
+  request_view clears{*ahead, 0};
   clears.clear();
-  for (auto& c : clears.take()) ahead->add(c, {2});
+  for (auto& c : clears.take_changes()) ahead->add(c, {2});
   EXPECT_NE(mark("x"), there);
   EXPECT_EQ(mark("y"), absent);
 }
 
 TEST_F(Execution, AMarkOfAnotherLeaderDoesNotHold) {
-  const auto before = transaction{*ahead, 0}.mark("x");
+  const auto before = request_view{*ahead, 0}.mark("x");
   store.log->store_vote({store.epoch().next(), {}}, [] {});
-  speculation next_leader{store};
-  EXPECT_NE(transaction(next_leader, 0).mark("x"), before);
+  uncommitted_state next_leader{store};
+  EXPECT_NE(request_view(next_leader, 0).mark("x"), before);
 }
 
 TEST_F(Execution, ARequestSeesNoMarkOfWhatItChangedItself) {
-  transaction t{*ahead, 0};
+  request_view t{*ahead, 0};
   t.put("x", "1");
   EXPECT_EQ(t.mark("x"), 0u);
 }
 
 TEST(RecordMarks, AreBoundedAndLiveForAtLeastSoManyOthers) {
   constexpr std::size_t kept = 100;
-  record_marks marks{{1}, kept};
-  const auto first = marks.of("x", true);
-  for (std::size_t i = 1; i < kept; ++i) marks.of(std::to_string(i), true);
-  EXPECT_EQ(marks.of("x", true), first);
-  for (std::size_t i = 0; i < 10 * kept; ++i) marks.of("other " + std::to_string(i), true);
-  EXPECT_NE(marks.of("x", true), first);
+  record_revisions marks{{1}, kept};
+  const auto first = marks.revision("x", true);
+  for (std::size_t i = 1; i < kept; ++i) marks.revision(std::to_string(i), true);
+  EXPECT_EQ(marks.revision("x", true), first);
+  for (std::size_t i = 0; i < 10 * kept; ++i) marks.revision("other " + std::to_string(i), true);
+  EXPECT_NE(marks.revision("x", true), first);
 }
 
 }  // namespace

@@ -1,6 +1,6 @@
 // A disk that goes back in time: a backup is put back, as files or as the whole disk, or another
 // replica's files are copied there. What a majority had acknowledged stays.
-#include "actors/leader_follower/disk/standing.hpp"
+#include "actors/leader_follower/disk/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
@@ -38,8 +38,8 @@ class OlderDisk : public testing::TestWithParam<bool> {
     return then;
   }
   bool counts(const std::string& name) {
-    auto found = load_standing(*cluster_.disk_of(name), "lists/standing");
-    return found && found->counts();
+    auto found = load_recovery_state(*cluster_.disk_of(name), "lists/standing");
+    return found && found->counts_for_quorum();
   }
   void expect_counts(const std::string& name) {
     EXPECT_TRUE(sim().run_until([&] { return counts(name); }, 5s)) << name;

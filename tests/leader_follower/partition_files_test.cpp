@@ -92,12 +92,12 @@ TEST_F(PartitionFiles, OfANewerFormatAreRefused) {
 
 TEST_F(PartitionFiles, ShareTheLimitsOfTheService) {
   group_limits all;
-  EXPECT_EQ(share_of(all, 1).log.segment_bytes, all.log.segment_bytes);
-  EXPECT_EQ(share_of(all, 4).log.segment_bytes, all.log.segment_bytes / 4);
-  EXPECT_EQ(share_of(all, 4).retain.bytes, all.retain.bytes / 4);
-  EXPECT_EQ(share_of(all, 4096).log.segment_bytes, 64u << 10) << "small, but not too small";
+  EXPECT_EQ(partition_limits(all, 1).log.segment_bytes, all.log.segment_bytes);
+  EXPECT_EQ(partition_limits(all, 4).log.segment_bytes, all.log.segment_bytes / 4);
+  EXPECT_EQ(partition_limits(all, 4).retention.bytes, all.retention.bytes / 4);
+  EXPECT_EQ(partition_limits(all, 4096).log.segment_bytes, 64u << 10) << "small, but not too small";
   all.snapshot_bytes = 1;
-  EXPECT_EQ(share_of(all, 8).snapshot_bytes, 1u) << "never more than is configured";
+  EXPECT_EQ(partition_limits(all, 8).snapshot_bytes, 1u) << "never more than is configured";
 }
 
 }  // namespace

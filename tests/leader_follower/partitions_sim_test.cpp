@@ -28,7 +28,7 @@ std::string key_of_chosen() {
 TEST(PartitionedLosses, AreNotedByEachGroupForItself) {
   sim_cluster run{{.seed = test_seed(), .partitions = partitions},
                   small_segments(),
-                  {.when = acknowledgement::async}};
+                  {.mode = acknowledgement::async}};
   run.watch_cuts();
   ASSERT_TRUE(run.cluster().elects_leader());
   run.work().interval = 5ms;

@@ -64,7 +64,7 @@ class bench {
     ports_.random = std::make_shared<counted>();
     ports_.log = std::make_shared<no_log>();
     limits_.snapshot_bytes = UINT64_MAX / 2;
-    limits_.retain.bytes = 0;
+    limits_.retention.bytes = 0;
   }
 
   void run() {
@@ -105,7 +105,7 @@ class bench {
     store->snapshots->attach(test::new_owner(), *store, limits);
     const auto began = std::chrono::steady_clock::now();
     store->snapshots->advance();
-    while (store->snapshots->taking()) {
+    while (store->snapshots->is_in_progress()) {
       jobs_->run_all();
       time_->advance(std::chrono::seconds{1});
       store->snapshots->advance();

@@ -12,7 +12,7 @@ using namespace std::chrono_literals;
 
 group_limits kept_for(duration age) {
   auto limits = tiny_snapshots();
-  limits.retain = {.bytes = 1u << 30, .age = age};
+  limits.retention = {.bytes = 1u << 30, .age = age};
   return limits;
 }
 

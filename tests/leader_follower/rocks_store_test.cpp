@@ -50,16 +50,16 @@ class RocksStore : public testing::Test {
     ports_.log = said_;
     limits_.snapshot_bytes = UINT64_MAX / 2;
     limits_.log.segment_bytes = 1u << 16;
-    limits_.retain.bytes = 0;
+    limits_.retention.bytes = 0;
   }
 
   void open(const engine_ptr& engine) {
     auto opened = open_store(ports_, "lists/log", limits_, engine);
     if (!opened) throw std::runtime_error{opened.error().text};
     store_ = std::move(*opened);
-    if (store_->standing.kind == standing_kind::fresh) {  // it takes entries: it belongs to a group
-      store_->standing.admit();
-      ASSERT_TRUE(store_standing(*ports_.disk, standing_file("lists/log"), store_->standing));
+    if (store_->recovery.kind == recovery_kind::fresh) {  // it takes entries: it belongs to a group
+      store_->recovery.admit();
+      ASSERT_TRUE(store_recovery_state(*ports_.disk, recovery_state_file("lists/log"), store_->recovery));
     }
     store_->log->attach(new_owner(), {});
     store_->snapshots->attach(new_owner(), *store_, limits_);
@@ -101,27 +101,27 @@ class RocksStore : public testing::Test {
   void run_snapshots() {
     // RocksDB's threads take their time, which is real.
     const auto limit = std::chrono::steady_clock::now() + 1min;
-    while (store_->snapshots->taking() && std::chrono::steady_clock::now() < limit) {
+    while (store_->snapshots->is_in_progress() && std::chrono::steady_clock::now() < limit) {
       jobs_->run_all();
       time_->advance(20ms);
       store_->snapshots->advance();
       std::this_thread::yield();
     }
-    ASSERT_FALSE(store_->snapshots->taking());
+    ASSERT_FALSE(store_->snapshots->is_in_progress());
     jobs_->run_all();
   }
   /// Everything that was filled in.
   void expect_everything() {
     EXPECT_GE(store_->applied.value, last_session_.value);
-    EXPECT_GE(store_->applied, store_->complete);
+    EXPECT_GE(store_->applied, store_->consistent_index);
     EXPECT_EQ(store_->state->size(), records_.size());
     for (const auto& [key, value] : records_) {
       const auto got = store_->state->get(key);
       ASSERT_TRUE(got) << key;
       EXPECT_EQ(*got, value);
     }
-    EXPECT_TRUE(store_->sessions.known(last_session_));
-    EXPECT_TRUE(store_->standing.counts() || store_->standing.kind == standing_kind::fresh);
+    EXPECT_TRUE(store_->sessions.contains(last_session_));
+    EXPECT_TRUE(store_->recovery.counts_for_quorum() || store_->recovery.kind == recovery_kind::fresh);
     store_->check_invariants();
   }
   std::vector<std::string> databases() const { return *ports_.disk->list("lists/records"); }
@@ -186,7 +186,7 @@ TEST_F(RocksStore, DoesNotRelyOnASnapshotThatHasNoNameYet) {
   limits.snapshot_bytes = 0;
   store_->snapshots->attach(new_owner(), *store_, limits);
   store_->snapshots->advance();
-  ASSERT_TRUE(store_->snapshots->taking());
+  ASSERT_TRUE(store_->snapshots->is_in_progress());
   ASSERT_TRUE(store_->state->stored()->settle());
   crash();
   open(rocks_);
@@ -200,7 +200,7 @@ TEST_F(RocksStore, WhoseRecordsAreGoneIsRebuiltFromTheOthers) {
   crash();
   std::filesystem::remove_all(path_of_database());
   open(rocks_);
-  EXPECT_FALSE(store_->standing.counts());
+  EXPECT_FALSE(store_->recovery.counts_for_quorum());
   EXPECT_TRUE(store_->applied.none());
   EXPECT_THAT(said_->events, HasSubstr("will be rebuilt from the other replicas"));
   EXPECT_THAT(said_->events, HasSubstr("are gone"));
@@ -222,7 +222,7 @@ TEST_F(RocksStore, WhoseRecordsAreThoseOfAnotherReplicaIsRebuilt) {
   std::filesystem::remove_all(mine);
   std::filesystem::rename(home_ / "elsewhere/0000000000001267", mine);
   open(rocks_);
-  EXPECT_FALSE(store_->standing.counts());
+  EXPECT_FALSE(store_->recovery.counts_for_quorum());
   EXPECT_THAT(said_->events, HasSubstr("not those that its snapshot names"));
 }
 
@@ -237,7 +237,7 @@ TEST_F(RocksStore, WhoseLogIsOlderThanItsRecordsIsRebuilt) {
   std::filesystem::remove_all(home_ / "lists/log");
   std::filesystem::rename(home_ / "older", home_ / "lists/log");
   open(rocks_);
-  EXPECT_FALSE(store_->standing.counts());
+  EXPECT_FALSE(store_->recovery.counts_for_quorum());
   EXPECT_THAT(said_->events, HasSubstr("do not go with the snapshot of entry 1001"));
 }
 
@@ -248,7 +248,7 @@ TEST_F(RocksStore, WithDamagedRecordsIsRebuilt) {
   crash();
   std::ofstream{path_of_database() + "/CURRENT"} << "damage\n";
   open(rocks_);
-  EXPECT_FALSE(store_->standing.counts());
+  EXPECT_FALSE(store_->recovery.counts_for_quorum());
   EXPECT_THAT(said_->events, HasSubstr("is damaged and will be rebuilt"));
 }
 
@@ -256,13 +256,13 @@ TEST_F(RocksStore, TakesASnapshotWithTheRecordsOnlyForAFollower) {
   open(rocks_);
   fill(1000);
   take_snapshot();
-  EXPECT_EQ(store_->snapshots->wanted(), nullptr);
+  EXPECT_EQ(store_->snapshots->request_sendable(), nullptr);
   run_snapshots();
-  const auto* whole = store_->snapshots->wanted();
+  const auto* whole = store_->snapshots->request_sendable();
   ASSERT_NE(whole, nullptr);
   EXPECT_TRUE(whole->whole());
   EXPECT_EQ(whole->records, 100u);
-  const auto path = snapshots::path_of(*store_->snapshots->files(), *whole);
+  const auto path = snapshot_manager::path_of(*store_->snapshots->files(), *whole);
   std::map<std::string, std::string> read;
   const auto good = [](std::string_view) { return true; };
   auto info = read_snapshot(*ports_.disk, path, {good, [&](std::span<const state_change> records) {
@@ -272,10 +272,10 @@ TEST_F(RocksStore, TakesASnapshotWithTheRecordsOnlyForAFollower) {
   ASSERT_TRUE(info) << info.error().text;
   EXPECT_EQ(read.size(), 100u);
   EXPECT_EQ(read.at("k99"), "999" + std::string(300, '.'));
-  store_->snapshots->hold(whole->id);
+  store_->snapshots->pin(whole->id);
   const auto id = whole->id;
   time_->advance(31s);
-  store_->snapshots->release(id);
+  store_->snapshots->unpin(id);
   store_->snapshots->advance();
   run_snapshots();
   EXPECT_FALSE(ports_.disk->open(path, open_mode::read)) << "nobody needs it any more";
@@ -335,7 +335,7 @@ TEST_F(RocksStore, GoesOnFromWhatWasInstalledThoughTheLogIsStillTheFormerOne) {
     ASSERT_TRUE((*made)->stored()->settle());
   }
   const auto bytes =
-      encode_snapshot_without_records(sent, session_table{}, epoch_history{}, configuration{});
+      encode_snapshot_without_records(sent, client_sessions{}, epoch_history{}, group_configuration{});
   const snapshot_name name{sent.id.index, sent.id.salt, snapshot_kind::installed};
   std::ofstream{home_ / ("lists/snapshots/" + name.text()), std::ios::binary} << bytes;
   open(rocks_);

@@ -1,6 +1,6 @@
 #include "tests/leader_follower/sim_cluster.hpp"
 
-#include "actors/leader_follower/disk/standing.hpp"
+#include "actors/leader_follower/disk/recovery_state.hpp"
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 #include "actors/leader_follower/role_supervisor.hpp"
@@ -82,7 +82,7 @@ sim_cluster::sim_cluster(cluster_options how, group_limits limits, acknowledge_p
       witnesses_(witnesses_of(how)),
       cluster_(how, program_with(how, limits, acknowledge), "lists",
                divided(append_service(), how.partitions)) {
-  work_->service_mode = acknowledge.when;
+  work_->service_mode = acknowledge.mode;
   work_->partitions = how.partitions;
   work_->now = [this] { return cluster_.now(); };
   work_->chance = &sim().random();
@@ -152,10 +152,10 @@ std::string sim_cluster::what_replicas_are() {
   for (const auto& name : sim().nodes())
     for (const auto* replica : sim().node(name).replicas()) {
       const auto now = replica->view();
-      auto standing = load_standing(*disk_of(name), "lists/standing");
+      auto standing = load_recovery_state(*disk_of(name), "lists/standing");
       text += "\n  " + name + ": " + std::string{now.role} + ", epoch " + to_string(now.epoch) +
               ", log up to " + to_string(now.last) + ", committed " + to_string(now.commit) +
-              (standing && standing->counts() ? "" : ", does not count") + ", voters";
+              (standing && standing->counts_for_quorum() ? "" : ", does not count") + ", voters";
       for (const auto voter : now.members.first(now.voters))
         for (const auto& other : sim().nodes())
           if (node_id_of(other) == voter) text += " " + other;

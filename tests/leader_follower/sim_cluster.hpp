@@ -23,7 +23,7 @@ namespace us::test {
 /// Nodes start often here, and read all of the log's last segment then.
 inline group_limits small_segments() {
   group_limits limits;
-  limits.log.segment_bytes = limits.snapshot_bytes = limits.retain.bytes = 256u << 10;
+  limits.log.segment_bytes = limits.snapshot_bytes = limits.retention.bytes = 256u << 10;
   return limits;
 }
 
@@ -33,7 +33,7 @@ inline group_limits tiny_snapshots() {
   limits.snapshot_bytes = 3000;
   limits.snapshot_chunk_bytes = 1000;
   limits.snapshot_rate = 4u << 20;
-  limits.retain.bytes = 2000;
+  limits.retention.bytes = 2000;
   limits.log = {.segment_bytes = 4096, .cache_bytes = 2048};
   return limits;
 }

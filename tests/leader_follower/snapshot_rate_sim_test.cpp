@@ -134,7 +134,7 @@ TEST_F(SnapshotRate, ASnapshotIsTakenNoFaster) {
 // turn.
 TEST_F(SnapshotRate, NoMoreAreSentAtOnceThanAllowed) {
   auto limits = slow_snapshots();
-  limits.transfers_max = 2;
+  limits.snapshot_transfers_max = 2;
   start(7, limits);
   fill(30);
   auto empty = followers();

@@ -1,5 +1,5 @@
 // What a replica says of its past comes back as it was stored, or not at all.
-#include "actors/leader_follower/disk/standing.hpp"
+#include "actors/leader_follower/disk/recovery_state.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 
 #include <gtest/gtest.h>
@@ -20,22 +20,22 @@ class StandingFile : public testing::Test {
 
   sim::disk_image image_{sim::random_stream{1}};
   std::shared_ptr<disk> disk_ = sim::make_disk_port(std::make_shared<sim::disk_access>(image_));
-  const standing own_{.kind = standing_kind::member, .disk = 7, .initial_members = {{{1}, 7}, {{2}, 8}}};
+  const recovery_state own_{.kind = recovery_kind::member, .disk_id = 7, .initial_members = {{{1}, 7}, {{2}, 8}}};
 };
 
 TEST_F(StandingFile, ComesBackAsItWasStored) {
-  ASSERT_TRUE(store_standing(*disk_, "standing", own_));
-  auto found = load_standing(*disk_, "standing");
+  ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
+  auto found = load_recovery_state(*disk_, "standing");
   ASSERT_TRUE(found) << found.error().text;
-  EXPECT_EQ(found->kind, standing_kind::member);
-  EXPECT_EQ(found->disk, 7u);
+  EXPECT_EQ(found->kind, recovery_kind::member);
+  EXPECT_EQ(found->disk_id, 7u);
   EXPECT_EQ(found->initial_members, own_.initial_members);
 }
 
 TEST_F(StandingFile, OfANewerFormatIsRefused) {
-  ASSERT_TRUE(store_standing(*disk_, "standing", own_));
+  ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
   write(8, std::string_view{"\2\0\0\0", 4});
-  auto found = load_standing(*disk_, "standing");
+  auto found = load_recovery_state(*disk_, "standing");
   ASSERT_FALSE(found);
   EXPECT_EQ(found.error().code, errc::newer_format);
   EXPECT_EQ(found.error().text,
@@ -43,18 +43,18 @@ TEST_F(StandingFile, OfANewerFormatIsRefused) {
 }
 
 TEST_F(StandingFile, ShowsThatItIsACopy) {
-  ASSERT_TRUE(store_standing(*disk_, "standing", own_));
-  EXPECT_FALSE(load_standing(*disk_, "standing")->copied);
+  ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
+  EXPECT_FALSE(load_recovery_state(*disk_, "standing")->is_copy);
   image_.put_back(image_.back_up(), true);
-  EXPECT_TRUE(load_standing(*disk_, "standing")->copied);
-  ASSERT_TRUE(store_standing(*disk_, "standing", own_));
-  EXPECT_FALSE(load_standing(*disk_, "standing")->copied);
+  EXPECT_TRUE(load_recovery_state(*disk_, "standing")->is_copy);
+  ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
+  EXPECT_FALSE(load_recovery_state(*disk_, "standing")->is_copy);
 }
 
 TEST_F(StandingFile, ThatIsDamagedIsNoStanding) {
-  ASSERT_TRUE(store_standing(*disk_, "standing", own_));
+  ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
   write(16, "x");
-  auto found = load_standing(*disk_, "standing");
+  auto found = load_recovery_state(*disk_, "standing");
   ASSERT_FALSE(found);
   EXPECT_EQ(found.error().code, errc::corrupted);
 }

@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 group_limits tight() {
   auto limits = small_segments();
   limits.window_bytes = 2048;
-  limits.request_bytes = 1;
+  limits.append_bytes = 1;
   limits.uncommitted_bytes = 64 << 10;
   limits.entry_bytes = 256;
   return limits;
@@ -127,7 +127,7 @@ cluster_options with_priorities(const cluster_options& how) {
 }
 
 std::vector<sweep_kind> kinds_of_priorities() {
-  const acknowledge_policy async{.when = acknowledgement::async};
+  const acknowledge_policy async{.mode = acknowledgement::async};
   sweep_kind three{"ThreeStormPriorities", 20, with_priorities(stormy(3)), tiny_snapshots()};
   sweep_kind five{"FiveStormPriorities", 15, with_priorities(stormy(5)), small_segments(), async};
   three.leads_at_last = five.leads_at_last = "b";
@@ -145,7 +145,7 @@ cluster_options divided_by(cluster_options how, std::uint32_t partitions) {
 }
 
 std::vector<sweep_kind> kinds_of_partitions() {
-  const acknowledge_policy async{.when = acknowledgement::async};
+  const acknowledge_policy async{.mode = acknowledgement::async};
   const acknowledge_policy lease{.read_lease = true};
   return {{"ThreeStormPartitions", 15, divided_by(lossy(3), 4), tiny_snapshots()},
           {"ThreeStormAsyncPartitions", 20, divided_by(disks_stay(stormy(3)), 4), tiny_snapshots(),
@@ -154,7 +154,7 @@ std::vector<sweep_kind> kinds_of_partitions() {
 }
 
 std::vector<sweep_kind> kinds_of_witnesses() {
-  const acknowledge_policy async{.when = acknowledgement::async};
+  const acknowledge_policy async{.mode = acknowledgement::async};
   const acknowledge_policy lease{.read_lease = true};
   return {{"ThreeStormWitness", 30, with_witnesses(stormy(3), 1), tiny_snapshots(), {}, {}, true},
           {"ThreeStormWitnessAsync", 20, with_witnesses(disks_stay(stormy(3)), 1), small_segments(),
@@ -205,8 +205,8 @@ std::vector<sweep_kind> kinds_of_reads() {
 
 std::vector<sweep_kind> kinds_of_faults() {
   using mode = acknowledgement;
-  const acknowledge_policy async{.when = acknowledgement::async};
-  const acknowledge_policy all{.when = acknowledgement::all, .in_sync_lag = 300ms};
+  const acknowledge_policy async{.mode = acknowledgement::async};
+  const acknowledge_policy all{.mode = acknowledgement::all, .in_sync_lag = 300ms};
   const std::vector<mode> mixed{mode::async, mode::async, mode::quorum, mode::all};
   return {{"ThreeCalm", 10, {.nodes = 3, .faults = intensity::calm}, small_segments()},
           {"ThreeRough", 20, {.nodes = 3, .faults = intensity::rough}, small_segments()},
@@ -256,7 +256,7 @@ std::vector<sweep_kind> kinds_of_faults() {
 /// transfers, priorities.
 std::vector<sweep_kind> kinds_of_everything() {
   using mode = acknowledgement;
-  const acknowledge_policy async{.when = mode::async, .in_sync_lag = 300ms};
+  const acknowledge_policy async{.mode = mode::async, .in_sync_lag = 300ms};
   const std::vector<mode> mixed{mode::async, mode::async, mode::quorum, mode::all};
   sweep_kind three{"ThreeStormEverything", 20, with_spares(disks_stay(stormy(3)), 2),
                    tiny_snapshots(), async};

@@ -16,49 +16,49 @@ time_point lag_at(duration since_start) {
 }
 
 TEST(SyncLag, OneThatIsAlwaysALittleBehindIsInSync) {
-  sync_lag follower{lag_at(0s)};
+  lag_tracker follower{lag_at(0s)};
   for (int i = 1; i <= 100; ++i) {
     const auto now = lag_at(i * 100ms);
     // Every 100 ms ten entries; it always lacks the last twenty.
     const auto last = static_cast<std::uint64_t>(10 * i);
-    follower.look({last > 20 ? last - 20 : 0}, {last}, now);
-    ASSERT_EQ(follower.judge(now, now, bound, true), sync_change::none) << i;
+    follower.update({last > 20 ? last - 20 : 0}, {last}, now);
+    ASSERT_EQ(follower.evaluate(now, now, bound, true), sync_change::none) << i;
   }
   EXPECT_TRUE(follower.in_sync);
 }
 
 TEST(SyncLag, OneThatLacksAnOldEntryLeavesOnce) {
-  sync_lag follower{lag_at(0s)};
-  follower.look({5}, {5}, lag_at(1s));
-  follower.look({5}, {6}, lag_at(1900ms));
-  EXPECT_EQ(follower.judge(lag_at(1900ms), lag_at(1900ms), bound, true), sync_change::none);
-  follower.look({5}, {9}, lag_at(2100ms));
-  EXPECT_EQ(follower.judge(lag_at(2100ms), lag_at(2100ms), bound, true), sync_change::left);
-  EXPECT_EQ(follower.judge(lag_at(2200ms), lag_at(2200ms), bound, true), sync_change::none);
+  lag_tracker follower{lag_at(0s)};
+  follower.update({5}, {5}, lag_at(1s));
+  follower.update({5}, {6}, lag_at(1900ms));
+  EXPECT_EQ(follower.evaluate(lag_at(1900ms), lag_at(1900ms), bound, true), sync_change::none);
+  follower.update({5}, {9}, lag_at(2100ms));
+  EXPECT_EQ(follower.evaluate(lag_at(2100ms), lag_at(2100ms), bound, true), sync_change::left);
+  EXPECT_EQ(follower.evaluate(lag_at(2200ms), lag_at(2200ms), bound, true), sync_change::none);
 }
 
 TEST(SyncLag, ComesBackWhenItHasCaughtUp) {
-  sync_lag follower{lag_at(0s)};
-  follower.look({5}, {6}, lag_at(2s));
-  ASSERT_EQ(follower.judge(lag_at(2s), lag_at(2s), bound, true), sync_change::left);
-  follower.look({8}, {9}, lag_at(3s));  // it has what there was at 2 s
-  EXPECT_EQ(follower.judge(lag_at(3s), lag_at(3s), bound, true), sync_change::none);
-  follower.look({9}, {9}, lag_at(3100ms));
-  EXPECT_EQ(follower.judge(lag_at(3100ms), lag_at(3100ms), bound, true), sync_change::back);
+  lag_tracker follower{lag_at(0s)};
+  follower.update({5}, {6}, lag_at(2s));
+  ASSERT_EQ(follower.evaluate(lag_at(2s), lag_at(2s), bound, true), sync_change::left);
+  follower.update({8}, {9}, lag_at(3s));  // it has what there was at 2 s
+  EXPECT_EQ(follower.evaluate(lag_at(3s), lag_at(3s), bound, true), sync_change::none);
+  follower.update({9}, {9}, lag_at(3100ms));
+  EXPECT_EQ(follower.evaluate(lag_at(3100ms), lag_at(3100ms), bound, true), sync_change::rejoined);
 }
 
 TEST(SyncLag, OneThatIsNotHeardLagsThoughNothingIsWritten) {
-  sync_lag follower{lag_at(0s)};
-  follower.look({5}, {5}, lag_at(3s));
-  EXPECT_EQ(follower.judge(lag_at(1s), lag_at(3s), bound, true), sync_change::left);
+  lag_tracker follower{lag_at(0s)};
+  follower.update({5}, {5}, lag_at(3s));
+  EXPECT_EQ(follower.evaluate(lag_at(1s), lag_at(3s), bound, true), sync_change::left);
 }
 
 TEST(SyncLag, OneThatLostItsDiskDoesNotCount) {
-  sync_lag follower{lag_at(0s)};
-  follower.look({5}, {5}, lag_at(1s));
-  EXPECT_EQ(follower.judge(lag_at(1s), lag_at(1s), bound, false), sync_change::left);
-  EXPECT_EQ(follower.judge(lag_at(1s), lag_at(1s), bound, false), sync_change::none);
-  EXPECT_EQ(follower.judge(lag_at(1s), lag_at(1s), bound, true), sync_change::back);
+  lag_tracker follower{lag_at(0s)};
+  follower.update({5}, {5}, lag_at(1s));
+  EXPECT_EQ(follower.evaluate(lag_at(1s), lag_at(1s), bound, false), sync_change::left);
+  EXPECT_EQ(follower.evaluate(lag_at(1s), lag_at(1s), bound, false), sync_change::none);
+  EXPECT_EQ(follower.evaluate(lag_at(1s), lag_at(1s), bound, true), sync_change::rejoined);
 }
 
 }  // namespace

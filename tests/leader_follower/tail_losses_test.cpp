@@ -1,5 +1,5 @@
 // What of a tail is noted before it is given up, and what a snapshot tells of it.
-#include "actors/leader_follower/disk/losing.hpp"
+#include "actors/leader_follower/disk/truncation_journal.hpp"
 #include "actors/leader_follower/replication/entry.hpp"
 #include "tests/support/manual_node.hpp"
 
@@ -9,14 +9,14 @@ namespace us {
 namespace {
 
 void set_early(entry_content& content,
-               const std::vector<std::pair<early_request, std::string>>& requests) {
-  content.early.clear();
-  content.bodies.clear();
+               const std::vector<std::pair<async_request, std::string>>& requests) {
+  content.async_requests.clear();
+  content.async_bodies.clear();
   for (auto [request, body] : requests) {
-    request.body_begin = content.bodies.size();
-    content.bodies += body;
-    request.body_end = content.bodies.size();
-    content.early.push_back(request);
+    request.body_begin = content.async_bodies.size();
+    content.async_bodies += body;
+    request.body_end = content.async_bodies.size();
+    content.async_requests.push_back(request);
   }
 }
 
@@ -28,7 +28,7 @@ entry_content two_early_and_one_not() {
                      {change_kind::put, "z", "3"}};
   content.outcomes = {{{7}, {1}, "first"}, {{7}, {2}, "second"}, {{8}, {1}, "third"}};
   set_early(content, {{{0, 0, 1, 11}, "one"}, {{1, 1, 3, 12}, "two"}});
-  content.made_ms = 1234;
+  content.created_ms = 1234;
   content.leader = node_id_of("a");
   return content;
 }
@@ -101,7 +101,7 @@ TEST(TailLosses, TheRequestComesBackWholeWhateverOfItItsChangeRepeats) {
       {"", payload, 0},
   };
   for (const auto& each : cases) {
-    const auto same = find_repeated(each.request, each.record);
+    const auto same = find_shared_range(each.request, each.record);
     EXPECT_GE(same.size, each.shared);
     if (each.shared == 0) {
       EXPECT_EQ(same.size, 0u);
@@ -128,13 +128,13 @@ TEST(TailLosses, WhatIsSaidToBeRepeatedIsCheckedBeforeItIsRead) {
   changes[0].setErased();
   const kj::byte value[16] = {};
   changes[1].setValue({value, sizeof value});
-  auto early = entry.initEarly(1)[0];
+  auto early = entry.initAsyncRequests(1)[0];
   const auto body = [&](std::uint32_t at, std::uint32_t size, std::uint32_t change,
                         std::uint32_t from) {
-    early.setRepeatedAt(at);
-    early.setRepeatedSize(size);
-    early.setRepeatedChange(change);
-    early.setRepeatedFrom(from);
+    early.setSharedBodyOffset(at);
+    early.setSharedSize(size);
+    early.setSharedChangeIndex(change);
+    early.setSharedValueOffset(from);
     return body_of(early.asReader(), entry.asReader().getChanges());
   };
   EXPECT_EQ(body(0, 16, 1, 0), std::string(16, '\0'));
@@ -148,20 +148,20 @@ TEST(TailLosses, WhatIsSaidToBeRepeatedIsCheckedBeforeItIsRead) {
 class BySnapshot : public testing::Test {
  protected:
   BySnapshot() {
-    for (std::uint64_t i = 1; i <= 4; ++i) history.note({1}, {i});
-    for (std::uint64_t i = 5; i <= 8; ++i) history.note({3}, {i});
-    sessions.mark({7}, {1}, {2});
+    for (std::uint64_t i = 1; i <= 4; ++i) history.record({1}, {i});
+    for (std::uint64_t i = 5; i <= 8; ++i) history.record({3}, {i});
+    sessions.open_or_advance({7}, {1}, {2});
     sessions.record({7}, {2}, "reply", {6});
-    sessions.mark({8}, {1}, {3});
-    sessions.mark({8}, {5}, {7});
+    sessions.open_or_advance({8}, {1}, {3});
+    sessions.open_or_advance({8}, {5}, {7});
   }
   loss_state judge(std::uint64_t epoch, std::uint64_t index, std::uint64_t session,
                    std::uint64_t sequence) {
-    return rules::judge_by_snapshot({{epoch}, {index}, 0}, {session}, {sequence}, {8}, history,
+    return rules::loss_state_from_snapshot({{epoch}, {index}, 0}, {session}, {sequence}, {8}, history,
                                     sessions);
   }
   epoch_history history;
-  session_table sessions;
+  client_sessions sessions;
 };
 
 TEST_F(BySnapshot, TellsWhatSurvivedByEpochs) {
@@ -188,16 +188,16 @@ TEST_F(BySnapshot, WithoutEpochsIsUncertain) {
 
 TEST(EpochHistory, IsTheSameOnceSavedAndForgetsTheOldest) {
   epoch_history history{2};
-  for (std::uint64_t i = 1; i <= 9; ++i) history.note({1 + i / 4}, {i});
-  EXPECT_EQ(history.at({3}), std::nullopt);
+  for (std::uint64_t i = 1; i <= 9; ++i) history.record({1 + i / 4}, {i});
+  EXPECT_EQ(history.epoch_at({3}), std::nullopt);
   std::string saved;
   history.save(saved);
   epoch_history loaded;
   ASSERT_TRUE(loaded.load(saved));
-  EXPECT_EQ(loaded.at({4}), us::epoch{2});
-  EXPECT_EQ(loaded.at({7}), us::epoch{2});
-  EXPECT_EQ(loaded.at({9}), us::epoch{3});
-  EXPECT_EQ(loaded.at({10}), std::nullopt);
+  EXPECT_EQ(loaded.epoch_at({4}), us::epoch{2});
+  EXPECT_EQ(loaded.epoch_at({7}), us::epoch{2});
+  EXPECT_EQ(loaded.epoch_at({9}), us::epoch{3});
+  EXPECT_EQ(loaded.epoch_at({10}), std::nullopt);
   EXPECT_FALSE(loaded.load(std::string_view{saved}.substr(1)));
   EXPECT_FALSE(loaded.load(saved + saved.substr(8)));
 }

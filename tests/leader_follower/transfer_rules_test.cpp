@@ -1,6 +1,6 @@
 // Snapshots and lost disks: the rules, as golden tables. Thesis chapter 5.
-#include "actors/leader_follower/disk/standing.hpp"
-#include "actors/leader_follower/snapshots/load_snapshot.hpp"
+#include "actors/leader_follower/disk/recovery_state.hpp"
+#include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 #include "actors/leader_follower/snapshots/snapshot_receiver.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leader_follower/fake_log.hpp"
@@ -21,28 +21,28 @@ snapshot_info installed(std::uint64_t index) {
 }
 
 TEST(SnapshotUse, ExtendsALogThatGoesOnAfterIt) {
-  EXPECT_EQ(use_of(taken(10, 12), {5}, {20}, epoch{2}), snapshot_use::extends_log);
-  EXPECT_EQ(use_of(taken(10, 12), {11}, {20}, epoch{2}), snapshot_use::extends_log);
-  EXPECT_EQ(use_of(installed(10), {11}, {11}, epoch{2}), snapshot_use::extends_log);
+  EXPECT_EQ(classify_snapshot(taken(10, 12), {5}, {20}, epoch{2}), snapshot_use::extends_log);
+  EXPECT_EQ(classify_snapshot(taken(10, 12), {11}, {20}, epoch{2}), snapshot_use::extends_log);
+  EXPECT_EQ(classify_snapshot(installed(10), {11}, {11}, epoch{2}), snapshot_use::extends_log);
 }
 
 // redisraft #43: a gap between snapshot and log.
 TEST(SnapshotUse, IsNoneWhenTheLogBeginsLater) {
-  EXPECT_EQ(use_of(taken(10, 12), {12}, {20}, std::nullopt), snapshot_use::none);
-  EXPECT_EQ(use_of(installed(10), {12}, {20}, std::nullopt), snapshot_use::none);
+  EXPECT_EQ(classify_snapshot(taken(10, 12), {12}, {20}, std::nullopt), snapshot_use::none);
+  EXPECT_EQ(classify_snapshot(installed(10), {12}, {20}, std::nullopt), snapshot_use::none);
 }
 
 TEST(SnapshotUse, ContradictsALogThatLostWhatWasDurable) {
-  EXPECT_EQ(use_of(taken(10, 12), {1}, {9}, std::nullopt), snapshot_use::contradicts);
-  EXPECT_EQ(use_of(taken(10, 12), {1}, {11}, epoch{2}), snapshot_use::contradicts)
+  EXPECT_EQ(classify_snapshot(taken(10, 12), {1}, {9}, std::nullopt), snapshot_use::conflicts_with_log);
+  EXPECT_EQ(classify_snapshot(taken(10, 12), {1}, {11}, epoch{2}), snapshot_use::conflicts_with_log)
       << "not complete";
-  EXPECT_EQ(use_of(taken(10, 12), {1}, {20}, epoch{1}), snapshot_use::contradicts);
+  EXPECT_EQ(classify_snapshot(taken(10, 12), {1}, {20}, epoch{1}), snapshot_use::conflicts_with_log);
 }
 
 // A crash after the leader's snapshot got its name and before the log began anew.
 TEST(SnapshotUse, BeginsALogThatEndsBeforeALeadersSnapshot) {
-  EXPECT_EQ(use_of(installed(10), {1}, {9}, std::nullopt), snapshot_use::begins_log);
-  EXPECT_EQ(use_of(installed(10), {1}, {20}, epoch{1}), snapshot_use::begins_log);
+  EXPECT_EQ(classify_snapshot(installed(10), {1}, {9}, std::nullopt), snapshot_use::resets_log);
+  EXPECT_EQ(classify_snapshot(installed(10), {1}, {20}, epoch{1}), snapshot_use::resets_log);
 }
 
 TEST(NeedsSnapshot, OnlyWhereTheLogLacksIt) {
@@ -60,77 +60,77 @@ snapshot_chunk part(std::uint64_t offset, std::string_view bytes, snapshot_id of
 }
 
 TEST(Chunk, IsTakenWhereTheLastOneEnded) {
-  const reception now{at_ten, 100, 40, false};
-  EXPECT_EQ(judge(now, part(40, "next")), chunk_verdict::taken);
-  EXPECT_EQ(judge(now, part(40, std::string(60, 'x'))), chunk_verdict::taken) << "the last one";
+  const snapshot_download now{at_ten, 100, 40, false};
+  EXPECT_EQ(check_chunk(now, part(40, "next")), chunk_verdict::accept);
+  EXPECT_EQ(check_chunk(now, part(40, std::string(60, 'x'))), chunk_verdict::accept) << "the last one";
 }
 
 TEST(Chunk, ThatIsEarlyLateOrDoubledIsAnsweredWithHowFarItIs) {
-  const reception now{at_ten, 100, 40, false};
-  EXPECT_EQ(judge(now, part(36, "late")), chunk_verdict::repeats);
-  EXPECT_EQ(judge(now, part(44, "early")), chunk_verdict::repeats);
-  EXPECT_EQ(judge(now, part(40, "")), chunk_verdict::repeats) << "the leader asks how far it is";
-  EXPECT_EQ(judge(now, part(40, std::string(61, 'x'))), chunk_verdict::repeats) << "beyond its end";
+  const snapshot_download now{at_ten, 100, 40, false};
+  EXPECT_EQ(check_chunk(now, part(36, "late")), chunk_verdict::resend_offset);
+  EXPECT_EQ(check_chunk(now, part(44, "early")), chunk_verdict::resend_offset);
+  EXPECT_EQ(check_chunk(now, part(40, "")), chunk_verdict::resend_offset) << "the leader asks how far it is";
+  EXPECT_EQ(check_chunk(now, part(40, std::string(61, 'x'))), chunk_verdict::resend_offset) << "beyond its end";
 }
 
 TEST(Chunk, OfAnotherSnapshotIsNotMixedIn) {
-  const reception now{at_ten, 100, 40, false};
-  EXPECT_EQ(judge(now, part(40, "x", {{10}, {2}, 78})), chunk_verdict::begins);
-  EXPECT_EQ(judge(now, part(40, "x", {{11}, {2}, 77})), chunk_verdict::begins);
-  EXPECT_EQ(judge(std::nullopt, part(0, "")), chunk_verdict::begins);
+  const snapshot_download now{at_ten, 100, 40, false};
+  EXPECT_EQ(check_chunk(now, part(40, "x", {{10}, {2}, 78})), chunk_verdict::start_new);
+  EXPECT_EQ(check_chunk(now, part(40, "x", {{11}, {2}, 77})), chunk_verdict::start_new);
+  EXPECT_EQ(check_chunk(std::nullopt, part(0, "")), chunk_verdict::start_new);
 }
 
 TEST(Chunk, WaitsForTheDisk) {
-  const reception now{at_ten, 100, 40, true};
-  EXPECT_EQ(judge(now, part(40, "x")), chunk_verdict::ignored);
-  EXPECT_EQ(judge(now, part(0, "x", {{11}, {2}, 77})), chunk_verdict::ignored);
+  const snapshot_download now{at_ten, 100, 40, true};
+  EXPECT_EQ(check_chunk(now, part(40, "x")), chunk_verdict::ignore);
+  EXPECT_EQ(check_chunk(now, part(0, "x", {{11}, {2}, 77})), chunk_verdict::ignore);
 }
 
 TEST(Standing, IsWhatWasStored) {
   sim::disk_image image{sim::random_stream{1}};
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(image));
-  const auto round_trips = [&](const standing& stored) {
-    EXPECT_TRUE(store_standing(*disk, "standing", stored));
-    auto found = load_standing(*disk, "standing");
-    return found && found->kind == stored.kind && found->disk == stored.disk &&
-           found->initial_members == stored.initial_members && found->keeps_votes == stored.keeps_votes &&
-           found->boot == stored.boot && found->witness == stored.witness;
+  const auto round_trips = [&](const recovery_state& stored) {
+    EXPECT_TRUE(store_recovery_state(*disk, "standing", stored));
+    auto found = load_recovery_state(*disk, "standing");
+    return found && found->kind == stored.kind && found->disk_id == stored.disk_id &&
+           found->initial_members == stored.initial_members && found->votes_intact == stored.votes_intact &&
+           found->boot_id == stored.boot_id && found->witness == stored.witness;
   };
-  const auto member = standing_kind::member;
-  const auto recovering = standing_kind::recovering;
-  EXPECT_TRUE(round_trips({.kind = member, .disk = 7, .initial_members = {{a, 7}, {b, 8}}}));
-  EXPECT_TRUE(round_trips({.kind = member, .disk = 7, .initial_members = {{a, 7}}, .boot = 9}));
-  EXPECT_TRUE(round_trips({.kind = member, .disk = 3, .initial_members = {}, .witness = true}));
-  EXPECT_TRUE(round_trips({.kind = recovering, .disk = 3, .initial_members = {}, .keeps_votes = true}));
+  const auto member = recovery_kind::member;
+  const auto recovering = recovery_kind::recovering;
+  EXPECT_TRUE(round_trips({.kind = member, .disk_id = 7, .initial_members = {{a, 7}, {b, 8}}}));
+  EXPECT_TRUE(round_trips({.kind = member, .disk_id = 7, .initial_members = {{a, 7}}, .boot_id = 9}));
+  EXPECT_TRUE(round_trips({.kind = member, .disk_id = 3, .initial_members = {}, .witness = true}));
+  EXPECT_TRUE(round_trips({.kind = recovering, .disk_id = 3, .initial_members = {}, .votes_intact = true}));
 }
 
-const standing fresh{standing_kind::fresh, 10, {}};
+const recovery_state fresh{recovery_kind::fresh, 10, {}};
 
 TEST(Founding, NeedsTheAnswerOfEveryMember) {
-  EXPECT_EQ(decide_bootstrap(a, fresh, {}, 3), bootstrap_decision::waits);
-  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, fresh}}, 3), bootstrap_decision::waits);
-  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, fresh}, {c, fresh}}, 3), bootstrap_decision::founds);
-  EXPECT_EQ(decide_bootstrap(a, fresh, {}, 1), bootstrap_decision::founds);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {}, 3), bootstrap_decision::wait);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, fresh}}, 3), bootstrap_decision::wait);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, fresh}, {c, fresh}}, 3), bootstrap_decision::bootstrap);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {}, 1), bootstrap_decision::bootstrap);
 }
 
 TEST(Founding, IsJoinedByWhoWasCountedWithThisDirectory) {
-  const standing member{standing_kind::member, 20, {{a, 10}, {b, 20}, {c, 30}}};
-  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, member}}, 3), bootstrap_decision::joins);
+  const recovery_state member{recovery_kind::member, 20, {{a, 10}, {b, 20}, {c, 30}}};
+  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, member}}, 3), bootstrap_decision::join);
 }
 
 TEST(Founding, IsNoMatterForWhoLostItsDisk) {
-  const standing member{standing_kind::member, 20, {{a, 9}, {b, 20}, {c, 30}}};
-  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, member}, {c, fresh}}, 3), bootstrap_decision::recovers);
-  const standing lost{standing_kind::recovering, 20, {}};
-  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, lost}}, 3), bootstrap_decision::recovers);
+  const recovery_state member{recovery_kind::member, 20, {{a, 9}, {b, 20}, {c, 30}}};
+  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, member}, {c, fresh}}, 3), bootstrap_decision::recover);
+  const recovery_state lost{recovery_kind::recovering, 20, {}};
+  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, lost}}, 3), bootstrap_decision::recover);
 }
 
 // Those who confirm and any majority that counts the lost one overlap.
 TEST(Admission, NeedsEnoughOthers) {
-  EXPECT_EQ(confirmations_to_admit(2), 1u);
-  EXPECT_EQ(confirmations_to_admit(3), 2u);
-  EXPECT_EQ(confirmations_to_admit(4), 2u);
-  EXPECT_EQ(confirmations_to_admit(5), 3u);
+  EXPECT_EQ(admission_quorum(2), 1u);
+  EXPECT_EQ(admission_quorum(3), 2u);
+  EXPECT_EQ(admission_quorum(4), 2u);
+  EXPECT_EQ(admission_quorum(5), 3u);
 }
 
 }  // namespace

@@ -1,6 +1,6 @@
 // Witnesses, in simulation: they vote, count, and have no records. What happens to them at random
 // is in sweep_test.cpp.
-#include "actors/leader_follower/disk/standing.hpp"
+#include "actors/leader_follower/disk/recovery_state.hpp"
 #include "actors/leader_follower/open_store.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
@@ -70,7 +70,7 @@ class Witness : public testing::Test {
     node.start();
   }
   bool is_marked(const std::string& node) {
-    auto found = load_standing(*cluster.disk_of(node), "lists/standing");
+    auto found = load_recovery_state(*cluster.disk_of(node), "lists/standing");
     return found && found->witness;
   }
   std::uint64_t reached(rare what) { return cluster.sim().probes().of(what); }

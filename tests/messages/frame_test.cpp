@@ -103,7 +103,7 @@ TEST(Frame, WithAGoodHintIsOneSegment) {
 }
 
 TEST(Frame, WithAnEmptyBodyStructIsAFrame) {
-  const auto f = make_frame<message::LeadNow>(sample_envelope(), [](auto) {});
+  const auto f = make_frame<message::TimeoutNow>(sample_envelope(), [](auto) {});
   frame decoded;
   EXPECT_EQ(frame::decode(f.payload(), {}, decoded), frame_error::none);
 }

@@ -114,7 +114,7 @@ class admin_actor final : public node_actor {
     (void)send_frame<message::TransferRequest>(replica, {},
                                                [&](message::TransferRequest::Builder request) {
                                                  request.setNode(what.to.id.value);
-                                                 request.setNumber(number);
+                                                 request.setNonce(number);
                                                });
     after(replica_reply_timeout, [this, number] {
       const auto at = asked_.find(number);
@@ -133,9 +133,9 @@ class admin_actor final : public node_actor {
   }
 
   void take_transfer(message::TransferReply::Reader reply, const us::sender& from) {
-    const auto at = asked_.find(reply.getNumber());
+    const auto at = asked_.find(reply.getNonce());
     if (from.node != node().id || at == asked_.end()) return;
-    if (!reply.getBegun()) return finish(at, change_outcome::kind::rejected, reply.getReason());
+    if (!reply.getStarted()) return finish(at, change_outcome::kind::rejected, reply.getReason());
     auto& s = at->second;
     s.begun = true;
     if (s.leader == s.what.to.id)  // it did so before

@@ -18,12 +18,12 @@ namespace us {
 
 class epoch_history {
  public:
-  explicit epoch_history(std::size_t runs_max = 4096) : runs_max_(runs_max) {}
+  explicit epoch_history(std::size_t ranges_max = 4096) : ranges_max_(ranges_max) {}
 
   /// The next committed entry.
-  void note(us::epoch epoch, log_index index);
+  void record(us::epoch epoch, log_index index);
   /// nullopt: it is not committed yet, or forgotten.
-  std::optional<us::epoch> at(log_index index) const;
+  std::optional<us::epoch> epoch_at(log_index index) const;
 
   // -- in a snapshot
   void save(std::string& to) const;
@@ -31,13 +31,13 @@ class epoch_history {
   [[nodiscard]] bool load(std::string_view from);
 
  private:
-  struct run {
+  struct epoch_range {
     log_index first;
     us::epoch epoch;
   };
-  std::size_t runs_max_;
-  std::deque<run> runs_;
-  log_index last_;
+  std::size_t ranges_max_;
+  std::deque<epoch_range> ranges_;
+  log_index last_index_;
 };
 
 }  // namespace us

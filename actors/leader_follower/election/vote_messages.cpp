@@ -6,17 +6,17 @@ rules::ballot read_ballot(message::VoteRequest::Reader request, const sender& fr
   return {request.getPreVote() ? from.epoch.next() : from.epoch,
           from.node,
           {{request.getLastEpoch()}, {request.getLastIndex()}},
-          request.getDisk()};
+          request.getDiskId()};
 }
 
-void reply_vote(role_base* self, const rules::ballot& asked, bool pre_vote, bool granted) {
-  self->send_to<message::VoteReply>(asked.candidate, [&](message::VoteReply::Builder reply) {
+void send_vote_reply(role_base* self, const rules::ballot& ballot, bool pre_vote, bool granted) {
+  self->send_to<message::VoteReply>(ballot.candidate, [&](message::VoteReply::Builder reply) {
     reply.setGranted(granted);
     reply.setPreVote(pre_vote);
-    reply.setForEpoch(asked.epoch.value);
-    reply.setAsker(asked.disk);
-    reply.setUnsure(self->store().standing.unsure());
-    if (self->store().time.known()) reply.setTimeMillis(self->group_ms());
+    reply.setForEpoch(ballot.epoch.value);
+    reply.setCandidateDiskId(ballot.disk_id);
+    reply.setUncertain(self->store().recovery.is_uncertain());
+    if (self->store().clock.is_synced()) reply.setTimeMillis(self->group_time_ms());
     reply.setWallMillis(self->node().ports.clock->wall_ms());
   });
 }
@@ -24,39 +24,39 @@ void reply_vote(role_base* self, const rules::ballot& asked, bool pre_vote, bool
 namespace {
 
 /// Another one asks for votes.
-void another_stands(role_base* self, const frame& f, const sender& from) {
+void handle_rival_candidate(role_base* self, const frame& f, const sender& from) {
   opened_frame opened{f};
   auto request = opened.body<message::VoteRequest>();
-  const auto asked = read_ballot(request, from);
+  const auto ballot = read_ballot(request, from);
   if (request.getPreVote())
-    return reply_vote(
-        self, asked, true,
-        !self->is_leader() && rules::grants_pre_vote(self->epoch(), self->log_end(), false, asked));
-  if (asked.epoch > self->epoch())
-    return self->retire(role::follower, self->name_of(from.node) + " stands in a newer epoch", f);
-  reply_vote(self, asked, false, false);
+    return send_vote_reply(
+        self, ballot, true,
+        !self->is_leader() && rules::should_grant_pre_vote(self->epoch(), self->log_end(), false, ballot));
+  if (ballot.epoch > self->epoch())
+    return self->transition_to(role::follower, self->name_of(from.node) + " stands in a newer epoch", f);
+  send_vote_reply(self, ballot, false, false);
 }
 
 /// Another one acts as leader.
-void another_leads(role_base* self, const frame& f, const sender& from) {
+void handle_rival_leader(role_base* self, const frame& f, const sender& from) {
   if (from.epoch == self->epoch() && self->is_leader())
     return self->node().ports.log->write(
         severity::error, "second_leader_in_epoch",
         {{"epoch", from.epoch.value}, {"other", self->name_of(from.node)}});
   if (from.epoch >= self->epoch())
-    return self->retire(role::follower, self->name_of(from.node) + " leads", f);
+    return self->transition_to(role::follower, self->name_of(from.node) + " leads", f);
   self->send_to<message::AppendReply>(from.node, [&](message::AppendReply::Builder reply) {
     reply.setRejected(true);
-    reply.setHint(self->log().last_index().next().value);
+    reply.setRejectHint(self->log().last_index().next().value);
   });
 }
 
 }  // namespace
 
 std::vector<typed_handler> rival_handlers(role_base* self) {
-  const auto leads = [self](const frame& f, const sender& from) { another_leads(self, f, from); };
-  return {on_frame<message::VoteRequest>(std::bind_front(another_stands, self)),
-          on_frame<message::AppendRequest>(leads), on_frame<message::SnapshotChunk>(leads)};
+  const auto on_rival_leader = [self](const frame& f, const sender& from) { handle_rival_leader(self, f, from); };
+  return {on_frame<message::VoteRequest>(std::bind_front(handle_rival_candidate, self)),
+          on_frame<message::AppendRequest>(on_rival_leader), on_frame<message::SnapshotChunk>(on_rival_leader)};
 }
 
 }  // namespace us

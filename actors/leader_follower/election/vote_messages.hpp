@@ -11,7 +11,7 @@ namespace us {
 /// A pre-vote is asked in the candidate's present epoch for the one after it.
 rules::ballot read_ballot(message::VoteRequest::Reader request, const sender& from);
 
-void reply_vote(role_base* self, const rules::ballot& asked, bool pre_vote, bool granted);
+void send_vote_reply(role_base* self, const rules::ballot& ballot, bool pre_vote, bool granted);
 
 /// What a candidate and a leader do with another one's VoteRequest, AppendRequest and
 /// SnapshotChunk: they give way to a newer epoch, and tell the sender of an older one that there is

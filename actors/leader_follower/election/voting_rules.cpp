@@ -7,28 +7,28 @@
 
 namespace us::rules {
 
-bool grants_vote(const vote& own, const log_end& own_end, const ballot& asked) {
-  if (asked.epoch < own.epoch) return false;
-  const bool free =
-      asked.epoch > own.epoch || own.candidate.none() || mutant(bug::vote_given_twice);
-  if (mutant(bug::vote_for_any_log)) return free;
-  if (!free && own.candidate != asked.candidate) probe(rare::vote_rejected_already_cast);
-  if (asked.end < own_end) probe(rare::vote_rejected_log_behind);
-  return (free || own.candidate == asked.candidate) && asked.end >= own_end;
+bool should_grant_vote(const vote& current_vote, const log_position& last_log, const ballot& request) {
+  if (request.epoch < current_vote.epoch) return false;
+  const bool can_vote =
+      request.epoch > current_vote.epoch || current_vote.candidate.none() || mutant(bug::vote_given_twice);
+  if (mutant(bug::vote_for_any_log)) return can_vote;
+  if (!can_vote && current_vote.candidate != request.candidate) probe(rare::vote_rejected_already_cast);
+  if (request.last_log < last_log) probe(rare::vote_rejected_log_behind);
+  return (can_vote || current_vote.candidate == request.candidate) && request.last_log >= last_log;
 }
 
-bool grants_pre_vote(us::epoch own_epoch, const log_end& own_end, bool hears_leader,
-                     const ballot& asked) {
+bool should_grant_pre_vote(us::epoch current_epoch, const log_position& last_log, bool leader_alive,
+                     const ballot& request) {
   if (mutant(bug::pre_vote_always)) return true;
-  if (mutant(bug::pre_vote_despite_leader)) hears_leader = false;
-  if (hears_leader) probe(rare::pre_vote_rejected_leader_alive);
-  if (asked.end < own_end) probe(rare::pre_vote_behind);
-  return !hears_leader && asked.epoch > own_epoch && asked.end >= own_end;
+  if (mutant(bug::pre_vote_despite_leader)) leader_alive = false;
+  if (leader_alive) probe(rare::pre_vote_rejected_leader_alive);
+  if (request.last_log < last_log) probe(rare::pre_vote_behind);
+  return !leader_alive && request.epoch > current_epoch && request.last_log >= last_log;
 }
 
-unsigned election_backoff(us::epoch own, us::epoch last_led) {
-  const auto in_vain = own.value - std::min(own.value, last_led.value);
-  return 1u << (std::clamp<std::uint64_t>(in_vain, 1, 4) - 1);
+unsigned election_backoff(us::epoch current_epoch, us::epoch last_leader_epoch) {
+  const auto failed_elections = current_epoch.value - std::min(current_epoch.value, last_leader_epoch.value);
+  return 1u << (std::clamp<std::uint64_t>(failed_elections, 1, 4) - 1);
 }
 
 }  // namespace us::rules

@@ -1,7 +1,7 @@
 #include "actors/leader_follower/membership/bootstrap.hpp"
 
 #include "actors/leader_follower/election/vote_messages.hpp"
-#include "actors/leader_follower/requests/reading.hpp"
+#include "actors/leader_follower/requests/follower_reads.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/probe.hpp"
 
@@ -13,7 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr duration complain_after = 3s;
+constexpr duration warning_interval = 3s;
 
 /// Why the group does not begin. Either it is new, or all its disks are missing, which looks the
 /// same from here.
@@ -29,104 +29,104 @@ std::string describe_wait(bootstrap_actor* self) {
 void report_bootstrap(bootstrap_actor* self) {
   const auto& node = self->node();
   node.ports.log->write(
-      node.nodes.front().id == node.id ? self->group().of_common() : severity::info,
+      node.nodes.front().id == node.id ? self->group().node_event_severity() : severity::info,
       begins_empty_text(self->group().service.name()));
 }
 
-void become(bootstrap_actor* self, standing_kind kind, std::vector<initial_member> initial_members) {
+void finish_bootstrap(bootstrap_actor* self, recovery_kind kind, std::vector<initial_member> initial_members) {
   self->state.decided = true;
-  auto next = self->store().standing;
+  auto next = self->store().recovery;
   next.kind = kind;
   next.initial_members = std::move(initial_members);
-  store_standing_durably(self, std::move(next), [self, kind] {
-    self->retire(role::follower, kind == standing_kind::member ? "the group is founded"
+  persist_recovery_state(self, std::move(next), [self, kind] {
+    self->transition_to(role::follower, kind == recovery_kind::member ? "the group is founded"
                                                                : "the group exists already");
   });
 }
 
-void decide(bootstrap_actor* self) {
+void try_decide(bootstrap_actor* self) {
   auto& s = self->state;
-  if (s.decided || self->ending()) return;
-  const auto& own = self->store().standing;
+  if (s.decided || self->is_ending()) return;
+  const auto& recovery = self->store().recovery;
   std::vector<initial_member> initial_members;
-  switch (rules::decide_bootstrap(self->node().id, own, s.peer_states, self->node().nodes.size())) {
-    case rules::bootstrap_decision::waits: return;
-    case rules::bootstrap_decision::recovers:
+  switch (rules::decide_bootstrap(self->node().id, recovery, s.peer_states, self->node().nodes.size())) {
+    case rules::bootstrap_decision::wait: return;
+    case rules::bootstrap_decision::recover:
       probe(rare::disk_lost);
-      self->node().ports.log->write(self->group().of_common(),
+      self->node().ports.log->write(self->group().node_event_severity(),
                                     self->node().name +
                                         " has an empty data directory although the group exists: "
                                         "it votes for nobody until it "
                                         "has caught up. If it is new, add it with `members add`");
-      return become(self, standing_kind::recovering, {});
-    case rules::bootstrap_decision::founds:
+      return finish_bootstrap(self, recovery_kind::recovering, {});
+    case rules::bootstrap_decision::bootstrap:
       if (self->group().existing) return;
       report_bootstrap(self);
-      initial_members.push_back({self->node().id, own.disk});
-      for (const auto& [node, peer_state] : s.peer_states) initial_members.push_back({node, peer_state.disk});
-      return become(self, standing_kind::member, std::move(initial_members));
-    case rules::bootstrap_decision::joins:
+      initial_members.push_back({self->node().id, recovery.disk_id});
+      for (const auto& [node, peer_state] : s.peer_states) initial_members.push_back({node, peer_state.disk_id});
+      return finish_bootstrap(self, recovery_kind::member, std::move(initial_members));
+    case rules::bootstrap_decision::join:
       report_bootstrap(self);
-      return become(self, standing_kind::member,
-                    rules::find_initial_members(self->node().id, own, s.peer_states));
+      return finish_bootstrap(self, recovery_kind::member,
+                    rules::find_initial_members(self->node().id, recovery, s.peer_states));
   }
 }
 
-void complain(bootstrap_actor* self) {
-  self->state.complained = self->now();
-  const bool every = self->state.peer_states.size() + 1 >= self->node().nodes.size();
+void warn_still_waiting(bootstrap_actor* self) {
+  self->state.last_warning_at = self->now();
+  const bool all_responded = self->state.peer_states.size() + 1 >= self->node().nodes.size();
   self->node().ports.log->write(
-      self->group().of_common(),
-      self->node().name + ": " + self->state.waits +
-          (every ? "" : ". If the cluster exists, add this node with `members add`"));
+      self->group().node_event_severity(),
+      self->node().name + ": " + self->state.wait_reason +
+          (all_responded ? "" : ". If the cluster exists, add this node with `members add`"));
 }
 
-void ask(bootstrap_actor* self) {
-  if (self->state.decided || self->ending()) return;
+void poll_members(bootstrap_actor* self) {
+  if (self->state.decided || self->is_ending()) return;
   std::vector<node_id> others;
   for (const auto& member : self->node().nodes) others.push_back(member.id);
-  self->broadcast<message::StandingQuery>(others, [self](message::StandingQuery::Builder query) {
-    query.setDisk(self->store().standing.disk);
+  self->broadcast<message::RecoveryStateRequest>(others, [self](message::RecoveryStateRequest::Builder request) {
+    request.setDiskId(self->store().recovery.disk_id);
   });
-  if (auto reason = describe_wait(self); reason != self->state.waits)
-    self->announce({}, self->state.waits = std::move(reason));
-  if (self->now() - self->state.complained > complain_after) complain(self);
-  self->after(duration{self->node().timing.leader_heartbeat}, [self] { ask(self); });
+  if (auto reason = describe_wait(self); reason != self->state.wait_reason)
+    self->announce_leader({}, self->state.wait_reason = std::move(reason));
+  if (self->now() - self->state.last_warning_at > warning_interval) warn_still_waiting(self);
+  self->after(duration{self->node().timing.leader_heartbeat}, [self] { poll_members(self); });
 }
 
-void handle_reply(bootstrap_actor* self, message::StandingReply::Reader reply, const sender& from) {
-  if (reply.getAsker() != self->store().standing.disk)
+void handle_recovery_state_reply(bootstrap_actor* self, message::RecoveryStateReply::Reader reply, const sender& from) {
+  if (reply.getRequesterDiskId() != self->store().recovery.disk_id)
     return;  // sent to a directory that is no more
-  if (auto peer_state = read_standing(reply)) {
+  if (auto peer_state = read_recovery_state(reply)) {
     self->state.peer_states[from.node] = std::move(*peer_state);
-    decide(self);
+    try_decide(self);
   }
 }
 
 }  // namespace
 
 void bootstrap_state::check_invariants(const replica_store& store) const {
-  if (!decided) ensure(!store.standing.votes());
+  if (!decided) ensure(!store.recovery.can_vote());
   ensure(store.commit.none(), store.commit.value);
 }
 
 caf::behavior bootstrap(bootstrap_actor* self) {
   self->attach_log();
-  self->announce({});
-  self->state.complained = self->now();
-  auto pass = [self](const frame& f, const sender& from) { redirect(*self, f, from, {}); };
+  self->announce_leader({});
+  self->state.last_warning_at = self->now();
+  auto redirect_request = [self](const frame& f, const sender& from) { redirect(*self, f, from, {}); };
   dispatch_table table{{
-      on<message::StandingReply>(std::bind_front(handle_reply, self)),
-      on_frame<message::SubmitBatch>(pass),
-      on_frame<message::OpenSession>(pass),
+      on<message::RecoveryStateReply>(std::bind_front(handle_recovery_state_reply, self)),
+      on_frame<message::SubmitBatch>(redirect_request),
+      on_frame<message::OpenSession>(redirect_request),
   }};
   auto behavior = self->serve_role(std::move(table),
                                    {.on_status = [self](message::ServiceStatus::Builder status) {
-                                     if (!self->state.waits.empty())
-                                       status.setReason(self->state.waits);
+                                     if (!self->state.wait_reason.empty())
+                                       status.setReason(self->state.wait_reason);
                                    }});
-  ask(self);
-  decide(self);
+  poll_members(self);
+  try_decide(self);
   return behavior;
 }
 

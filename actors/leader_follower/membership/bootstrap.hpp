@@ -12,13 +12,13 @@
 namespace us {
 
 struct bootstrap_state {
-  static constexpr role is = role::bootstrap;
+  static constexpr role role_kind = role::bootstrap;
   void check_invariants(const replica_store& store) const;
 
-  std::map<node_id, standing> peer_states;
+  std::map<node_id, recovery_state> peer_states;
   bool decided = false;
-  time_point complained;
-  std::string waits;  ///< for whom or what, as the seat was told
+  time_point last_warning_at;
+  std::string wait_reason;  ///< for whom or what, as the seat was told
 };
 
 using bootstrap_actor = role_actor<bootstrap_state>;

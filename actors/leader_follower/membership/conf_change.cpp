@@ -15,41 +15,41 @@ namespace {
 
 using outcome = message::ConfChangeReply::Outcome;
 
-outcome outcome_of(change_verdict verdict) {
+outcome outcome_of(conf_change_verdict verdict) {
   switch (verdict) {
-    case change_verdict::proposes:
-    case change_verdict::already: return outcome::DONE;
-    case change_verdict::rejected: return outcome::REJECTED;
-    case change_verdict::later:
-    case change_verdict::hands_over: return outcome::LATER;
+    case conf_change_verdict::propose:
+    case conf_change_verdict::already_applied: return outcome::DONE;
+    case conf_change_verdict::rejected: return outcome::REJECTED;
+    case conf_change_verdict::retry_later:
+    case conf_change_verdict::transfer_leadership: return outcome::RETRY_LATER;
   }
-  return outcome::LATER;
+  return outcome::RETRY_LATER;
 }
 
-change_situation situation(leader_actor* self, const asked_change& asked) {
+conf_change_context make_context(leader_actor* self, const conf_change_request& request) {
   const auto& s = self->state;
-  change_situation now;
-  now.leader = self->node().id;
-  now.commit = self->store().commit;
-  now.own_epoch_committed = now.commit >= s.first_own;
-  now.lag_max = self->group().acknowledge.in_sync_lag;
-  const auto named = node_id_of(asked.what->name);
-  now.knows_address = !asked.what->address.empty() || self->node().has_node(named);
-  const auto& listed = self->group().addresses;
-  if (const auto at = listed.find(named); at != listed.end()) now.listed_at = at->second;
+  conf_change_context context;
+  context.leader = self->node().id;
+  context.commit = self->store().commit;
+  context.own_epoch_committed = context.commit >= s.epoch_start_index;
+  context.lag_max = self->group().acknowledge.in_sync_lag;
+  const auto target = node_id_of(request.change->name);
+  context.knows_address = !request.change->address.empty() || self->node().has_node(target);
+  const auto& addresses = self->group().addresses;
+  if (const auto it = addresses.find(target); it != addresses.end()) context.configured_address = it->second;
   for (const auto& [node, priority] : self->group().priorities)
-    if (priority == 0) now.never_lead.push_back(node);
+    if (priority == 0) context.zero_priority_nodes.push_back(node);
   const duration timeout = 2 * self->node().timing.election_timeout_min;
   for (const auto& f : s.followers)
-    now.others.push_back({f.node, self->now() - f.heard <= timeout && f.round >= asked.round,
-                          f.recovering, f.sync.lag(f.heard, self->now())});
-  return now;
+    context.followers.push_back({f.node, self->now() - f.last_contact <= timeout && f.round >= request.round,
+                          f.recovering, f.sync.lag(f.last_contact, self->now())});
+  return context;
 }
 
-void count(change_verdict verdict, conf_change_action action) {
-  if (verdict == change_verdict::later) probe(rare::conf_change_deferred);
-  if (verdict == change_verdict::rejected) probe(rare::conf_change_rejected);
-  if (verdict != change_verdict::proposes) return;
+void mark_coverage(conf_change_verdict verdict, conf_change_action action) {
+  if (verdict == conf_change_verdict::retry_later) probe(rare::conf_change_deferred);
+  if (verdict == conf_change_verdict::rejected) probe(rare::conf_change_rejected);
+  if (verdict != conf_change_verdict::propose) return;
   probe(action == conf_change_action::add       ? rare::member_added
         : action == conf_change_action::promote ? rare::member_promoted
                                            : rare::member_removed);
@@ -57,120 +57,120 @@ void count(change_verdict verdict, conf_change_action action) {
 
 }  // namespace
 
-asked_change read(const frame& f, const sender& from) {
-  opened_frame opened{f};
-  const auto request = opened.body<message::ConfChangeRequest>();
-  asked_change asked{{}, request.getNonce(), from.where(), 0, {}};
-  conf_change_spec what{conf_change_action::add, request.getNode(), request.getAddress(),
-                     request.getWitness()};
-  if (request.getAction() == message::ConfChangeAction::PROMOTE) what.action = conf_change_action::promote;
-  if (request.getAction() == message::ConfChangeAction::REMOVE) what.action = conf_change_action::remove;
-  if (request.getAction() <= message::ConfChangeAction::REMOVE) asked.what = std::move(what);
-  return asked;
+conf_change_request read_request(const frame& msg, const sender& from) {
+  opened_frame opened{msg};
+  const auto body = opened.body<message::ConfChangeRequest>();
+  conf_change_request parsed{{}, body.getNonce(), from.where(), 0, {}};
+  conf_change_spec change{conf_change_action::add, body.getNode(), body.getAddress(),
+                     body.getWitness()};
+  if (body.getAction() == message::ConfChangeAction::PROMOTE) change.action = conf_change_action::promote;
+  if (body.getAction() == message::ConfChangeAction::REMOVE) change.action = conf_change_action::remove;
+  if (body.getAction() <= message::ConfChangeAction::REMOVE) parsed.change = std::move(change);
+  return parsed;
 }
 
-judged_change judge(leader_actor* self, const asked_change& asked) {
-  judged_change judged;
-  if (!asked.what)
-    judged = {change_verdict::rejected,
+conf_change_decision evaluate(leader_actor* self, const conf_change_request& request) {
+  conf_change_decision decision;
+  if (!request.change)
+    decision = {conf_change_verdict::rejected,
               "the leader runs an older program that does not know this change: update it first",
               {}};
-  else if (self->state.handing_over)
-    judged = {change_verdict::later, "the leader is handing over to another node", {}};
-  else if (self->state.conf_changes.asked && asked.round == 0)
-    judged = {change_verdict::later, "another change of members is under way", {}};
+  else if (self->state.transfer)
+    decision = {conf_change_verdict::retry_later, "the leader is handing over to another node", {}};
+  else if (self->state.conf_changes.pending && request.round == 0)
+    decision = {conf_change_verdict::retry_later, "another change of members is under way", {}};
   else if (self->log().full())
-    judged = {change_verdict::rejected, "no space left on the leader's disk, free some", {}};
+    decision = {conf_change_verdict::rejected, "no space left on the leader's disk, free some", {}};
   else
-    judged = rules::judge_change(self->configuration(), *asked.what, situation(self, asked));
-  if (asked.what && !needs_word(self, asked, judged)) count(judged.verdict, asked.what->action);
-  return judged;
+    decision = rules::check_conf_change(self->configuration(), *request.change, make_context(self, request));
+  if (request.change && !needs_confirmation(self, request, decision)) mark_coverage(decision.verdict, request.change->action);
+  return decision;
 }
 
-frame reply(leader_actor* self, const asked_change& asked, const judged_change& judged) {
+frame make_reply(leader_actor* self, const conf_change_request& request, const conf_change_decision& decision) {
   return make_frame<message::ConfChangeReply>(
-      {0, {self->node().id, self->group().replica}, asked.from.actor, self->epoch()},
+      {0, {self->node().id, self->group().replica}, request.from.actor, self->epoch()},
       [&](message::ConfChangeReply::Builder reply) {
-        reply.setNonce(asked.nonce);
-        reply.setOutcome(outcome_of(judged.verdict));
-        reply.setText(judged.text);
+        reply.setNonce(request.nonce);
+        reply.setOutcome(outcome_of(decision.verdict));
+        reply.setText(decision.text);
       },
       32);
 }
 
-bool needs_word(leader_actor* self, const asked_change& asked, const judged_change& judged) {
-  if (judged.verdict != change_verdict::proposes || asked.round > 0) return false;
-  return configuration{{}, judged.next}.voters() != self->configuration().voters();
+bool needs_confirmation(leader_actor* self, const conf_change_request& request, const conf_change_decision& decision) {
+  if (decision.verdict != conf_change_verdict::propose || request.round > 0) return false;
+  return group_configuration{{}, decision.new_members}.voter_count() != self->configuration().voter_count();
 }
 
-void wait_for_word(leader_actor* self, asked_change asked) {
+void await_confirmation(leader_actor* self, conf_change_request request) {
   auto& s = self->state;
-  asked.round = s.rounds.newest + 1;
-  asked.until = self->now() + 2 * self->node().timing.election_timeout_min;
-  s.conf_changes.asked = std::move(asked);
+  request.round = s.rounds.last_sent + 1;
+  request.deadline = self->now() + 2 * self->node().timing.election_timeout_min;
+  s.conf_changes.pending = std::move(request);
 }
 
-std::optional<asked_change> take_decided(leader_actor* self) {
-  auto& asked = self->state.conf_changes.asked;
-  if (!asked) return std::nullopt;
-  const auto changed = node_id_of(asked->what->name);
-  const auto has_confirmed = [&](const progress& f) {
-    const bool stays = f.node == changed ? asked->what->action == conf_change_action::promote : f.votes;
-    return !stays || f.round >= asked->round;
+std::optional<conf_change_request> take_confirmed(leader_actor* self) {
+  auto& pending = self->state.conf_changes.pending;
+  if (!pending) return std::nullopt;
+  const auto target = node_id_of(pending->change->name);
+  const auto has_confirmed = [&](const follower_progress& f) {
+    const bool remains_voter = f.node == target ? pending->change->action == conf_change_action::promote : f.is_voter;
+    return !remains_voter || f.round >= pending->round;
   };
-  if (!std::ranges::all_of(self->state.followers, has_confirmed) && self->now() < asked->until)
+  if (!std::ranges::all_of(self->state.followers, has_confirmed) && self->now() < pending->deadline)
     return std::nullopt;
-  return std::exchange(asked, std::nullopt);
+  return std::exchange(pending, std::nullopt);
 }
 
-void reconfigure(leader_actor* self) {
+void apply_configuration(leader_actor* self) {
   auto& s = self->state;
-  const auto& now = self->configuration();
-  for (const auto& member : now.members()) {
-    const auto is = [&](const progress& f) { return f.node == member.node; };
-    if (member.node == self->node().id || std::ranges::any_of(s.followers, is)) continue;
-    progress follower;
+  const auto& current = self->configuration();
+  for (const auto& member : current.members()) {
+    const auto is_member = [&](const follower_progress& f) { return f.node == member.node; };
+    if (member.node == self->node().id || std::ranges::any_of(s.followers, is_member)) continue;
+    follower_progress follower;
     follower.node = member.node;
     follower.next = self->log().last_index().next();
-    follower.sync = sync_lag{s.began};
-    follower.since = self->now();
+    follower.sync = lag_tracker{s.started_at};
+    follower.tracked_since = self->now();
     // Of those that are there when it begins, some had what it has: they are sent more at once.
-    follower.probing = !s.first_own.none();
+    follower.probing = !s.epoch_start_index.none();
     s.followers.push_back(std::move(follower));
   }
   for (auto& f : s.followers) {
-    f.votes = now.votes(f.node);
-    if (now.find(f.node) != nullptr) f.witness = now.is_witness(f.node);
-    f.leaving = now.find(f.node) == nullptr;
-    f.told = false;
-    if (!f.votes || f.witness) f.sync.in_sync = false;
+    f.is_voter = current.is_voter(f.node);
+    if (current.find(f.node) != nullptr) f.witness = current.is_witness(f.node);
+    f.leaving = current.find(f.node) == nullptr;
+    f.removal_sent = false;
+    if (!f.is_voter || f.witness) f.sync.in_sync = false;
   }
-  in_sync::publish(self);
+  in_sync::update_gauge(self);
   self->publish_member_addresses();
 }
 
-bool settle(leader_actor* self) {
+bool on_commit(leader_actor* self) {
   auto& s = self->state;
-  const auto& now = self->configuration();
-  if (now.index() > self->store().commit) return false;
-  if (now.index() > s.conf_changes.told) {
-    s.conf_changes.told = now.index();
+  const auto& current = self->configuration();
+  if (current.index() > self->store().commit) return false;
+  if (current.index() > s.conf_changes.reported_index) {
+    s.conf_changes.reported_index = current.index();
     self->node().ports.log->write(
-        self->group().of_changes(),
-        "the members of " + self->group().name + " are " + to_string(now));
+        self->group().partition_event_severity(),
+        "the members of " + self->group().name + " are " + to_string(current));
   }
-  return !now.votes(self->node().id);
+  return !current.is_voter(self->node().id);
 }
 
-void forget_removed(leader_actor* self, duration silence) {
+void erase_removed_followers(leader_actor* self, duration timeout) {
   auto& s = self->state;
-  const auto removal = self->configuration().index();
-  if (removal > self->store().commit) return;
-  std::erase_if(s.followers, [&](progress& f) {
+  const auto removal_index = self->configuration().index();
+  if (removal_index > self->store().commit) return;
+  std::erase_if(s.followers, [&](follower_progress& f) {
     if (!f.leaving) return false;
-    const bool silent = self->now() - std::max(f.heard, f.since) > silence;
-    if (!silent && !std::exchange(f.told, f.match >= removal)) return false;
-    sending::forget(self, f.node);
+    const bool unreachable = self->now() - std::max(f.last_contact, f.tracked_since) > timeout;
+    if (!unreachable && !std::exchange(f.removal_sent, f.match >= removal_index)) return false;
+    snapshot_sender::cancel(self, f.node);
     return true;
   });
 }

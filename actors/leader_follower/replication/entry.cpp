@@ -12,45 +12,45 @@ namespace us {
 
 namespace {
 
-constexpr std::size_t word = 8;
-constexpr std::size_t worth_it = 64;
+constexpr std::size_t word_bytes = 8;
+constexpr std::size_t shared_bytes_min = 64;
 
-std::uint64_t word_at(std::string_view bytes, std::size_t at) {
+std::uint64_t word_at(std::string_view bytes, std::size_t offset) {
   std::uint64_t value;
-  std::memcpy(&value, bytes.data() + at, word);
+  std::memcpy(&value, bytes.data() + offset, word_bytes);
   return value;
 }
 
 /// How many bytes before these places are the same.
-std::size_t same_before(std::string_view x, std::string_view y) {
+std::size_t common_suffix_size(std::string_view x, std::string_view y) {
   std::size_t size = 0;
-  const auto most = std::min(x.size(), y.size());
-  while (size + word <= most &&
-         word_at(x, x.size() - size - word) == word_at(y, y.size() - size - word))
-    size += word;
+  const auto limit = std::min(x.size(), y.size());
+  while (size + word_bytes <= limit &&
+         word_at(x, x.size() - size - word_bytes) == word_at(y, y.size() - size - word_bytes))
+    size += word_bytes;
   return size;
 }
 
-std::size_t same_after(std::string_view x, std::string_view y) {
+std::size_t common_prefix_size(std::string_view x, std::string_view y) {
   std::size_t size = 0;
-  const auto most = std::min(x.size(), y.size());
-  while (size + word <= most && word_at(x, size) == word_at(y, size)) size += word;
+  const auto limit = std::min(x.size(), y.size());
+  while (size + word_bytes <= limit && word_at(x, size) == word_at(y, size)) size += word_bytes;
   return size;
 }
 
 }  // namespace
 
-repeated_bytes find_repeated(std::string_view request, std::string_view record) {
-  if (request.size() % word != 0 || record.size() % word != 0) return {};
-  if (std::min(request.size(), record.size()) < worth_it) return {};
-  if (const auto size = same_before(request, record); size >= worth_it)
+shared_range find_shared_range(std::string_view request, std::string_view record) {
+  if (request.size() % word_bytes != 0 || record.size() % word_bytes != 0) return {};
+  if (std::min(request.size(), record.size()) < shared_bytes_min) return {};
+  if (const auto size = common_suffix_size(request, record); size >= shared_bytes_min)
     return {request.size() - size, record.size() - size, size};
-  const auto middle = record.size() / 2 / word * word;
-  for (std::size_t at = 0; at + word <= request.size(); at += word) {
-    if (word_at(request, at) != word_at(record, middle)) continue;
-    const auto before = same_before(request.substr(0, at), record.substr(0, middle));
-    const auto size = before + same_after(request.substr(at), record.substr(middle));
-    if (size >= worth_it) return {at - before, middle - before, size};
+  const auto middle = record.size() / 2 / word_bytes * word_bytes;
+  for (std::size_t offset = 0; offset + word_bytes <= request.size(); offset += word_bytes) {
+    if (word_at(request, offset) != word_at(record, middle)) continue;
+    const auto before = common_suffix_size(request.substr(0, offset), record.substr(0, middle));
+    const auto size = before + common_prefix_size(request.substr(offset), record.substr(middle));
+    if (size >= shared_bytes_min) return {offset - before, middle - before, size};
   }
   return {};
 }
@@ -74,43 +74,43 @@ constexpr std::size_t words_for(std::size_t bytes) {
 }
 
 /// Whether it becomes a segment of its own, which is copied once, when the message is finished.
-bool is_referred_to(std::string_view value) {
-  return value.size() >= large_bytes && value.size() % sizeof(capnp::word) == 0;
+bool is_zero_copy(std::string_view value) {
+  return value.size() >= zero_copy_bytes_min && value.size() % sizeof(capnp::word) == 0;
 }
 
 // Upper bound of the encoded size, so that the message is one segment but for large values.
 std::size_t encoded_words(const entry_content& content) {
   std::size_t words = 16;
   for (const auto& c : content.changes)
-    words += 6 + words_for(c.key.size()) + (is_referred_to(c.value) ? 0 : words_for(c.value.size()));
+    words += 6 + words_for(c.key.size()) + (is_zero_copy(c.value) ? 0 : words_for(c.value.size()));
   for (const auto& o : content.outcomes) words += 4 + words_for(o.reply.size());
-  words += content.early.size() * 8 + words_for(content.bodies.size());
+  words += content.async_requests.size() * 8 + words_for(content.async_bodies.size());
   for (const auto& m : content.members)
     words += 6 + words_for(m.name.size() + 1) + words_for(m.address.size() + 1);
-  return words + content.sessions.size() * 3 + content.disks.size() * 5;
+  return words + content.sessions.size() * 3 + content.marks.size() * 5;
 }
 
-void encode_early(capnp::List<message::EarlyRequest>::Builder list, const entry_content& content) {
+void encode_async_requests(capnp::List<message::AsyncRequest>::Builder list, const entry_content& content) {
   for (unsigned i = 0; i < list.size(); ++i) {
-    const auto& from = content.early[i];
+    const auto& from = content.async_requests[i];
     auto to = list[i];
-    to.setOutcome(static_cast<std::uint32_t>(from.outcome));
+    to.setOutcomeIndex(static_cast<std::uint32_t>(from.outcome_index));
     to.setChangesBegin(static_cast<std::uint32_t>(from.changes_begin));
     to.setChangesEnd(static_cast<std::uint32_t>(from.changes_end));
     to.setType(from.type);
     const bool changed = from.changes_begin < content.changes.size();
-    const auto whole = content.body_of(from);
-    const auto same = changed ? find_repeated(whole, content.changes[from.changes_begin].value)
-                              : repeated_bytes{};
-    auto body = to.initBody(static_cast<unsigned>(whole.size() - same.size));
-    whole.copy(reinterpret_cast<char*>(body.begin()), same.in_request);
-    whole.substr(same.in_request + same.size)
-        .copy(reinterpret_cast<char*>(body.begin()) + same.in_request, whole.size());
-    if (same.size == 0) continue;
-    to.setRepeatedAt(static_cast<std::uint32_t>(same.in_request));
-    to.setRepeatedSize(static_cast<std::uint32_t>(same.size));
-    to.setRepeatedChange(static_cast<std::uint32_t>(from.changes_begin));
-    to.setRepeatedFrom(static_cast<std::uint32_t>(same.in_record));
+    const auto full_body = content.body_of(from);
+    const auto shared = changed ? find_shared_range(full_body, content.changes[from.changes_begin].value)
+                              : shared_range{};
+    auto body = to.initBody(static_cast<unsigned>(full_body.size() - shared.size));
+    full_body.copy(reinterpret_cast<char*>(body.begin()), shared.request_offset);
+    full_body.substr(shared.request_offset + shared.size)
+        .copy(reinterpret_cast<char*>(body.begin()) + shared.request_offset, full_body.size());
+    if (shared.size == 0) continue;
+    to.setSharedBodyOffset(static_cast<std::uint32_t>(shared.request_offset));
+    to.setSharedSize(static_cast<std::uint32_t>(shared.size));
+    to.setSharedChangeIndex(static_cast<std::uint32_t>(from.changes_begin));
+    to.setSharedValueOffset(static_cast<std::uint32_t>(shared.record_offset));
   }
 }
 
@@ -124,21 +124,21 @@ void encode_members(capnp::List<message::GroupMember>::Builder list,
   }
 }
 
-void encode_disks(capnp::List<message::DiskMark>::Builder list,
-                  const std::vector<disk_mark>& disks) {
+void encode_durable_marks(capnp::List<message::DurableMark>::Builder list,
+                  const std::vector<durable_mark>& marks) {
   for (unsigned i = 0; i < list.size(); ++i) {
-    list[i].setNode(disks[i].node.value);
-    list[i].setRun(disks[i].run);
-    list[i].setSince(disks[i].since.value);
-    list[i].setIndex(disks[i].had.index.value);
-    list[i].setEpoch(disks[i].had.epoch.value);
+    list[i].setNode(marks[i].node.value);
+    list[i].setIncarnation(marks[i].incarnation);
+    list[i].setAnnouncedIndex(marks[i].announced_index.value);
+    list[i].setIndex(marks[i].durable.index.value);
+    list[i].setEpoch(marks[i].durable.epoch.value);
   }
 }
 
 void set_value(message::Change::Builder to, std::string_view value) {
-  if (!is_referred_to(value)) return to.setValue(data_of(value));
-  const auto all = capnp::Orphanage::getForMessageContaining(to);
-  to.adoptValue(all.referenceExternalData(data_of(value)));
+  if (!is_zero_copy(value)) return to.setValue(data_of(value));
+  const auto orphanage = capnp::Orphanage::getForMessageContaining(to);
+  to.adoptValue(orphanage.referenceExternalData(data_of(value)));
 }
 
 void encode_changes(capnp::List<message::Change>::Builder list, const std::deque<change>& changes) {
@@ -157,40 +157,40 @@ void encode_changes(capnp::List<message::Change>::Builder list, const std::deque
 /// Builds an entry as the bytes that are sent and stored.
 class entry_builder final : public capnp::MessageBuilder {
  public:
-  explicit entry_builder(std::size_t words) : hint_(words) {}
+  explicit entry_builder(std::size_t words) : words_hint_(words) {}
 
   entry_bytes finish() {
     const auto segments = getSegmentsForOutput();
     const auto words = capnp::computeSerializedSizeInWords(segments);
     if (segments.size() > 1) {
-      auto whole = take_words(words);
-      kj::ArrayOutputStream out{kj::ArrayPtr<capnp::word>(whole.get(), words).asBytes()};
+      auto flat = allocate_words(words);
+      kj::ArrayOutputStream out{kj::ArrayPtr<capnp::word>(flat.get(), words).asBytes()};
       capnp::writeMessage(out, segments);
-      first_ = std::move(whole);
+      first_segment_ = std::move(flat);
     } else {
       const std::uint32_t table[2] = {0, static_cast<std::uint32_t>(segments[0].size())};
-      std::memcpy(first_.get(), table, sizeof table);
+      std::memcpy(first_segment_.get(), table, sizeof table);
     }
-    const auto* begin = reinterpret_cast<const char*>(first_.get());
-    return {{begin, words * sizeof(capnp::word)}, std::move(first_)};
+    const auto* begin = reinterpret_cast<const char*>(first_segment_.get());
+    return {{begin, words * sizeof(capnp::word)}, std::move(first_segment_)};
   }
 
  private:
-  static std::shared_ptr<capnp::word> take_words(std::size_t count) {
+  static std::shared_ptr<capnp::word> allocate_words(std::size_t count) {
     return {static_cast<capnp::word*>(take_memory(count * sizeof(capnp::word))), give_memory};
   }
   kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override {
-    const auto count = std::max<std::size_t>(first_ ? 2 * hint_ : hint_, words_min);
-    auto words = take_words(count + 1);  // the segment table comes before the first one
+    const auto count = std::max<std::size_t>(first_segment_ ? 2 * words_hint_ : words_hint_, words_min);
+    auto words = allocate_words(count + 1);  // the segment table comes before the first one
     std::memset(words.get(), 0, (count + 1) * sizeof(capnp::word));
     auto* begin = words.get() + 1;
-    (first_ ? others_.emplace_back() : first_) = std::move(words);
+    (first_segment_ ? extra_segments_.emplace_back() : first_segment_) = std::move(words);
     return {begin, count};
   }
 
-  std::size_t hint_;
-  std::shared_ptr<capnp::word> first_;
-  std::vector<std::shared_ptr<capnp::word>> others_;  ///< when the hint was too small
+  std::size_t words_hint_;
+  std::shared_ptr<capnp::word> first_segment_;
+  std::vector<std::shared_ptr<capnp::word>> extra_segments_;  ///< when the hint was too small
 };
 
 }  // namespace
@@ -200,10 +200,10 @@ log_entry encode_entry(log_index index, us::epoch epoch, const entry_content& co
   auto root = message.initRoot<message::LogEntry>();
   root.setIndex(index.value);
   root.setEpoch(epoch.value);
-  root.setWallMillis(content.made_ms);
+  root.setCreatedMillis(content.created_ms);
   root.setLeader(content.leader.value);
-  if (!content.early.empty())
-    encode_early(root.initEarly(static_cast<unsigned>(content.early.size())), content);
+  if (!content.async_requests.empty())
+    encode_async_requests(root.initAsyncRequests(static_cast<unsigned>(content.async_requests.size())), content);
   if (!content.changes.empty())
     encode_changes(root.initChanges(static_cast<unsigned>(content.changes.size())),
                    content.changes);
@@ -225,21 +225,21 @@ log_entry encode_entry(log_index index, us::epoch epoch, const entry_content& co
   if (!content.members.empty())
     encode_members(root.initMembers(static_cast<unsigned>(content.members.size())),
                    content.members);
-  if (!content.disks.empty())
-    encode_disks(root.initDisks(static_cast<unsigned>(content.disks.size())), content.disks);
+  if (!content.marks.empty())
+    encode_durable_marks(root.initDurableMarks(static_cast<unsigned>(content.marks.size())), content.marks);
   return {index, epoch, message.finish()};
 }
 
-opened_entry::opened_entry(const log_entry& entry)
+entry_reader::entry_reader(const log_entry& entry)
     : bytes_(entry.bytes),
       reader_(as_words(*bytes_), reader_options(bytes_->size() / sizeof(capnp::word))) {}
 
-std::int64_t made_ms(const log_entry& entry) {
-  return opened_entry{entry}.get().getWallMillis();
+std::int64_t created_ms_of(const log_entry& entry) {
+  return entry_reader{entry}.get().getCreatedMillis();
 }
 
 entry_content effects_of(const log_entry& entry) {
-  opened_entry opened{entry};
+  entry_reader opened{entry};
   auto from = opened.get();
   entry_content content;
   for (auto c : from.getChanges()) content.changes.push_back(change_of(c));
@@ -251,22 +251,22 @@ entry_content effects_of(const log_entry& entry) {
   return content;
 }
 
-std::optional<std::string> body_of(message::EarlyRequest::Reader early,
+std::optional<std::string> body_of(message::AsyncRequest::Reader request,
                                    capnp::List<message::Change>::Reader changes) {
-  std::string body{text_of(early.getBody())};
-  const std::size_t size = early.getRepeatedSize();
+  std::string body{text_of(request.getBody())};
+  const std::size_t size = request.getSharedSize();
   if (size == 0) return body;
-  if (early.getRepeatedChange() >= changes.size() || early.getRepeatedAt() > body.size())
+  if (request.getSharedChangeIndex() >= changes.size() || request.getSharedBodyOffset() > body.size())
     return std::nullopt;
-  const auto change = changes[early.getRepeatedChange()];
-  const std::size_t from = early.getRepeatedFrom();
+  const auto change = changes[request.getSharedChangeIndex()];
+  const std::size_t from = request.getSharedValueOffset();
   if (!change.isValue() || from + size > change.getValue().size()) return std::nullopt;
-  body.insert(early.getRepeatedAt(), text_of(change.getValue()).substr(from, size));
+  body.insert(request.getSharedBodyOffset(), text_of(change.getValue()).substr(from, size));
   return body;
 }
 
-std::optional<configuration> configuration_in(const log_entry& entry) {
-  opened_entry opened{entry};
+std::optional<group_configuration> configuration_of(const log_entry& entry) {
+  entry_reader opened{entry};
   auto list = opened.get().getMembers();
   if (list.size() == 0 || list.size() > members_max) return std::nullopt;
   std::vector<group_member> members;
@@ -275,38 +275,38 @@ std::optional<configuration> configuration_in(const log_entry& entry) {
     if (!kind) return std::nullopt;
     members.push_back({{each.getNode()}, each.getName(), each.getAddress(), *kind});
   }
-  return configuration{entry.index, std::move(members)};
+  return group_configuration{entry.index, std::move(members)};
 }
 
-std::vector<disk_mark> marks_in(const log_entry& entry) {
-  opened_entry opened{entry};
-  std::vector<disk_mark> marks;
-  for (auto mark : opened.get().getDisks())
+std::vector<durable_mark> durable_marks_of(const log_entry& entry) {
+  entry_reader opened{entry};
+  std::vector<durable_mark> marks;
+  for (auto mark : opened.get().getDurableMarks())
     marks.push_back({{mark.getNode()},
-                     mark.getRun(),
-                     {mark.getSince()},
+                     mark.getIncarnation(),
+                     {mark.getAnnouncedIndex()},
                      {{mark.getEpoch()}, {mark.getIndex()}}});
   return marks;
 }
 
-log_entry without_data(const log_entry& entry) {
-  opened_entry opened{entry};
-  entry_content kept;
-  kept.made_ms = opened.get().getWallMillis();
-  kept.leader = {opened.get().getLeader()};
-  if (auto members = configuration_in(entry)) kept.members = members->members();
-  kept.disks = marks_in(entry);
-  return encode_entry(entry.index, entry.epoch, kept);
+log_entry strip_for_witness(const log_entry& entry) {
+  entry_reader opened{entry};
+  entry_content stripped;
+  stripped.created_ms = opened.get().getCreatedMillis();
+  stripped.leader = {opened.get().getLeader()};
+  if (auto members = configuration_of(entry)) stripped.members = members->members();
+  stripped.marks = durable_marks_of(entry);
+  return encode_entry(entry.index, entry.epoch, stripped);
 }
 
 std::optional<log_entry> decode_entry(capnp::Data::Reader bytes, const frame& from) {
   if (bytes.size() == 0 || bytes.size() % sizeof(capnp::word) != 0) return std::nullopt;
   log_entry entry;
-  if (bytes.size() >= large_bytes && bytes.size() > from.size() / 2)
+  if (bytes.size() >= zero_copy_bytes_min && bytes.size() > from.size() / 2)
     entry.bytes = {text_of(bytes), std::make_shared<const frame>(from)};
   else
     entry.bytes = std::make_shared<const std::string>(text_of(bytes));
-  opened_entry opened{entry};
+  entry_reader opened{entry};
   auto root = opened.get();
   if (root.getIndex() == 0) return std::nullopt;
   (void)root.totalSize();  // throws here, not when it is applied, if a pointer is out of bounds

@@ -16,64 +16,64 @@
 
 namespace us {
 
-enum class sync_change : unsigned char { none, left, back };
+enum class sync_change : unsigned char { none, left, rejoined };
 
-struct sync_lag {
+struct lag_tracker {
   bool in_sync = true;
-  time_point caught_up;  ///< it had everything that there was then
-  log_index mark;        ///< the end of the log when it was marked
-  time_point marked;
+  time_point caught_up_at;  ///< it had everything that there was then
+  log_index sampled_index;        ///< the end of the log when it was marked
+  time_point sampled_at;
 
-  explicit sync_lag(time_point began = {}) : caught_up(began), marked(began) {}
+  explicit lag_tracker(time_point started_at = {}) : caught_up_at(started_at), sampled_at(started_at) {}
 
   /// `match`: durable there; `last`: the end of the leader's log.
-  void look(log_index match, log_index last, time_point now) {
+  void update(log_index match, log_index last, time_point now) {
     if (match >= last)
-      caught_up = now;
-    else if (match >= mark)
-      caught_up = marked;
+      caught_up_at = now;
+    else if (match >= sampled_index)
+      caught_up_at = sampled_at;
     else
       return;
-    mark = last;
-    marked = now;
+    sampled_index = last;
+    sampled_at = now;
   }
 
   /// For so long the leader sent nothing: no follower lags for that.
-  void excuse(duration away, time_point now) {
-    caught_up = std::min(now, caught_up + away);
-    marked = std::min(now, marked + away);
+  void discount_local_pause(duration pause, time_point now) {
+    caught_up_at = std::min(now, caught_up_at + pause);
+    sampled_at = std::min(now, sampled_at + pause);
   }
 
-  duration lag(time_point heard, time_point now) const { return now - std::min(caught_up, heard); }
+  duration lag(time_point last_contact, time_point now) const { return now - std::min(caught_up_at, last_contact); }
 
   /// `counts`: it did not lose its disk. Comes back at half the bound, so that one which is just
   /// too slow does not come and go.
-  sync_change judge(time_point heard, time_point now, duration bound, bool counts) {
-    const auto behind = lag(heard, now);
-    if (in_sync && (!counts || behind > bound)) {
+  sync_change evaluate(time_point last_contact, time_point now, duration lag_max, bool eligible) {
+    const auto behind = lag(last_contact, now);
+    if (in_sync && (!eligible || behind > lag_max)) {
       in_sync = false;
       return sync_change::left;
     }
-    if (!in_sync && counts && behind <= bound / 2) {
+    if (!in_sync && eligible && behind <= lag_max / 2) {
       in_sync = true;
-      return sync_change::back;
+      return sync_change::rejoined;
     }
     return sync_change::none;
   }
 };
 
-struct progress;
+struct follower_progress;
 
 namespace in_sync {
 
 /// To be called at the beginning: the metric of the set.
-void publish(leader_actor* self);
+void update_gauge(leader_actor* self);
 /// To be called when a follower has answered: looks how far it is.
-void look(leader_actor* self, progress& follower);
+void update(leader_actor* self, follower_progress& follower);
 /// To be called now and then: takes followers out of the set and back. True: the set changed.
-bool review(leader_actor* self);
+bool update_set(leader_actor* self);
 /// Durable here and at every in-sync follower.
-log_index match(leader_actor* self);
+log_index min_match(leader_actor* self);
 
 }  // namespace in_sync
 }  // namespace us

@@ -14,18 +14,18 @@ append_verdict match_previous(const change_log& log, log_index previous, us::epo
   if (mutant(bug::gap_accepted) && previous > log.last_index()) return {true, {}};
   if (previous > log.last_index()) probe(rare::append_after_gap);
   if (previous > log.last_index()) return {false, log.last_index().next()};
-  auto here = log.epoch_at(previous);
-  if (here && (*here == previous_epoch || mutant(bug::previous_epoch_unchecked))) return {true, {}};
+  auto local_epoch = log.epoch_at(previous);
+  if (local_epoch && (*local_epoch == previous_epoch || mutant(bug::previous_epoch_unchecked))) return {true, {}};
   probe(rare::append_of_conflict);
   // Skip back over the whole conflicting epoch at once, but not below what is committed, unless
   // that is what conflicts.
-  const bool overrules = here && previous <= commit;
-  const auto floor = overrules ? log_index{} : commit;
-  auto back = previous;
-  while (here && back > floor && back > log.first_index() && log.epoch_at(back.previous()) == here)
-    back = back.previous();
-  return {false, std::max(std::max(back, floor.next()), log.first_index()),
-          overrules && previous < log.first_index()};
+  const bool diverged = local_epoch && previous <= commit;
+  const auto floor = diverged ? log_index{} : commit;
+  auto conflict_start = previous;
+  while (local_epoch && conflict_start > floor && conflict_start > log.first_index() && log.epoch_at(conflict_start.previous()) == local_epoch)
+    conflict_start = conflict_start.previous();
+  return {false, std::max(std::max(conflict_start, floor.next()), log.first_index()),
+          diverged && previous < log.first_index()};
 }
 
 log_index majority_match(std::vector<log_index> matches) {
@@ -34,7 +34,7 @@ log_index majority_match(std::vector<log_index> matches) {
   return matches[majority(matches.size()) - 1];
 }
 
-std::size_t already_present(const change_log& log, const std::vector<log_entry>& entries) {
+std::size_t count_already_present(const change_log& log, const std::vector<log_entry>& entries) {
   std::size_t count = 0;
   for (const auto& entry : entries) {
     if (entry.index > log.last_index() || log.epoch_at(entry.index) != entry.epoch) break;

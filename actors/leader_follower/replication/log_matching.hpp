@@ -15,7 +15,7 @@ struct append_verdict {
   bool accepted = false;
   log_index hint;  ///< refused: the leader should go on from here
   /// Refused: it lacks what is committed here, and nothing older is left to compare.
-  bool overrules = false;
+  bool diverged = false;
 };
 /// `commit` can conflict only when too many disks were lost: then the place is looked for where it
 /// begins.
@@ -24,6 +24,6 @@ append_verdict match_previous(const change_log& log, log_index previous, us::epo
 
 /// How many of the entries (the first at index `first`) are there already with the same epoch; the
 /// next one, if any, is new or conflicts. A repeated or late request so changes nothing.
-std::size_t already_present(const change_log& log, const std::vector<log_entry>& entries);
+std::size_t count_already_present(const change_log& log, const std::vector<log_entry>& entries);
 
 }  // namespace us::rules

@@ -29,14 +29,14 @@ namespace us {
 /// Of a group in which nothing is under way.
 struct quiescence_state {
   unsigned idle_heartbeats = 0;        ///< in a row
-  std::uint64_t asked_since = 0;  ///< the first round that asks the followers to rest; 0: none does
+  std::uint64_t request_round = 0;  ///< the first round that asks the followers to rest; 0: none does
   bool quiescent = false;             ///< all have agreed: there are no beats
 };
 
 namespace quiescence {
 
 /// To be called at the beginning.
-void watch(leader_actor* self);
+void subscribe(leader_actor* self);
 
 /// To be called at each beat, before it is sent: looks whether it should ask. True: all have
 /// agreed, and there is no further beat.
@@ -46,13 +46,13 @@ bool try_quiesce(leader_actor* self);
 void on_append_reply(leader_actor* self, node_id from, bool agreed, std::uint64_t round);
 
 /// Something is to be done: beats go on, at once if there were none.
-void wake(leader_actor* self);
+void unquiesce(leader_actor* self);
 
 /// What the monitor says of a node.
-void hear_of(leader_actor* self, const node_status_changed& change);
+void on_node_status(leader_actor* self, const node_status_changed& change);
 
 /// Handlers that wake the leader first, but for those that need not.
-dispatch_table waking(leader_actor* self, std::vector<typed_handler> handlers);
+dispatch_table unquiescing_handlers(leader_actor* self, std::vector<typed_handler> handlers);
 
 }  // namespace quieting
 }  // namespace us

@@ -17,16 +17,16 @@ namespace us {
 
 class rejected_requests {
  public:
-  explicit rejected_requests(std::size_t kept_max = 16384) : kept_max_(kept_max) {}
+  explicit rejected_requests(std::size_t capacity = 16384) : capacity_(capacity) {}
 
   const rejection* find(session_id session, request_sequence sequence) const {
-    auto at = rejections_.find({session, sequence});
-    return at == rejections_.end() ? nullptr : &at->second;
+    auto it = rejections_.find({session, sequence});
+    return it == rejections_.end() ? nullptr : &it->second;
   }
-  void add(session_id session, request_sequence sequence, rejection what) {
-    if (!rejections_.emplace(std::pair{session, sequence}, std::move(what)).second) return;
+  void add(session_id session, request_sequence sequence, rejection cause) {
+    if (!rejections_.emplace(std::pair{session, sequence}, std::move(cause)).second) return;
     order_.emplace_back(session, sequence);
-    if (order_.size() <= kept_max_) return;
+    if (order_.size() <= capacity_) return;
     rejections_.erase(order_.front());
     order_.pop_front();
   }
@@ -35,7 +35,7 @@ class rejected_requests {
  private:
   using id = std::pair<session_id, request_sequence>;
 
-  std::size_t kept_max_;
+  std::size_t capacity_;
   std::map<id, rejection> rejections_;
   std::deque<id> order_;  ///< oldest first
 };

@@ -1,9 +1,9 @@
 #include "actors/leader_follower/snapshots/snapshot_receiver.hpp"
 
-#include "actors/leader_follower/disk/losing.hpp"
+#include "actors/leader_follower/disk/truncation_journal.hpp"
 #include "actors/leader_follower/follower.hpp"
 #include "actors/leader_follower/open_store.hpp"
-#include "actors/leader_follower/snapshots/received_snapshot.hpp"
+#include "actors/leader_follower/snapshots/snapshot_installer.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/probe.hpp"
@@ -15,22 +15,22 @@ bool needs_snapshot(const change_log& log, log_index commit, const snapshot_id& 
   return offered.index > commit && log.epoch_at(offered.index) != offered.epoch;
 }
 
-chunk_verdict judge(const std::optional<reception>& now, const snapshot_chunk& chunk) {
-  const bool same = now && (now->id == chunk.id || mutant(bug::chunk_of_another_snapshot_taken));
-  if (now && now->busy) return chunk_verdict::ignored;
+chunk_verdict check_chunk(const std::optional<snapshot_download>& download, const snapshot_chunk& chunk) {
+  const bool same = download && (download->id == chunk.id || mutant(bug::chunk_of_another_snapshot_taken));
+  if (download && download->busy) return chunk_verdict::ignore;
   if (!same) {
-    if (now) probe(rare::chunk_of_another_snapshot);
-    return chunk_verdict::begins;
+    if (download) probe(rare::chunk_of_another_snapshot);
+    return chunk_verdict::start_new;
   }
-  const bool fits = chunk.offset == now->written && !chunk.bytes.empty() &&
-                    chunk.bytes.size() <= now->total - now->written && chunk.total == now->total;
-  if (!fits && !chunk.bytes.empty()) probe(rare::chunk_out_of_order);
-  return fits ? chunk_verdict::taken : chunk_verdict::repeats;
+  const bool is_next = chunk.offset == download->written_bytes && !chunk.bytes.empty() &&
+                    chunk.bytes.size() <= download->total_bytes - download->written_bytes && chunk.total_bytes == download->total_bytes;
+  if (!is_next && !chunk.bytes.empty()) probe(rare::chunk_out_of_order);
+  return is_next ? chunk_verdict::accept : chunk_verdict::resend_offset;
 }
 
 }  // namespace us::rules
 
-namespace us::receiving {
+namespace us::snapshot_receiver {
 
 namespace {
 
@@ -44,9 +44,9 @@ constexpr std::uint64_t snapshot_bytes_max = std::uint64_t{1} << 40;  // of what
 constexpr std::uint64_t chunks_per_sync = 16;
 
 /// What a job on the disk found or did.
-struct outcome {
-  status done = us::done{};
-  std::uint64_t written = 0;
+struct job_result {
+  status outcome = us::done{};
+  std::uint64_t written_bytes = 0;
   loaded_snapshot snapshot;
 };
 
@@ -57,82 +57,82 @@ std::string path_of(const log_files& files, const snapshot_id& id, snapshot_kind
 snapshot_chunk read_chunk(message::SnapshotChunk::Reader from) {
   const auto bytes = from.getBytes();
   return {{{from.getIndex()}, {from.getEntryEpoch()}, from.getSalt()},
-          from.getTotal(),
+          from.getTotalBytes(),
           from.getOffset(),
           {reinterpret_cast<const char*>(bytes.begin()), bytes.size()},
-          from.getCheck()};
+          from.getChecksum()};
 }
 
-void tell(follower_actor* self, node_id to, const snapshot_id& id, std::uint64_t offset,
-          bool finished, bool damaged = false) {
+void send_reply(follower_actor* self, node_id to, const snapshot_id& id, std::uint64_t offset,
+          bool finished, bool corrupted = false) {
   self->send_to<message::SnapshotReply>(to, [&](message::SnapshotReply::Builder reply) {
     reply.setIndex(id.index.value);
     reply.setSalt(id.salt);
     reply.setOffset(offset);
     reply.setFinished(finished);
-    reply.setDamaged(damaged);
+    reply.setCorrupted(corrupted);
   });
 }
 
 /// To be run here after a job: calls `then(outcome)` if this role still receives the same snapshot.
 template <class Then>
-task after_job(follower_actor* self, const std::shared_ptr<outcome>& found, Then then) {
-  self->state.receiving->busy = true;
-  return task{[self, found, id = self->state.receiving->id, then = std::move(then)] {
-    auto& now = self->state.receiving;
-    if (self->ending() || !now || now->id != id) return;
-    now->busy = false;
-    if (found->done) return then(*found);
+task after_job(follower_actor* self, const std::shared_ptr<job_result>& job, Then on_done) {
+  self->state.incoming_snapshot->busy = true;
+  return task{[self, job, id = self->state.incoming_snapshot->id, on_done = std::move(on_done)] {
+    auto& download = self->state.incoming_snapshot;
+    if (self->is_ending() || !download || download->id != id) return;
+    download->busy = false;
+    if (job->outcome) return on_done(*job);
     self->node().ports.log->write(severity::warning, "snapshot_not_received",
-                                  {{"error", found->done.error().text}});
-    now.reset();  // the leader asks again how far it is
+                                  {{"error", job->outcome.error().text}});
+    download.reset();  // the leader asks again how far it is
   }};
 }
 
 /// Runs `work(files, outcome)` off this thread, then `then(outcome)` here.
 template <class Work, class Then>
-void on_disk(follower_actor* self, Work work, Then then) {
-  auto found = std::make_shared<outcome>();
+void run_disk_job(follower_actor* self, Work work, Then on_done) {
+  auto job = std::make_shared<job_result>();
   self->node().ports.executor->run(
       lane::bulk,
-      [found, files = self->store().snapshots->files(), work = std::move(work)] {
-        found->done = files->preparing.enter([&] { return work(*files, *found); });
+      [job, files = self->store().snapshots->files(), work = std::move(work)] {
+        job->outcome = files->preparing.enter([&] { return work(*files, *job); });
       },
-      self->handle(), after_job(self, found, std::move(then)));
+      self->handle(), after_job(self, job, std::move(on_done)));
 }
 
 /// The same, for work that takes long: again and again until it returns a status, or until this
 /// role no longer receives that snapshot. Its successor may be at the same files.
 template <class Work, class Then>
-void in_steps(follower_actor* self, Work work, Then then) {
-  auto found = std::make_shared<outcome>();
-  const auto wanted = std::make_shared<const done>();
-  self->state.receiving->wanted = wanted;
+void run_stepped_job(follower_actor* self, Work work, Then on_done) {
+  auto job = std::make_shared<job_result>();
+  const auto keep_alive = std::make_shared<const done>();
+  self->state.incoming_snapshot->keep_alive = keep_alive;
   self->node().ports.executor->run_steps(
-      [found, files = self->store().snapshots->files(), work = std::move(work),
-       wanted = std::weak_ptr{wanted}] {
-        bool more = false;
-        found->done = files->preparing.enter([&]() -> status {
-          if (wanted.expired()) return failure{errc::wrong_owner, "nobody waits for it any more"};
-          const auto ended = work(*files, *found);
-          more = !ended;
-          return ended.value_or(done{});
+      [job, files = self->store().snapshots->files(), work = std::move(work),
+       keep_alive = std::weak_ptr{keep_alive}] {
+        bool has_more = false;
+        job->outcome = files->preparing.enter([&]() -> status {
+          if (keep_alive.expired()) return failure{errc::wrong_owner, "nobody waits for it any more"};
+          const auto outcome = work(*files, *job);
+          has_more = !outcome;
+          return outcome.value_or(done{});
         });
-        return more;
+        return has_more;
       },
-      self->handle(), after_job(self, found, std::move(then)));
+      self->handle(), after_job(self, job, std::move(on_done)));
 }
 
 /// What a failed sync covered can be read, but may never reach the disk, and a later sync would say
 /// nothing of it: the file goes, and the transfer begins anew.
-status sync_or_drop(disk& where, const std::string& path, file& written) {
+status sync_or_remove(disk& storage, const std::string& path, file& written) {
   auto synced = written.sync();
-  if (!synced) (void)where.remove(path);
+  if (!synced) (void)storage.remove(path);
   return synced;
 }
 
 /// Keeps what is there of this snapshot, and deletes what is there of others.
-status prepare(const log_files& files, const snapshot_id& id, outcome& found) {
+status prepare_file(const log_files& files, const snapshot_id& id, job_result& job) {
   auto& disk = *files.where;
   auto names = list_snapshots(disk, files.directory);
   if (!names) return names.error();
@@ -142,35 +142,35 @@ status prepare(const log_files& files, const snapshot_id& id, outcome& found) {
   const auto path = path_of(files, id, snapshot_kind::incoming);
   auto opened = disk.open(path, open_mode::create);
   if (!opened) return opened.error();
-  auto whole = verified_prefix(disk, path, id);
-  if (!whole) return whole.error();
-  found.written = *whole;
-  if (auto cut = (*opened)->truncate(*whole); !cut) return cut;
-  if (auto synced = sync_or_drop(disk, path, **opened); !synced) return synced;
+  auto verified_bytes = verified_prefix(disk, path, id);
+  if (!verified_bytes) return verified_bytes.error();
+  job.written_bytes = *verified_bytes;
+  if (auto truncated = (*opened)->truncate(*verified_bytes); !truncated) return truncated;
+  if (auto synced = sync_or_remove(disk, path, **opened); !synced) return synced;
   return disk.sync_directory(files.directory);
 }
 
 struct received_chunk {
   std::uint64_t offset = 0;
   std::string bytes;
-  std::uint64_t check = 0;
-  bool synced = false;  ///< with all before it
+  std::uint64_t checksum = 0;
+  bool needs_sync = false;  ///< with all before it
 
   std::uint64_t end() const { return offset + bytes.size(); }
 };
 
-status write(const log_files& files, const snapshot_id& id, const received_chunk& received) {
-  if (chunk_check(id, received.offset, received.bytes) != received.check)
+status write_chunk(const log_files& files, const snapshot_id& id, const received_chunk& received) {
+  if (chunk_check(id, received.offset, received.bytes) != received.checksum)
     return failure{errc::corrupted, "a part of a snapshot was damaged on its way"};
   const auto path = path_of(files, id, snapshot_kind::incoming);
   auto opened = files.where->open(path, open_mode::read_write);
   if (!opened) return opened.error();
-  auto put = (*opened)->write_at(received.offset, std::as_bytes(std::span{received.bytes}));
-  return put && received.synced ? sync_or_drop(*files.where, path, **opened) : put;
+  auto written = (*opened)->write_at(received.offset, std::as_bytes(std::span{received.bytes}));
+  return written && received.needs_sync ? sync_or_remove(*files.where, path, **opened) : written;
 }
 
 /// 0: they lie in memory.
-std::uint64_t number_of(state& records) {
+std::uint64_t store_number_of(state& records) {
   auto* stored = records.stored();
   return stored != nullptr ? stored->name().number : 0;
 }
@@ -180,16 +180,16 @@ state_destination destination_of(follower_actor* self) {
   return {self->group().engine,
           {node.ports.disk, record_directory(self->group().directory)},
           node.ports.random->next() | 1,
-          number_of(*self->store().state)};
+          store_number_of(*self->store().state)};
 }
 
 /// The first of the entries committed here that the group, by the epochs of a snapshot, has
 /// committed others instead of.
-std::optional<log_index> first_overruled(const replica_store& store, const epoch_history& group) {
+std::optional<log_index> first_diverged_index(const replica_store& store, const epoch_history& group_epochs) {
   const auto differs = [&](log_index index) {
-    const auto here = store.log->epoch_at(index);
-    const auto there = group.at(index);
-    return here && there && *here != *there;
+    const auto local_epoch = store.log->epoch_at(index);
+    const auto group_epoch = group_epochs.epoch_at(index);
+    return local_epoch && group_epoch && *local_epoch != *group_epoch;
   };
   auto index = store.commit;
   if (index.none() || !differs(index)) return std::nullopt;
@@ -198,132 +198,132 @@ std::optional<log_index> first_overruled(const replica_store& store, const epoch
 }
 
 /// Everything is on the disk and loaded. No entry was taken meanwhile.
-void install(follower_actor* self, node_id leader, loaded_snapshot& found) {
+void install(follower_actor* self, node_id leader, loaded_snapshot& snapshot) {
   auto& s = self->state;
   auto& store = self->store();
-  if (const auto first = first_overruled(store, found.epochs))
-    return losing::overruled(self, *first);
-  const auto id = found.info.id;
-  const auto total = s.receiving->total;
+  if (const auto first = first_diverged_index(store, snapshot.epochs))
+    return truncation_journal::handle_divergence(self, *first);
+  const auto id = snapshot.info.id;
+  const auto total_bytes = s.incoming_snapshot->total_bytes;
   ensure(rules::needs_snapshot(*store.log, store.commit, id), id.index.value);
   probe(rare::snapshot_installed);
-  s.receiving.reset();
-  if (found.members.index() > self->configuration().index()) probe(rare::configuration_from_snapshot);
-  const auto former_number = number_of(*store.state);
-  auto former = std::make_shared<std::unique_ptr<state>>(std::move(store.state));
-  store.install(found);
+  s.incoming_snapshot.reset();
+  if (snapshot.members.index() > self->configuration().index()) probe(rare::configuration_from_snapshot);
+  const auto old_number = store_number_of(*store.state);
+  auto old_state = std::make_shared<std::unique_ptr<state>>(std::move(store.state));
+  store.install(snapshot);
   self->publish_member_addresses();
-  s.verified = id.index;
-  s.acknowledges = false;
+  s.verified_index = id.index;
+  s.log_matched = false;
   self->node().ports.log->write(severity::event,
                                 self->node().name + " caught up by a snapshot of " +
-                                    std::to_string(found.info.records) + " records");
+                                    std::to_string(snapshot.info.records) + " records");
   // Freeing a large state takes its time: not on this thread.
   self->node().ports.executor->run(
       lane::idle,
-      [former, former_number, records = destination_of(self).records] {
-        former->reset();
-        if (former_number != 0) (void)remove_state(records, former_number);  // else at next opening
+      [old_state, old_number, records = destination_of(self).records] {
+        old_state->reset();
+        if (old_number != 0) (void)remove_state(records, old_number);  // else at next opening
       },
       self->handle(), task{});
-  tell(self, leader, id, total, true);
+  send_reply(self, leader, id, total_bytes, true);
 }
 
 void resume(follower_actor* self, node_id leader);
 
 /// The snapshot takes the place of everything that is not committed here.
-bool may_install(follower_actor* self, node_id leader) {
-  auto& now = *self->state.receiving;
-  now.busy = true;
+bool prepare_install(follower_actor* self, node_id leader) {
+  auto& download = *self->state.incoming_snapshot;
+  download.busy = true;
   const auto reason = "a snapshot of leader " + self->name_of(leader) + " took its place";
-  const bool noted = losing::noted_after(self, self->store().commit, reason,
-                                         [self, leader, id = now.id](bool noted_now) {
-                                           auto& again = self->state.receiving;
-                                           if (!again || again->id != id) return;
-                                           again->busy = false;
-                                           if (noted_now) return resume(self, leader);
-                                           again.reset();  // the leader asks again how far it is
+  const bool journaled = truncation_journal::ensure_journaled_after(self, self->store().commit, reason,
+                                         [self, leader, id = download.id](bool succeeded) {
+                                           auto& current = self->state.incoming_snapshot;
+                                           if (!current || current->id != id) return;
+                                           current->busy = false;
+                                           if (succeeded) return resume(self, leader);
+                                           current.reset();  // the leader asks again how far it is
                                          });
-  if (noted) now.busy = false;
-  return noted;
+  if (journaled) download.busy = false;
+  return journaled;
 }
 
 void resume(follower_actor* self, node_id leader) {
-  auto& now = *self->state.receiving;
-  if (now.written < now.total || now.total == 0)
-    return tell(self, leader, now.id, now.written, false);
-  if (!rules::needs_snapshot(*self->store().log, self->store().commit, now.id)) {
+  auto& download = *self->state.incoming_snapshot;
+  if (download.written_bytes < download.total_bytes || download.total_bytes == 0)
+    return send_reply(self, leader, download.id, download.written_bytes, false);
+  if (!rules::needs_snapshot(*self->store().log, self->store().commit, download.id)) {
     probe(rare::snapshot_came_late);  // entries of another leader were faster
-    tell(self, leader, now.id, now.total, true);
-    self->state.receiving.reset();
+    send_reply(self, leader, download.id, download.total_bytes, true);
+    self->state.incoming_snapshot.reset();
     return;
   }
-  if (!may_install(self, leader)) return;
-  now.installing = true;
-  const auto all = std::make_shared<received_snapshot>(now.id, destination_of(self));
-  in_steps(
+  if (!prepare_install(self, leader)) return;
+  download.installing = true;
+  const auto installer = std::make_shared<snapshot_installer>(download.id, destination_of(self));
+  run_stepped_job(
       self,
-      [all](const log_files& files, outcome& found) -> std::optional<status> {
-        const auto ended = all->step(files, found.snapshot);
-        if (!ended || *ended || ended->error().code != errc::corrupted) return ended;
-        found.snapshot.info = {};
+      [installer](const log_files& files, job_result& job) -> std::optional<status> {
+        const auto outcome = installer->step(files, job.snapshot);
+        if (!outcome || *outcome || outcome->error().code != errc::corrupted) return outcome;
+        job.snapshot.info = {};
         return us::done{};
       },
-      [self, leader](outcome& found) {
-        if (!found.snapshot.info.id.index.none()) return install(self, leader, found.snapshot);
-        auto& again = *self->state.receiving;
-        again.written = 0;
-        tell(self, leader, again.id, 0, false, true);
-        self->state.receiving.reset();
+      [self, leader](job_result& job) {
+        if (!job.snapshot.info.id.index.none()) return install(self, leader, job.snapshot);
+        auto& current = *self->state.incoming_snapshot;
+        current.written_bytes = 0;
+        send_reply(self, leader, current.id, 0, false, true);
+        self->state.incoming_snapshot.reset();
       });
 }
 
-void begin(follower_actor* self, node_id leader, const snapshot_chunk& chunk) {
+void start_download(follower_actor* self, node_id leader, const snapshot_chunk& chunk) {
   auto& s = self->state;
-  s.receiving = rules::reception{chunk.id, chunk.total, 0, false};
-  on_disk(
+  s.incoming_snapshot = rules::snapshot_download{chunk.id, chunk.total_bytes, 0, false};
+  run_disk_job(
       self,
-      [id = chunk.id](const log_files& files, outcome& found) { return prepare(files, id, found); },
-      [self, leader](outcome& found) {
-        if (found.written > 0) probe(rare::transfer_resumed);
-        self->state.receiving->written = found.written;
+      [id = chunk.id](const log_files& files, job_result& job) { return prepare_file(files, id, job); },
+      [self, leader](job_result& job) {
+        if (job.written_bytes > 0) probe(rare::transfer_resumed);
+        self->state.incoming_snapshot->written_bytes = job.written_bytes;
         resume(self, leader);
       });
 }
 
 }  // namespace
 
-void take(follower_actor* self, message::SnapshotChunk::Reader from_leader, const sender& from) {
+void handle_chunk(follower_actor* self, message::SnapshotChunk::Reader body, const sender& from) {
   auto& s = self->state;
   auto& store = self->store();
-  const auto chunk = read_chunk(from_leader);
-  if (!store.snapshots || chunk.total > snapshot_bytes_max) return;
-  if (s.overruled) return;
-  const auto here = store.log->epoch_at(chunk.id.index);
-  if (chunk.id.index <= store.commit && here && *here != chunk.id.epoch)
-    return losing::overruled(self, store.log->first_index());
+  const auto chunk = read_chunk(body);
+  if (!store.snapshots || chunk.total_bytes > snapshot_bytes_max) return;
+  if (s.diverged) return;
+  const auto local_epoch = store.log->epoch_at(chunk.id.index);
+  if (chunk.id.index <= store.commit && local_epoch && *local_epoch != chunk.id.epoch)
+    return truncation_journal::handle_divergence(self, store.log->first_index());
   if (!rules::needs_snapshot(*store.log, store.commit, chunk.id)) {
-    if (!s.receiving || !s.receiving->busy) s.receiving.reset();
-    return tell(self, from.node, chunk.id, chunk.total, true);
+    if (!s.incoming_snapshot || !s.incoming_snapshot->busy) s.incoming_snapshot.reset();
+    return send_reply(self, from.node, chunk.id, chunk.total_bytes, true);
   }
-  switch (rules::judge(s.receiving, chunk)) {
-    case chunk_verdict::ignored: return;
-    case chunk_verdict::repeats:
-      return tell(self, from.node, s.receiving->id, s.receiving->written, false);
-    case chunk_verdict::begins: return begin(self, from.node, chunk);
-    case chunk_verdict::taken: break;
+  switch (rules::check_chunk(s.incoming_snapshot, chunk)) {
+    case chunk_verdict::ignore: return;
+    case chunk_verdict::resend_offset:
+      return send_reply(self, from.node, s.incoming_snapshot->id, s.incoming_snapshot->written_bytes, false);
+    case chunk_verdict::start_new: return start_download(self, from.node, chunk);
+    case chunk_verdict::accept: break;
   }
-  received_chunk received{chunk.offset, std::string{chunk.bytes}, chunk.check};
-  const auto a_sync = chunks_per_sync * self->group().limits.snapshot_chunk_bytes;
+  received_chunk received{chunk.offset, std::string{chunk.bytes}, chunk.checksum};
+  const auto sync_bytes = chunks_per_sync * self->group().limits.snapshot_chunk_bytes;
   const auto end = received.end();
-  received.synced = end == chunk.total || end / a_sync > received.offset / a_sync;
-  on_disk(
+  received.needs_sync = end == chunk.total_bytes || end / sync_bytes > received.offset / sync_bytes;
+  run_disk_job(
       self,
-      [id = s.receiving->id, received = std::move(received)](const log_files& files, outcome&) {
-        return write(files, id, received);
+      [id = s.incoming_snapshot->id, received = std::move(received)](const log_files& files, job_result&) {
+        return write_chunk(files, id, received);
       },
-      [self, leader = from.node, end](outcome&) {
-        self->state.receiving->written = end;
+      [self, leader = from.node, end](job_result&) {
+        self->state.incoming_snapshot->written_bytes = end;
         resume(self, leader);
       });
 }

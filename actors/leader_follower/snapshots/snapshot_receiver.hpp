@@ -31,37 +31,37 @@ namespace rules {
 bool needs_snapshot(const change_log& log, log_index commit, const snapshot_id& offered);
 
 /// A snapshot being received. A part is taken only where the last one ended.
-struct reception {
+struct snapshot_download {
   snapshot_id id;
-  std::uint64_t total = 0;    ///< bytes
-  std::uint64_t written = 0;  ///< bytes from the beginning; after a crash, what is whole of them
+  std::uint64_t total_bytes = 0;    ///< bytes
+  std::uint64_t written_bytes = 0;  ///< bytes from the beginning; after a crash, what is whole of them
   bool busy = false;          ///< the disk is at work on it
   bool installing = false;    ///< it is whole, and takes the place of what is here
-  std::shared_ptr<const void> wanted{};  ///< held while what is loaded may be of use
+  std::shared_ptr<const void> keep_alive{};  ///< held while what is loaded may be of use
 };
 
 struct snapshot_chunk {
   snapshot_id id;
-  std::uint64_t total = 0;
+  std::uint64_t total_bytes = 0;
   std::uint64_t offset = 0;
   std::string_view bytes;
-  std::uint64_t check = 0;
+  std::uint64_t checksum = 0;
 };
 
 enum class chunk_verdict : unsigned char {
-  begins,   ///< another snapshot than the one being received: look what is there of it
-  taken,    ///< write it
-  repeats,  ///< early, late or damaged: tell the leader how far this follower is
-  ignored,  ///< the disk is at work; the answer follows
+  start_new,   ///< another snapshot than the one being received: look what is there of it
+  accept,    ///< write it
+  resend_offset,  ///< early, late or damaged: tell the leader how far this follower is
+  ignore,  ///< the disk is at work; the answer follows
 };
-chunk_verdict judge(const std::optional<reception>& now, const snapshot_chunk& chunk);
+chunk_verdict check_chunk(const std::optional<snapshot_download>& download, const snapshot_chunk& chunk);
 
 }  // namespace rules
 
-namespace receiving {
+namespace snapshot_receiver {
 
 /// `from` leads, and the snapshot is of its epoch.
-void take(follower_actor* self, message::SnapshotChunk::Reader chunk, const sender& from);
+void handle_chunk(follower_actor* self, message::SnapshotChunk::Reader chunk, const sender& from);
 
 }  // namespace receiving
 }  // namespace us

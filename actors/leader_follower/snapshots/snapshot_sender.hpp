@@ -21,34 +21,34 @@
 
 namespace us {
 
-struct progress;
+struct follower_progress;
 
 /// A snapshot on its way to a follower.
-struct transfer {
-  node_id to;
-  snapshot_info what;
-  std::string own;           ///< the snapshot itself, of a witness; else it lies on the disk
+struct outgoing_snapshot {
+  node_id follower;
+  snapshot_info info;
+  std::string witness_bytes;           ///< the snapshot itself, of a witness; else it lies on the disk
   std::uint64_t offset = 0;  ///< durable there
-  bool begun = false;        ///< it has told how far it is, and what follows is on its way
+  bool started = false;        ///< it has told how far it is, and what follows is on its way
   bool installed = false;    ///< and now it catches up from the log
-  log_index caught_up_at;
-  time_point asked;     ///< newest thing sent
-  time_point next_due;  ///< by the rate that is allowed
+  log_index catch_up_index;
+  time_point last_sent_at;     ///< newest thing sent
+  time_point next_send_at;  ///< by the rate that is allowed
 };
 
-namespace sending {
+namespace snapshot_sender {
 
 /// The follower lacks entries that are no longer in the log: gives it a turn when there is one.
-void consider(leader_actor* self, progress& to);
-void accept(leader_actor* self, message::SnapshotReply::Reader reply, const sender& from);
+void maybe_start(leader_actor* self, follower_progress& peer);
+void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, const sender& from);
 /// With every beat: repeats what was not answered, ends what nobody waits for any more.
-void tick(leader_actor* self, duration silence);
+void tick(leader_actor* self, duration timeout);
 
 /// It is followed no more.
-void forget(leader_actor* self, node_id to);
+void cancel(leader_actor* self, node_id to);
 
 /// How much of a snapshot has arrived there, in percent; 0: none is on its way.
-unsigned percent(const leader_actor& self, node_id to);
+unsigned percent_sent(const leader_actor& self, node_id to);
 
 }  // namespace sending
 }  // namespace us

@@ -1,0 +1,149 @@
+#include "actors/leader_follower/election/election_timer.hpp"
+
+#include "actors/leader_follower/election/leader_balancer.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/probe.hpp"
+
+#include <algorithm>
+#include <string>
+
+namespace us::election_timer {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+void arm_timer(follower_actor* self);
+
+/// A leader that was silent for less is there.
+duration leader_timeout(follower_actor* self) {
+  return self->node().timing.election_timeout_min;
+}
+
+/// When the leader has spoken, or was at a long piece of work and could not.
+time_point last_sign_of_life(follower_actor* self) {
+  const auto& s = self->state;
+  if (s.leader_suspected || mutant(bug::work_taken_for_silence)) return s.last_contact;
+  return std::max(s.last_contact, self->node().ports.busy_heartbeat->at_work(self->leader()));
+}
+
+/// By how much a node that is up and has a higher priority goes first.
+duration priority_delay(follower_actor* self) {
+  return leader_balancer::priority_campaign_delay(*self, [self](node_id node) {
+    const auto& s = self->state;
+    return node != self->leader() && (!self->group().monitor || s.alive_nodes.contains(node));
+  });
+}
+
+void on_timer(follower_actor* self, time_point due) {
+  auto& s = self->state;
+  s.timer_armed = false;
+  if (self->is_ending() || s.stopping || s.quiescent) return;
+  const auto now = self->now();
+  // Fired late: this node was not scheduled, so the silence may be its own. Listen again.
+  if (now - due > 3 * duration{self->node().timing.heartbeat}) {
+    probe(rare::woke_late);
+    s.election_deadline = now + self->election_timeout();
+    return arm_timer(self);
+  }
+  if (const auto busy_at = last_sign_of_life(self); busy_at > s.last_contact && now - busy_at < leader_timeout(self)) {
+    probe(rare::leader_at_work);
+    s.election_deadline = busy_at + self->election_timeout();
+  }
+  if (now < s.election_deadline + priority_delay(self)) return arm_timer(self);
+  if (!can_campaign(self)) {  // it can only wait for a leader
+    s.election_deadline = now + self->election_timeout();
+    return arm_timer(self);
+  }
+  auto reason = self->leader().none() ? std::string{"no leader was known"}
+                                   : self->name_of(self->leader()) + " was not heard for " +
+                                         std::to_string((now - s.last_contact) / 1ms) + " ms";
+  if (s.leader_suspected && !s.suspicion_reason.empty()) reason = s.suspicion_reason;
+  if (!self->configuration().is_voter(self->node().id)) probe(rare::stood_while_removed);
+  self->transition_to(role::candidate, std::move(reason));
+}
+
+void arm_timer(follower_actor* self) {
+  const auto due = self->state.election_deadline + priority_delay(self);
+  self->state.timer_armed = true;
+  self->after(due - self->now(), [self, due] { on_timer(self, due); });
+}
+
+}  // namespace
+
+void start(follower_actor* self) {
+  auto& s = self->state;
+  s.started_at = s.last_contact = self->now();
+  s.election_deadline = s.last_contact + self->election_timeout() + leader_balancer::initial_campaign_delay(*self);
+  arm_timer(self);
+  post(self->group().monitor, watch_nodes{self->handle()});
+}
+
+void reset(follower_actor* self) {
+  self->state.election_deadline = self->now() + self->election_timeout();
+}
+
+void on_leader_contact(follower_actor* self) {
+  auto& s = self->state;
+  s.last_contact = self->now();
+  s.leader_suspected = false;
+  s.election_deadline = s.last_contact + self->election_timeout();
+}
+
+bool is_leader_alive(follower_actor* self, node_id requester) {
+  const auto& s = self->state;
+  if (self->leader().none() || s.leader_suspected) return false;
+  if (s.quiescent && !mutant(bug::quiescent_grants_pre_vote))
+    return requester != self->leader() || mutant(bug::quiescent_rejects_former_leader);
+  return self->now() - last_sign_of_life(self) < leader_timeout(self);
+}
+
+/// A learner, and who is no member, gives its vote to whoever asks: it may not know yet that it is
+/// a voter. But it does not ask itself. Nor does a witness, and who has priority 0.
+bool can_campaign(follower_actor* self) {
+  const auto& store = self->store();
+  const bool is_electable =
+      self->group().priority(self->node().id) > 0 || mutant(bug::priority_zero_stands);
+  return is_electable && store.recovery.can_vote() &&
+         !(store.recovery.witness && !mutant(bug::witness_stands)) &&
+         store.configurations.can_campaign(self->node().id, store.commit);
+}
+
+/// Suspicion by the heartbeat monitor comes before the election timeout: stand soon, after a
+/// short random wait that keeps two followers from standing at the same moment; later while one of
+/// higher priority is up.
+void on_node_status(follower_actor* self, const node_status_changed& change) {
+  auto& s = self->state;
+  if (change.state == node_state::alive)
+    s.alive_nodes.insert(change.node);
+  else
+    s.alive_nodes.erase(change.node);
+  if (change.node != self->leader() || self->leader().none()) return;
+  unquiesce(self);  // suspected, or restarted and no leader any more
+  s.leader_suspected = change.state == node_state::suspected;
+  if (!s.leader_suspected) return;
+  s.suspicion_reason = self->name_of(self->leader()) + " " + change.reason;
+  const auto jitter_max = static_cast<std::uint64_t>(duration{self->node().timing.heartbeat}.count());
+  const duration jitter{static_cast<duration::rep>(self->node().ports.random->between(0, jitter_max))};
+  self->after(jitter + priority_delay(self), [self, leader = self->leader()] {
+    auto& current = self->state;
+    if (self->is_ending() || current.stopping || self->leader() != leader || !current.leader_suspected ||
+        !can_campaign(self))
+      return;
+    self->transition_to(role::candidate, current.suspicion_reason);
+  });
+}
+
+bool can_quiesce(follower_actor* self) {
+  const auto& s = self->state;
+  return self->group().monitor && !s.leader_suspected && s.alive_nodes.contains(self->leader());
+}
+
+void unquiesce(follower_actor* self) {
+  auto& s = self->state;
+  if (!std::exchange(s.quiescent, false)) return;
+  s.election_deadline = self->now() + self->election_timeout();
+  if (!s.timer_armed) arm_timer(self);
+}
+
+}  // namespace us::listening

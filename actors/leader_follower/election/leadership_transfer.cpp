@@ -1,0 +1,180 @@
+#include "actors/leader_follower/election/leadership_transfer.hpp"
+
+#include "actors/leader_follower/election/leader_balancer.hpp"
+#include "actors/leader_follower/leader.hpp"
+#include "actors/leader_follower/replication/commit_pipeline.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/probe.hpp"
+
+#include <algorithm>
+
+namespace us::leadership_transfer {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Election timeouts. Longer than what disks take now and then; see docs/leader-follower.md.
+constexpr int disk_stall_timeouts = 10;
+
+bool can_lead(leader_actor* self, const follower_progress& f) {
+  const bool caught_up = f.match == self->log().last_index() || mutant(bug::handed_over_before_all);
+  return caught_up && f.is_voter && !f.witness && !f.disk_full && !f.recovering &&
+         self->group().priority(f.node) > 0;
+}
+
+void send_timeout_now(leader_actor* self, const transfer_attempt& attempt) {
+  self->send_to<message::TimeoutNow>(attempt.successor, [&](message::TimeoutNow::Builder request) {
+    request.setPinned(attempt.pinned);
+    request.setTimeMillis(self->group_time_ms());
+  });
+}
+
+/// Asks one follower that has everything to stand at once; until one has, waits. Only one: two
+/// would take each other's votes.
+void pick_successor(leader_actor* self) {
+  auto& attempt = *self->state.transfer;
+  if (!self->state.batch->empty() || !attempt.successor.none()) return;
+  const auto next = rules::preferred_leader(
+      self->group().partition.index, self->configuration().voters(),
+      [&](node_id node) {
+        const auto* f = self->state.find(node);
+        return f != nullptr && can_lead(self, *f) && (attempt.target.none() || node == attempt.target);
+      },
+      self->group().priorities);
+  if (next.none()) return;
+  attempt.successor = next;
+  self->state.rounds.lease_revoked = true;  // for good: what is sent now may come late
+  probe(rare::handed_over);
+  send_timeout_now(self, attempt);
+}
+
+/// LeadNow may have been lost, or the one that was asked is gone.
+void retry(leader_actor* self) {
+  auto& attempt = *self->state.transfer;
+  const duration timeout = self->node().timing.election_timeout_min;
+  const auto* f = self->state.find(attempt.successor);
+  if (f != nullptr && self->now() - f->last_contact < timeout / 2) return send_timeout_now(self, attempt);
+  attempt.successor = {};
+  pick_successor(self);
+}
+
+void start(leader_actor* self, node_id target, duration timeout, bool pinned = false) {
+  self->state.transfer = transfer_attempt{target, self->now() + timeout, {}, pinned};
+  append_linger::flush(self);
+  commit_pipeline::schedule_flush(self);  // what a busy disk keeps open must be in the log
+  pick_successor(self);
+}
+
+/// This disk has no space while that of a follower, which has everything, does: it had better lead.
+bool should_yield_for_disk_space(leader_actor* self) {
+  if (!self->log().full()) return false;
+  const auto& followers = self->state.followers;
+  return std::any_of(followers.begin(), followers.end(),
+                     [&](const follower_progress& f) { return can_lead(self, f); });
+}
+
+/// This disk has done nothing for long, although it should. Others go on with theirs. (One that is
+/// full answers.)
+bool detect_disk_stall(leader_actor* self) {
+  auto& s = self->state;
+  const auto& log = self->log();
+  const auto durable = log.durable_index();
+  if (durable == log.last_index() || durable != s.local_disk.durable_index || log.full()) {
+    s.local_disk.durable_index = durable;
+    s.local_disk.advanced_at = self->now();
+  }
+  return self->now() - s.local_disk.advanced_at > disk_stall_timeouts * self->node().timing.election_timeout_min;
+}
+
+void report_disk_stall(leader_actor* self) {
+  probe(rare::disk_stuck);
+  self->node().ports.log->write(severity::event,
+                                "the disk of " + self->node().name + " has not answered for " +
+                                    std::to_string((self->now() - self->state.local_disk.advanced_at) / 1ms) +
+                                    " ms: another node is to lead");
+}
+
+}  // namespace
+
+void start_to_any(leader_actor* self) {
+  auto& s = self->state;
+  if (self->configuration().voter_count() < 2) return self->transition_to(role::follower, "the node stops");
+  if (s.transfer && s.transfer->target.none()) return;
+  start(self, {}, 2 * duration{self->node().timing.election_timeout_min});
+}
+
+std::string start_to(leader_actor* self, node_id target, bool pinned) {
+  auto& s = self->state;
+  const auto name = self->name_of(target);
+  if (target == self->node().id) return name + " leads already";
+  if (s.transfer)
+    return s.transfer->target == target ? "" : "the leader is handing over to another node already";
+  const auto* f = s.find(target);
+  if (f == nullptr) return name + " is no member of this group";
+  if (!f->is_voter) return name + " does not vote in this group: promote it first";
+  if (f->witness) return name + " is a witness: it has no records to lead with";
+  if (self->group().priority(target) == 0 && !mutant(bug::priority_zero_chosen))
+    return name + " has priority = 0 in the configuration file: it never leads";
+  if (f->recovering) return name + " has lost its disk and has not caught up yet";
+  if (f->disk_full) return "the disk of " + name + " is full";
+  const duration timeout = self->node().timing.election_timeout_min;
+  if (self->now() - std::max(f->last_contact, s.started_at) > timeout) return name + " is not heard";
+  if (!f->sync.in_sync)
+    return name + " lacks entries (" +
+           std::to_string(self->log().last_index().value - f->match.value) +
+           "): try again when it has caught up";
+  self->node().ports.log->write(self->group().partition_event_severity(), self->node().name + " hands over " +
+                                                                self->group().name + " to " + name);
+  start(self, target, timeout, pinned);
+  return {};
+}
+
+void resume(leader_actor* self) {
+  if (self->state.transfer) pick_successor(self);
+}
+
+bool tick(leader_actor* self) {
+  auto& s = self->state;
+  if (s.transfer && self->now() > s.transfer->deadline) {
+    const auto target = s.transfer->target;
+    if (target.none()) {
+      self->transition_to(role::follower, "nobody took over in time");
+      return false;
+    }
+    // It may still win, if it was asked: then its newer epoch ends this leadership.
+    probe(rare::hand_over_given_up);
+    s.transfer.reset();
+    self->node().ports.log->write(self->group().partition_event_severity(),
+                                  self->name_of(target) + " did not take over " +
+                                      self->group().name + " in time: " + self->node().name +
+                                      " goes on leading");
+  }
+  if (s.transfer) retry(self);
+  const bool is_stalled = detect_disk_stall(self) && self->configuration().voter_count() > 1;
+  if (is_stalled && !s.transfer) report_disk_stall(self);
+  if (should_yield_for_disk_space(self) || is_stalled) start_to_any(self);
+  return true;
+}
+
+}  // namespace us::handing
+
+namespace us {
+
+void send_transfer_reply(role_base* self, std::uint64_t nonce, const std::string& reason,
+                     const sender& to) {
+  (void)self->send_frame<message::TransferReply>(to.where(), self->epoch(),
+                                                  [&](message::TransferReply::Builder reply) {
+                                                    reply.setNonce(nonce);
+                                                    reply.setStarted(reason.empty());
+                                                    reply.setReason(reason);
+                                                  });
+}
+
+typed_handler transfer_rejection_handler(role_base* self) {
+  return on<message::TransferRequest>([self](auto request, const sender& from) {
+    send_transfer_reply(self, request.getNonce(), self->node().name + " does not lead", from);
+  });
+}
+
+}  // namespace us

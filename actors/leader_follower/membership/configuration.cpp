@@ -1,0 +1,341 @@
+#include "actors/leader_follower/membership/configuration.hpp"
+
+#include "runtime/bytes.hpp"
+#include "runtime/ensure.hpp"
+#include "runtime/mutants.hpp"
+
+#include <algorithm>
+
+namespace us {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+void put_text(std::string& to, const std::string& text) {
+  put_u32(to, static_cast<std::uint32_t>(text.size()));
+  to.append(text);
+}
+
+bool consume_text(std::string_view& from, std::string& out) {
+  if (from.size() < 4) return false;
+  const auto size = get_u32(from.data());
+  from.remove_prefix(4);
+  if (size > member_text_max || size > from.size()) return false;
+  out = from.substr(0, size);
+  from.remove_prefix(size);
+  return true;
+}
+
+bool is_voting_kind(member_kind kind) {
+  return kind == member_kind::voter || kind == member_kind::witness;
+}
+
+bool stores_records(const group_member& member) {
+  return member.kind == member_kind::voter || member.kind == member_kind::learner;
+}
+
+}  // namespace
+
+std::string_view name_of(member_kind kind) {
+  switch (kind) {
+    case member_kind::voter: return "voter";
+    case member_kind::learner: return "learner";
+    case member_kind::witness: return "witness";
+    case member_kind::witness_learner: return "learner (witness)";
+  }
+  return "unknown";
+}
+
+std::optional<member_kind> member_kind_of(std::uint32_t number) {
+  if (number < 1 || number > 4) return std::nullopt;
+  return static_cast<member_kind>(number);
+}
+
+group_configuration::group_configuration(log_index index, std::vector<group_member> members)
+    : index_(index), members_(std::move(members)) {
+  std::sort(members_.begin(), members_.end(),
+            [](const group_member& x, const group_member& y) { return x.name < y.name; });
+  for (const bool voting : {true, false}) {
+    for (const auto& member : members_)
+      if (is_voting_kind(member.kind) == voting) nodes_.push_back(member.node);
+    if (voting) voter_count_ = nodes_.size();
+  }
+  if (mutant(bug::learner_counted)) voter_count_ = nodes_.size();
+}
+
+const group_member* group_configuration::find(node_id node) const {
+  for (const auto& member : members_)
+    if (member.node == node) return &member;
+  return nullptr;
+}
+
+bool group_configuration::is_voter(node_id node) const {
+  const auto end = nodes_.begin() + static_cast<std::ptrdiff_t>(voter_count_);
+  return std::find(nodes_.begin(), end, node) != end;
+}
+
+bool group_configuration::is_witness(node_id node) const {
+  const auto* member = find(node);
+  return member != nullptr && !stores_records(*member);
+}
+
+std::vector<node_id> group_configuration::voters() const {
+  return {nodes_.begin(), nodes_.begin() + static_cast<std::ptrdiff_t>(voter_count_)};
+}
+
+void group_configuration::save(std::string& to) const {
+  put_u64(to, index_.value);
+  put_u32(to, static_cast<std::uint32_t>(members_.size()));
+  for (const auto& member : members_) {
+    put_u64(to, member.node.value);
+    put_u32(to, static_cast<std::uint32_t>(member.kind));
+    put_text(to, member.name);
+    put_text(to, member.address);
+  }
+}
+
+bool group_configuration::load(std::string_view from) {
+  if (from.size() < 12) return false;
+  const log_index index{get_u64(from.data())};
+  const auto count = get_u32(from.data() + 8);
+  from.remove_prefix(12);
+  if (count > members_max) return false;
+  std::vector<group_member> members;
+  for (std::uint32_t i = 0; i < count; ++i) {
+    if (from.size() < 12) return false;
+    group_member member;
+    member.node = {get_u64(from.data())};
+    const auto kind = member_kind_of(get_u32(from.data() + 8));
+    if (!kind) return false;
+    member.kind = *kind;
+    from.remove_prefix(12);
+    if (!consume_text(from, member.name) || !consume_text(from, member.address)) return false;
+    members.push_back(std::move(member));
+  }
+  *this = group_configuration{index, std::move(members)};
+  return from.empty();
+}
+
+std::string to_string(const group_configuration& config) {
+  std::string text;
+  for (const auto kind : {member_kind::voter, member_kind::witness, member_kind::learner,
+                          member_kind::witness_learner}) {
+    std::string list;
+    for (const auto& member : config.members())
+      if (member.kind == kind) list += (list.empty() ? "" : ", ") + member.name;
+    if (list.empty()) continue;
+    if (kind != member_kind::voter)
+      list = (text.empty() ? "" : "; ") + std::string{name_of(kind)} + " " + list;
+    text += list;
+  }
+  return text;
+}
+
+void configuration_history::set_initial(group_configuration initial) {
+  if (history_.front().index().none()) history_.front() = std::move(initial);
+}
+
+const group_configuration& configuration_history::at(log_index index) const {
+  for (auto it = history_.rbegin(); it != history_.rend(); ++it)
+    if (it->index() <= index) return *it;
+  return history_.front();
+}
+
+std::size_t configuration_history::count_after(log_index index) const {
+  return static_cast<std::size_t>(std::count_if(
+      history_.begin(), history_.end(), [&](const group_configuration& c) { return c.index() > index; }));
+}
+
+void configuration_history::append(group_configuration config) {
+  ensure(config.index() > latest().index(), config.index().value, latest().index().value);
+  history_.push_back(std::move(config));
+}
+
+bool configuration_history::truncate_after(log_index last) {
+  bool reverted = false;
+  while (history_.size() > 1 && history_.back().index() > last &&
+         !mutant(bug::conf_change_survives_truncation)) {
+    history_.pop_back();
+    reverted = true;
+  }
+  return reverted;
+}
+
+void configuration_history::compact(log_index index) {
+  while (history_.size() > 1 && history_[1].index() <= index) history_.pop_front();
+}
+
+void configuration_history::restore(group_configuration from_snapshot) {
+  if (from_snapshot.index().none()) {  // no log entry names members: use the initial members
+    (void)truncate_after({});
+    return;
+  }
+  history_.clear();
+  history_.push_back(std::move(from_snapshot));
+}
+
+bool configuration_history::can_campaign(node_id node, log_index commit) const {
+  const auto can_campaign_in = [node](const group_configuration& c) {
+    return c.is_voter(node) && (!c.is_witness(node) || mutant(bug::witness_stands));
+  };
+  if (can_campaign_in(latest())) return true;
+  if (latest().find(node) != nullptr || latest().index() <= commit || history_.size() < 2) return false;
+  return can_campaign_in(history_[history_.size() - 2]);
+}
+
+bool configuration_history::is_removed(node_id node, log_index commit) const {
+  const auto& committed = at(commit);
+  return !committed.index().none() && committed.find(node) == nullptr && latest().find(node) == nullptr;
+}
+
+namespace rules {
+
+namespace {
+
+std::string millis_text(duration length) {
+  return std::to_string(length / milliseconds{1}) + " ms";
+}
+
+/// Why this learner does not become a voter yet; empty: it may.
+std::string promotion_blocker(const conf_change_spec& change, const conf_change_context& context, node_id node) {
+  if (mutant(bug::promoted_unseen)) return {};
+  const auto it = std::find_if(context.followers.begin(), context.followers.end(),
+                               [&](const auto& other) { return other.node == node; });
+  if (it == context.followers.end() || !it->reachable)
+    return change.name + " does not answer the leader: is it running, and is its address right?";
+  if (it->recovering)
+    return change.name + " has not caught up yet: it is still being sent the records";
+  if (it->lag > context.lag_max)
+    return change.name + " lags " + millis_text(it->lag) + "; promote it once that is at most " +
+           millis_text(context.lag_max);
+  return {};
+}
+
+/// Whether enough of the voters are there to commit what comes after the change.
+bool has_live_majority(const group_configuration& proposed, const conf_change_context& context) {
+  std::size_t reachable_voters = proposed.is_voter(context.leader) ? 1 : 0;
+  for (const auto& other : context.followers)
+    if (proposed.is_voter(other.node) && other.reachable && !other.recovering) ++reachable_voters;
+  return reachable_voters >= majority(proposed.voter_count());
+}
+
+conf_change_decision reject(std::string text) {
+  return {conf_change_verdict::rejected, std::move(text), {}};
+}
+
+/// Whether each majority has one that keeps the records: else it could commit what nobody has.
+bool every_majority_has_records(const group_configuration& proposed) {
+  const auto witnesses = std::ranges::count_if(
+      proposed.members(), [](const group_member& each) { return each.kind == member_kind::witness; });
+  return static_cast<std::size_t>(witnesses) < majority(proposed.voter_count());
+}
+
+conf_change_decision reject_too_many_witnesses(const group_configuration& proposed) {
+  return reject("too many witnesses: of " + to_string(proposed) +
+                 " a majority could be witnesses, which keep no records. First add and promote a "
+                 "node that keeps records, or remove a witness");
+}
+
+conf_change_decision check_add(const group_configuration& current, const conf_change_spec& change, const conf_change_context& context) {
+  if (change.name.empty() || change.name.size() > member_text_max ||
+      change.address.size() > member_text_max)
+    return reject("the name of a node has 1 to " + std::to_string(member_text_max) +
+                   " characters");
+  const auto node = node_id_of(change.name);
+  if (const auto* member = current.find(node)) {
+    const auto& known_address = member->address.empty() ? context.configured_address : member->address;
+    if (!change.address.empty() && !known_address.empty() && change.address != known_address)
+      return reject(change.name + " is a member with the address " + known_address +
+                     "; to give it another, remove it first");
+    if (change.witness == stores_records(*member))
+      return reject(
+          change.name + " is a " + std::string{name_of(member->kind)} +
+          ": to have it otherwise, remove it, empty its data directory, and add it again");
+    return {
+        conf_change_verdict::already_applied, change.name + " is a " + std::string{name_of(member->kind)}, {}};
+  }
+  if (current.members().size() >= members_max)
+    return reject("the group has " + std::to_string(members_max) +
+                   " members: more are not possible");
+  if (!context.knows_address)
+    return reject("the leader does not know where " + change.name +
+                   " is: give its address (--address HOST:PORT), or list it in the configuration "
+                   "file of every node and start them again one by one");
+  auto members = current.members();
+  const auto kind = change.witness ? member_kind::witness_learner : member_kind::learner;
+  members.push_back({node, change.name, change.address, kind});
+  return {conf_change_verdict::propose, change.name + " is a " + std::string{name_of(kind)},
+          std::move(members)};
+}
+
+conf_change_decision check_promote(const group_configuration& current, const conf_change_spec& change,
+                      const conf_change_context& context) {
+  const auto node = node_id_of(change.name);
+  const auto* member = current.find(node);
+  if (member == nullptr) return reject(change.name + " is no member: add it first");
+  const auto kind = stores_records(*member) ? member_kind::voter : member_kind::witness;
+  const auto description = change.name + " is a " + std::string{name_of(kind)};
+  if (member->kind == kind) return {conf_change_verdict::already_applied, description, {}};
+  if (auto reason = promotion_blocker(change, context, node); !reason.empty()) return reject(std::move(reason));
+  auto members = current.members();
+  for (auto& each : members)
+    if (each.node == node) each.kind = kind;
+  const group_configuration proposed{{}, members};
+  if (!every_majority_has_records(proposed)) return reject_too_many_witnesses(proposed);
+  if (!has_live_majority(proposed, context))
+    return reject("with " + change.name + " the group would not go on: of " + to_string(proposed) +
+                   " no majority answers. Start the others first");
+  return {conf_change_verdict::propose, description, std::move(members)};
+}
+
+conf_change_decision check_remove(const group_configuration& current, const conf_change_spec& change,
+                     const conf_change_context& context) {
+  const auto node = node_id_of(change.name);
+  const auto* member = current.find(node);
+  if (member == nullptr && !context.knows_address)  // a wrong name, or it was removed before
+    return reject("there is no member " + change.name +
+                   ", and the leader's configuration file has no such node");
+  if (member == nullptr) return {conf_change_verdict::already_applied, change.name + " is no member", {}};
+  auto members = current.members();
+  std::erase_if(members, [&](const group_member& each) { return each.node == node; });
+  const group_configuration proposed{{}, members};
+  const auto keeps_records = [](const group_member& each) {
+    return each.kind == member_kind::voter;
+  };
+  const auto can_lead = [&](const group_member& each) {
+    return keeps_records(each) && std::ranges::find(context.zero_priority_nodes, each.node) == context.zero_priority_nodes.end();
+  };
+  if (std::ranges::none_of(members, keeps_records))
+    return reject(change.name + " is the last voter: add and promote another node first");
+  if (can_lead(*member) && std::ranges::none_of(members, can_lead))
+    return reject(change.name +
+                   " is the last voter that may lead: the others "
+                   "have priority = 0 or keep no records");
+  if (!every_majority_has_records(proposed)) return reject_too_many_witnesses(proposed);
+  if (current.is_voter(node) && !has_live_majority(proposed, context) && node != context.leader)
+    return reject("without " + change.name + " the group would not go on: of " + to_string(proposed) +
+                   " no majority answers. Start the others first");
+  if (node == context.leader)
+    return {conf_change_verdict::transfer_leadership, change.name + " leads, and hands over first", {}};
+  return {conf_change_verdict::propose, change.name + " is no member", std::move(members)};
+}
+
+}  // namespace
+
+conf_change_decision check_conf_change(const group_configuration& current, const conf_change_spec& change,
+                           const conf_change_context& context) {
+  auto decision = change.action == conf_change_action::add       ? check_add(current, change, context)
+                : change.action == conf_change_action::promote ? check_promote(current, change, context)
+                                                         : check_remove(current, change, context);
+  if (decision.verdict != conf_change_verdict::propose && decision.verdict != conf_change_verdict::transfer_leadership)
+    return decision;
+  if (!context.own_epoch_committed && !mutant(bug::conf_change_before_epoch_commit))
+    return {conf_change_verdict::retry_later, "the leader is new and has not committed anything yet", {}};
+  if (current.index() > context.commit && !mutant(bug::concurrent_conf_changes))
+    return {conf_change_verdict::retry_later, "another change of members is under way", {}};
+  return decision;
+}
+
+}  // namespace rules
+}  // namespace us

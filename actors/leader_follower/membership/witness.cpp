@@ -1,0 +1,54 @@
+#include "actors/leader_follower/membership/witness.hpp"
+
+#include "actors/leader_follower/election/vote_messages.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/probe.hpp"
+
+#include <utility>
+
+namespace us::witness {
+
+namespace {
+
+/// Reads that wait for this replica to be new enough come to this address once more, and go on
+/// to the leader: a witness is new enough, and has nothing.
+void resubmit_pending_reads(follower_actor* self) {
+  std::vector<frame> waiting;
+  self->state.reads.drain(waiting);
+  for (const auto& read : waiting) (void)self->node().send(self->node().id, read);
+}
+
+void persist_witness_flag(follower_actor* self, bool for_witness) {
+  if (std::exchange(self->state.witness_flag_pending, true)) return;
+  auto next = self->store().recovery;
+  next.witness = for_witness;
+  persist_recovery_state(self, std::move(next), [self] {
+    self->state.witness_flag_pending = false;
+    if (!mutant(bug::witness_reads_kept)) resubmit_pending_reads(self);
+  });
+}
+
+void report_mismatch(follower_actor* self) {
+  if (std::exchange(self->state.witness_mismatch_reported, true)) return;
+  probe(rare::witness_misplaced);
+  const auto& node = self->node();
+  node.ports.log->write(severity::event,
+                        node.name + " is no witness of " + self->group().name +
+                            ", and its data directory is that of one, which has no records: stop "
+                            "it, empty the directory, and start it again");
+}
+
+}  // namespace
+
+bool check_directory_kind(follower_actor* self, bool for_witness) {
+  const auto& store = self->store();
+  if (store.recovery.witness == for_witness || mutant(bug::witness_taken_for_replica)) return true;
+  const bool empty = store.log->last_index().none() && store.commit.none();
+  if (for_witness || empty)
+    persist_witness_flag(self, for_witness);
+  else
+    report_mismatch(self);
+  return false;
+}
+
+}  // namespace us::witnessing

@@ -1,0 +1,126 @@
+#include "actors/leader_follower/replication/log_appender.hpp"
+
+#include "actors/leader_follower/disk/truncation_journal.hpp"
+#include "actors/leader_follower/replication/log_matching.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/probe.hpp"
+
+#include <algorithm>
+
+namespace us::log_appender {
+
+namespace {
+
+/// Asks to be admitted only after the votes that it gave before it lost its disk are no longer
+/// counted.
+void fill_replica_state(follower_actor* self, message::AppendReply::Builder reply) {
+  const auto& recovery = self->store().recovery;
+  const duration vote_expiry = 2 * self->node().timing.election_timeout_min;
+  reply.setDiskId(recovery.disk_id);
+  reply.setIncarnation(self->store().incarnation);
+  reply.setRecovering(!recovery.counts_for_quorum());
+  reply.setVotesIntact(recovery.votes_intact);
+  reply.setLastVoteIntact(self->store().last_vote_intact);
+  reply.setRequestsAdmission(recovery.votes_intact || (!recovery.counts_for_quorum() && self->now() - self->state.started_at > vote_expiry));
+  if (self->group().acknowledge.read_lease)
+    reply.setLeaseGrantMicros(
+        static_cast<std::uint32_t>(self->lease_grant_duration() / std::chrono::microseconds{1}));
+}
+
+/// Whether what conflicts is in the loss journal, so that it may be cut. If not yet, the leader is
+/// asked to send it once more when it is.
+bool prepare_truncation(follower_actor* self, log_index first_new) {
+  if (self->state.journaling) return false;
+  const auto reason = "leader " + self->name_of(self->leader()) + " of epoch " +
+                   to_string(self->epoch()) + " does not have it";
+  return truncation_journal::ensure_journaled_after(self, first_new.previous(), reason, [self, first_new](bool journaled) {
+    auto& s = self->state;
+    if (self->leader().none()) return;
+    const auto from = std::min(first_new, self->log().last_index().next());
+    send_rejection(self, self->leader(), from, s.round, !journaled);
+  });
+}
+
+void report_conf_change_reverted(follower_actor* self) {
+  self->publish_member_addresses();
+  probe(rare::conf_change_reverted);
+  self->node().ports.log->write(severity::event,
+                                "a change of members of " + self->group().name +
+                                    " was not committed and is undone: the members are " +
+                                    to_string(self->configuration()));
+}
+
+}  // namespace
+
+std::optional<append_request> read_request(message::AppendRequest::Reader request, const frame& from) {
+  append_request parsed{{request.getPreviousIndex()}, {request.getPreviousEpoch()}, {request.getCommit()},
+                request.getRound(),           request.getQuiesce(),           {}};
+  auto expected = parsed.previous.next();
+  auto last_epoch = parsed.previous_epoch;
+  for (auto bytes : request.getEntries()) {
+    auto entry = decode_entry(bytes, from);
+    if (!entry || entry->index != expected || entry->epoch < last_epoch) return std::nullopt;
+    last_epoch = entry->epoch;
+    expected = expected.next();
+    parsed.entries.push_back(std::move(*entry));
+  }
+  return parsed;
+}
+
+std::size_t log_bytes_of(const std::vector<log_entry>& entries) {
+  std::size_t sum = 0;
+  for (const auto& entry : entries) sum += entry.bytes->size() + 64;  // and its record's header
+  return sum;
+}
+
+std::optional<log_index> append_entries(follower_actor* self, const append_request& request) {
+  auto& store = self->store();
+  const auto last = log_index{request.previous.value + request.entries.size()};
+  auto skip = rules::count_already_present(*store.log, request.entries);
+  if (mutant(bug::late_append_truncates) && last < store.log->last_index())
+    store.truncate_after(std::max(last, store.commit));
+  if (skip < request.entries.size()) {
+    const auto first_new = request.entries[skip].index;
+    if (first_new <= store.commit) {
+      truncation_journal::handle_divergence(self, first_new);
+      return std::nullopt;
+    }
+    if (first_new <= store.log->last_index()) {
+      if (!prepare_truncation(self, first_new)) return std::nullopt;
+      probe(rare::conflict_cut);
+      if (store.truncate_after(first_new.previous())) report_conf_change_reverted(self);
+    }
+    for (; skip < request.entries.size(); ++skip) store.append(request.entries[skip]);
+    self->publish_member_addresses();
+  } else if (skip > 0) {
+    probe(rare::append_repeated);
+  }
+  return last;
+}
+
+log_index durable_match(follower_actor* self) {
+  const auto durable = self->log().durable_index();
+  return mutant(bug::unverified_acknowledged) ? durable : std::min(durable, self->state.verified_index);
+}
+
+void send_ack(follower_actor* self, node_id to, log_index match, std::uint64_t round) {
+  self->send_to<message::AppendReply>(to, [&](message::AppendReply::Builder body) {
+    body.setMatch(match.value);
+    body.setRound(round);
+    body.setDiskFull(self->log().full());
+    body.setQuiescent(self->state.quiescent);
+    fill_replica_state(self, body);
+  });
+}
+
+void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint64_t round, bool disk_full) {
+  self->send_to<message::AppendReply>(to, [&](message::AppendReply::Builder body) {
+    body.setRejected(true);
+    body.setRejectHint(hint.value);
+    body.setRound(round);
+    body.setDiskFull(disk_full);
+    fill_replica_state(self, body);
+  });
+}
+
+}  // namespace us::appending

@@ -1,0 +1,374 @@
+#include "actors/leader_follower/replication/replicator.hpp"
+
+#include "actors/leader_follower/disk/rollback_detector.hpp"
+#include "actors/leader_follower/replication/commit_rules.hpp"
+#include "actors/leader_follower/replication/in_sync.hpp"
+#include "actors/leader_follower/snapshots/snapshot_sender.hpp"
+#include "messages/text.hpp"
+#include "runtime/ensure.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/probe.hpp"
+
+#include <algorithm>
+#include <array>
+#include <stdexcept>
+
+namespace us::replicator {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+/// An append request that was just encoded: followers at the same place get the same frame.
+struct encoded_append {
+  log_index previous;
+  log_index last;
+  std::size_t bytes = 0;
+  frame request;
+};
+
+std::size_t encoded_size(const std::vector<log_entry>& entries) {
+  std::size_t sum = 0;
+  for (const auto& entry : entries) sum += entry.bytes->size() + 16;
+  return sum;
+}
+
+bool is_large(const log_entry& entry) {
+  return entry.bytes->size() >= zero_copy_bytes_min;
+}
+
+/// Large entries stay where they lie: the message refers to them, and keeps their owners.
+void set_entries(message::AppendRequest::Builder to, const std::vector<log_entry>& entries) {
+  const auto orphanage = capnp::Orphanage::getForMessageContaining(to);
+  auto list = to.initEntries(static_cast<unsigned>(entries.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    const auto bytes = data_of(*entries[i].bytes);
+    if (is_large(entries[i]))
+      list.adopt(i, orphanage.referenceExternalData(bytes));
+    else
+      list.set(i, bytes);
+  }
+}
+
+/// A witness, or a node of priority 0.
+bool is_unelectable(leader_actor* self, const follower_progress& follower) {
+  return follower.witness || self->group().priority(follower.node) == 0;
+}
+
+/// A node that never leads gets an entry only once a voter that may lead has it on its disk.
+/// Otherwise it could have an entry that none of these has after a crash, and then it would vote
+/// for none of them.
+log_index unelectable_send_limit(leader_actor* self) {
+  if (mutant(bug::witness_told_before_disk)) return self->log().last_index();
+  log_index limit;
+  if (self->configuration().is_voter(self->node().id)) limit = self->log().durable_index();
+  for (const auto& f : self->state.followers)
+    if (f.is_voter && !is_unelectable(self, f)) limit = std::max(limit, f.match);
+  return limit;
+}
+
+encoded_append encode_append(leader_actor* self, log_index previous, std::vector<log_entry> entries,
+               const follower_progress& follower, bool overtakes = false) {
+  if (!entries.empty() && is_unelectable(self, follower)) {
+    const auto limit = unelectable_send_limit(self);
+    std::erase_if(entries, [limit](const log_entry& entry) { return entry.index > limit; });
+  }
+  if (follower.witness)
+    for (auto& entry : entries) entry = strip_for_witness(entry);
+  auto previous_epoch = self->log().epoch_at(previous);
+  ensure(previous_epoch.has_value(), previous.value);
+  const auto bytes = encoded_size(entries);
+  // A message that outgrows its first piece is copied, and read more slowly.
+  constexpr std::size_t head_words = 10;
+  constexpr std::size_t mark_words = 3;
+  const auto words = head_words + (entries.empty() ? mark_words * self->state.followers.size() : 0);
+  auto copied = bytes;
+  std::vector<std::shared_ptr<const void>> owners;
+  for (const auto& entry : entries) {
+    if (!is_large(entry)) continue;
+    owners.push_back(entry.bytes.owner());
+    copied -= entry.bytes->size();
+  }
+  auto request = make_frame<message::AppendRequest>(
+      self->replica_envelope(overtakes),
+      [&](message::AppendRequest::Builder body) {
+        body.setPreviousIndex(previous.value);
+        body.setPreviousEpoch(previous_epoch->value);
+        body.setCommit(self->store().commit.value);
+        body.setRound(self->state.rounds.last_sent);
+        body.setQuiesce(self->state.quiescence.request_round != 0 && entries.empty());
+        body.setWitness(follower.witness);
+        body.setTimeMillis(self->group_time_ms());
+        if (entries.empty()) return rollback_detector::fill_positions(rollback_detector::positions_from_progress(*self), body);
+        set_entries(body, entries);
+      },
+      copied / sizeof(capnp::word) + words, std::move(owners));
+  return {previous, entries.empty() ? previous : entries.back().index, bytes, std::move(request)};
+}
+
+void send_entries(leader_actor* self, follower_progress& peer, const encoded_append& batch) {
+  (void)self->node().send(peer.node, batch.request);
+  peer.on_sent(batch.last, batch.bytes);
+}
+
+/// What it needs is no longer in memory: read it from the disk, off this thread.
+void read_entries_from_disk(leader_actor* self, follower_progress& peer) {
+  peer.reading_log = true;
+  const auto node = peer.node;
+  const auto first = peer.next;
+  // In pieces like those of a snapshot: each holds up what others wait for on this thread.
+  const auto& limits = self->group().limits;
+  self->log().read(first, std::min(limits.append_bytes, limits.snapshot_chunk_bytes),
+                   [self, node, first](result<std::vector<log_entry>> entries) {
+                     if (self->is_ending()) return;
+                     auto* follower = self->state.find(node);
+                     if (follower == nullptr) return;  // removed meanwhile
+                     follower->reading_log = false;
+                     const bool compacted = !entries && entries.error().code == errc::not_found;
+                     if (!entries && !compacted) throw std::runtime_error{entries.error().text};
+                     const bool useful = entries && !entries->empty() && follower->next == first &&
+                                         self->log().epoch_at(first.previous());
+                     if (!useful) return send_missing_entries(self);
+                     send_entries(self, *follower,
+                                  encode_append(self, first.previous(), std::move(*entries), *follower));
+                     send_missing_entries(self);
+                   });
+}
+
+/// What it lacks up to `last`. `shared`: what others like it were sent, if that will do.
+void send_up_to(leader_actor* self, follower_progress& follower, log_index last, encoded_append& shared) {
+  const auto& limits = self->group().limits;
+  while (follower.next <= last && follower.can_send(limits.window_bytes)) {
+    const auto previous = follower.next.previous();
+    if (shared.request.empty() || shared.previous != previous) {
+      auto entries = self->log().cached(follower.next, limits.append_bytes);
+      if (entries.empty()) {
+        probe(rare::read_from_disk);
+        return read_entries_from_disk(self, follower);
+      }
+      shared = encode_append(self, previous, std::move(entries), follower);
+    }
+    send_entries(self, follower, shared);
+  }
+  const bool has_more = follower.next <= last && !follower.probing;
+  if (has_more && follower.inflight_bytes >= limits.window_bytes) probe(rare::window_full);
+}
+
+}  // namespace
+
+void send_missing_entries(leader_actor* self) {
+  const auto released = self->state.linger.released_index;
+  const auto limit = std::min(released, unelectable_send_limit(self));
+  encoded_append for_electable;
+  encoded_append for_unelectable;
+  encoded_append for_witnesses;
+  for (auto& follower : self->state.followers) {
+    if (follower.next < self->log().first_index())
+      snapshot_sender::maybe_start(self, follower);
+    else if (is_unelectable(self, follower))
+      send_up_to(self, follower, limit, follower.witness ? for_witnesses : for_unelectable);
+    else
+      send_up_to(self, follower, released, for_electable);
+  }
+}
+
+bool was_paused(leader_actor* self) {
+  return self->now() - self->state.rounds.last_sent_at >
+         duration{self->node().timing.election_timeout_min};
+}
+
+void broadcast_heartbeat(leader_actor* self, bool probe_inflight) {
+  auto& s = self->state;
+  ++s.rounds.last_sent;
+  if (was_paused(self)) s.rounds.first_after_pause = s.rounds.last_sent;
+  s.rounds.last_sent_at = self->now();
+  s.rounds.send_times.record(s.rounds.last_sent, s.rounds.last_sent_at);
+  // Each is told what it is, so a witness and a replica never share a beat: a replica that is told
+  // that it is a witness gives up its records for good.
+  std::array<encoded_append, 2> in_order;
+  std::array<encoded_append, 2> overtaking;
+  const auto send = [self](const follower_progress& to, log_index previous, bool overtakes,
+                           encoded_append& shared) {
+    if (shared.request.empty() || shared.previous != previous)
+      shared = encode_append(self, previous, {}, to, overtakes);
+    (void)self->node().send(to.node, shared.request);
+  };
+  const auto first = self->log().first_index();
+  for (const auto& follower : s.followers) {
+    // Reads wait for this round, and not until a large value is through. What the follower has
+    // acknowledged it does not refuse, which would have that value sent once more.
+    const bool blocked = follower.inflight_bytes > self->group().limits.append_bytes &&
+                         follower.match >= std::max(log_index{1}, first.previous());
+    if (blocked) send(follower, follower.match, true, overtaking[follower.witness]);
+    if (blocked && !probe_inflight) continue;
+    // Where it lacks what the log no longer has, the beat is refused, which is as good a sign of
+    // life.
+    const auto previous =
+        follower.next < first ? self->log().last_index() : follower.next.previous();
+    send(follower, previous, false, in_order[follower.witness]);
+  }
+}
+
+namespace {
+
+/// False: it was sent from a data directory that is no more.
+bool check_disk_id(follower_progress& follower, message::AppendReply::Reader reply) {
+  const auto disk = reply.getDiskId();
+  if (follower.disk_id != 0 && disk != follower.disk_id) {
+    if (!reply.getRecovering()) probe(rare::reply_of_lost_disk);
+    if (!reply.getRecovering()) return mutant(bug::reply_of_lost_disk_counted);
+    follower.on_disk_replaced(disk);
+    follower.votes_lost = !reply.getLastVoteIntact();
+  }
+  follower.disk_id = disk;
+  follower.recovering = reply.getRecovering() && !mutant(bug::recovering_counted);
+  return true;
+}
+
+/// An answer may have been on its way for long: what counts is when its question was sent.
+void record_round(leader_actor* self, follower_progress& follower, message::AppendReply::Reader reply) {
+  if (reply.getRound() > self->state.rounds.last_sent)
+    return;  // nobody can confirm one that was not sent
+  follower.round = std::max(follower.round, reply.getRound());
+  const auto sent_at = self->state.rounds.send_times.sent_at(reply.getRound());
+  if (!sent_at) return;
+  follower.acked_round_sent_at = std::max(follower.acked_round_sent_at, *sent_at);
+  if (reply.getLeaseGrantMicros() == 0) return;
+  const duration grant = std::chrono::microseconds{reply.getLeaseGrantMicros()};
+  const auto lease = mutant(bug::lease_outlives_promise)
+                         ? 4 * grant
+                         : lease_duration(grant, self->group().acknowledge.clock_drift_ppm);
+  follower.lease_granted_until = std::max(follower.lease_granted_until, *sent_at + lease);
+}
+
+/// Whether enough voters of that configuration, the leader among them, have confirmed the round.
+bool is_round_confirmed_by(leader_actor* self, const group_configuration& members, std::uint64_t round) {
+  std::size_t confirmed = members.is_voter(self->node().id) ? 1 : 0;
+  for (const auto& f : self->state.followers)
+    if (members.is_voter(f.node) && !f.recovering && f.round >= round) ++confirmed;
+  return confirmed >= rules::admission_quorum(members.voter_count());
+}
+
+/// Lets a recovering follower count again, once it has every entry that there was when it asked,
+/// and so many others have confirmed this leadership since that no vote which it forgot can have
+/// made a newer leader. Two need no such word: a follower that kept its votes, since it follows no
+/// leader of an older epoch than it acknowledged entries in; and all when this leader was elected
+/// by everybody, after too many disks went back in time.
+void maybe_admit(leader_actor* self, follower_progress& follower, message::AppendReply::Reader reply) {
+  if (!follower.recovering || !reply.getRequestsAdmission()) return;
+  const auto commit = self->store().commit;
+  const bool elected_unanimously = self->store().lossy_election_epoch == self->epoch() && !follower.votes_lost;
+  const bool skips_confirmation = reply.getVotesIntact() || elected_unanimously;
+  // Wait for an own commit: only then is it known which members a newer leader may have asked for
+  // votes, those of that commit or those of a change since. Replicas that kept their votes skip
+  // this. Otherwise a majority of them could block every commit.
+  if (commit < self->state.epoch_start_index && !skips_confirmation) return;
+  if (follower.admission_round == 0) {
+    follower.admission_round = self->state.rounds.last_sent + 1;
+    follower.admission_index = self->log().last_index();
+    return;
+  }
+  const bool confirmed =
+      skips_confirmation || (is_round_confirmed_by(self, self->configuration(), follower.admission_round) &&
+                        is_round_confirmed_by(self, self->store().configurations.at(commit), follower.admission_round));
+  if (!confirmed || follower.match < follower.admission_index) return;
+  self->send_to<message::Admitted>(
+      follower.node, [&](message::Admitted::Builder admitted) { admitted.setDiskId(follower.disk_id); });
+}
+
+/// The highest value that a majority of the voters has; who is recovering counts with nothing.
+template <class Value>
+log_index quorum_value(leader_actor* self, log_index local_value, Value&& value) {
+  std::vector<log_index> values;
+  values.reserve(self->configuration().voter_count());
+  if (self->configuration().is_voter(self->node().id)) values.push_back(local_value);
+  for (const auto& f : self->state.followers)
+    if (f.is_voter) values.push_back(f.recovering ? log_index{} : value(f));
+  return rules::majority_match(std::move(values));
+}
+
+}  // namespace
+
+reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reader reply, const sender& from) {
+  auto* follower = self->state.find(from.node);
+  if (follower == nullptr) return reply_effect::none;  // no member, whatever its epoch
+  if (from.epoch > self->epoch())
+    return follower->leaving ? reply_effect::none : reply_effect::newer_epoch;
+  if (from.epoch < self->epoch()) return reply_effect::none;
+  if (!check_disk_id(*follower, reply)) return reply_effect::none;
+  follower->last_contact = self->now();
+  follower->incarnation = reply.getIncarnation();
+  record_round(self, *follower, reply);
+  follower->disk_full = reply.getDiskFull();
+  const log_index match{mutant(bug::leader_counts_sent) ? follower->next.previous().value
+                                                        : reply.getMatch()};
+  if (reply.getRejected()) {
+    probe(rare::probed);
+    follower->on_rejected({reply.getRejectHint()}, reply.getDiskFull());
+  } else if (match <= self->log().last_index())  // beyond: no follower of this epoch says that
+    follower->on_acknowledged(match);
+  in_sync::update(self, *follower);
+  maybe_admit(self, *follower, reply);
+  return reply_effect::advanced;
+}
+
+std::optional<log_index> committable_index(leader_actor* self) {
+  if (self->store().commit == self->log().last_index()) return std::nullopt;
+  const auto local_match =
+      mutant(bug::leader_counts_undurable) ? self->log().last_index() : self->log().durable_index();
+  const auto index = quorum_value(self, local_match, [](const follower_progress& f) { return f.match; });
+  if (!rules::can_commit(index, self->store().commit, self->log().epoch_at(index), self->epoch()))
+    return std::nullopt;
+  return index;
+}
+
+std::uint64_t confirmed_round(leader_actor* self) {
+  const auto round = [](const follower_progress& f) { return log_index{f.round}; };
+  return quorum_value(self, {self->state.rounds.last_sent}, round).value;
+}
+
+bool holds_lease(leader_actor* self) {
+  const auto& s = self->state;
+  if (!self->group().acknowledge.read_lease) return false;
+  if (s.rounds.lease_revoked && !mutant(bug::lease_kept_when_handing_over)) return false;
+  const auto as_index = [](time_point time) {
+    return log_index{static_cast<std::uint64_t>(time.time_since_epoch().count())};
+  };
+  const auto lease_end = quorum_value(self, as_index(time_point::max()),
+                                 [&](const follower_progress& f) { return as_index(f.lease_granted_until); });
+  return as_index(self->now()) < lease_end;
+}
+
+bool has_quorum_contact(leader_actor* self, duration timeout) {
+  if (mutant(bug::quorum_loss_ignored)) return true;
+  const auto now = self->now();
+  std::size_t reachable = self->configuration().is_voter(self->node().id) ? 1 : 0;
+  for (const auto& f : self->state.followers) {
+    const auto busy_at = self->node().ports.busy_heartbeat->at_work(f.node);
+    if (f.is_voter && now - std::max({f.acked_round_sent_at, f.tracked_since, busy_at}) <= timeout) ++reachable;
+  }
+  return reachable >= rules::majority(self->configuration().voter_count());
+}
+
+duration time_since_contact(leader_actor* self, const follower_progress& follower) {
+  return self->now() - std::max(follower.last_contact, self->node().ports.busy_heartbeat->at_work(follower.node));
+}
+
+void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
+  if (!self->state.quorum_loss.reason.empty()) status.setReason(self->state.quorum_loss.reason);
+  const auto last = self->log().last_index().value;
+  auto list = status.initReplicas(static_cast<unsigned>(self->state.followers.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    const auto& f = self->state.followers[i];
+    list[i].setNode(self->name_of(f.node));
+    list[i].setMatchIndex(f.match.value);
+    list[i].setLagEntries(last - f.match.value);
+    list[i].setSnapshotPercent(snapshot_sender::percent_sent(*self, f.node));
+    list[i].setInSync(f.sync.in_sync);
+    list[i].setRecovering(f.recovering);
+    const auto lag = f.sync.lag(std::max(f.last_contact, self->state.started_at), self->now());
+    list[i].setLagMillis(self->state.quiescence.quiescent ? 0 : static_cast<std::uint64_t>(lag / 1ms));
+  }
+}
+
+}  // namespace us::replication

@@ -1,0 +1,71 @@
+#include "actors/leader_follower/requests/group_clock.hpp"
+
+#include <chrono>
+#include <utility>
+
+namespace us {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+/// A millisecond of correction for so many that pass.
+constexpr std::int64_t slew_divisor = 128;
+/// The group is behind by more than that only where machines began without a clock, or slept. No
+/// lock is held for so long, and to catch up slowly would take years.
+constexpr std::int64_t step_threshold_ms = milliseconds{std::chrono::hours{24}}.count();
+
+}  // namespace
+
+void group_clock::tick(time_point now) {
+  if (!updated_at_) updated_at_ = now;
+  const auto elapsed = std::max<std::int64_t>(0, (now - *updated_at_) / milliseconds{1});
+  *updated_at_ += milliseconds{elapsed};
+  ms_ += elapsed;
+  ms_since_slew_ += elapsed;
+}
+
+std::int64_t group_clock::take_slew_budget() {
+  return std::exchange(ms_since_slew_, ms_since_slew_ % slew_divisor) / slew_divisor;
+}
+
+void group_clock::sync_to_leader(std::int64_t ms, time_point now) {
+  if (ms <= 0) return;
+  tick(now);
+  // A message that was long on its way does not set it back; a clock that runs fast is corrected.
+  ms_ = std::max(ms, ms_ - take_slew_budget());
+  synced_ = true;
+  is_leader_ = false;
+}
+
+void group_clock::advance_to(std::int64_t ms, time_point now) {
+  if (ms <= 0) return;
+  tick(now);
+  ms_ = std::max(ms, ms_);
+  synced_ = true;
+}
+
+void group_clock::become_leader(std::int64_t newest_ms, const clock& local_clock, const wall_clocks& peer_clocks) {
+  tick(local_clock.now());
+  observe_entry(newest_ms);
+  ms_since_slew_ = 0;
+  is_leader_ = true;
+  if (std::exchange(synced_, true)) return;
+  auto readings = peer_clocks.shown(local_clock);
+  std::erase_if(readings, [this](std::int64_t each) { return each < ms_; });  // certainly wrong
+  if (!readings.empty()) ms_ = middle_of(std::move(readings)).low_ms;
+}
+
+std::int64_t group_clock::now_ms(const clock& local_clock, const wall_clocks& peer_clocks) {
+  tick(local_clock.now());
+  // A follower that has not heard from a leader since its start uses the median wall clock.
+  if (!synced_ && !is_leader_) return std::max(ms_, middle_of(peer_clocks.shown(local_clock)).low_ms);
+  if (!is_leader_ || ms_since_slew_ < slew_divisor) return ms_;
+  const auto median = middle_of(peer_clocks.shown(local_clock));
+  const auto offset = std::clamp(ms_, median.low_ms, median.high_ms) - ms_;
+  const auto slew_max = take_slew_budget();
+  ms_ += offset > step_threshold_ms ? offset : std::clamp(offset, -slew_max, slew_max);
+  return ms_;
+}
+
+}  // namespace us

@@ -1,0 +1,86 @@
+#include "actors/leader_follower/snapshots/snapshot_installer.hpp"
+
+#include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
+
+#include <span>
+#include <string>
+
+namespace us {
+
+std::optional<status> snapshot_installer::step(const log_files& files, loaded_snapshot& snapshot) {
+  const auto loaded = load_next_block(files, snapshot);
+  if (!loaded) return std::nullopt;
+  if (*loaded) return finalize(files, snapshot);
+  if (loaded->error().code == errc::corrupted)
+    (void)files.where->remove(path(files, snapshot_kind::incoming));
+  return loaded;
+}
+
+std::string snapshot_installer::path(const log_files& files, snapshot_kind kind) const {
+  return path_in(files.directory, {id_.index, id_.salt, kind});
+}
+
+std::optional<status> snapshot_installer::load_next_block(const log_files& files,
+                                                   loaded_snapshot& snapshot) try {
+  if (!reader_) return start_loading(files, snapshot);
+  const auto read = reader_->step();
+  if (!read) return std::nullopt;
+  if (!*read) return read->error();
+  auto info = **read;
+  if (!info.whole())
+    return failure{errc::corrupted, path(files, snapshot_kind::incoming) +
+                                        ": the leader sent a snapshot without records"};
+  snapshot.state->apply({}, {info.id.index, info.id.epoch});
+  snapshot.info = std::move(info);
+  return done{};
+} catch (const state_failure& e) {
+  return e.error();
+}
+
+std::optional<status> snapshot_installer::start_loading(const log_files& files, loaded_snapshot& snapshot) {
+  // What an earlier attempt left.
+  if (auto removed = remove_states_but(destination_.records, destination_.current_number); !removed) return removed;
+  auto created = destination_.engine->make(destination_.records, destination_.number);
+  if (!created) return created.error();
+  snapshot.state = std::move(*created);
+  const auto put = [&snapshot](std::span<const state_change> records) {
+    (void)snapshot.state->ready({UINT64_MAX});  // nothing names these yet
+    snapshot.state->apply(records, {});
+  };
+  reader_ = std::make_unique<snapshot_reading>(*files.where, path(files, snapshot_kind::incoming),
+                                                loading_visitor(snapshot, put));
+  return std::nullopt;
+}
+
+/// The records are durable by themselves: what names them takes the place of what was sent.
+status snapshot_installer::write_metadata_snapshot(const log_files& files, stored_records& records,
+                                               loaded_snapshot& snapshot) const {
+  if (auto settled = records.settle(); !settled) return settled;
+  snapshot.info.store = records.name();
+  const auto bytes =
+      encode_snapshot_without_records(snapshot.info, snapshot.sessions, snapshot.epochs, snapshot.members);
+  auto& disk = *files.where;
+  const auto partial_path = path(files, snapshot_kind::partial);
+  auto opened = disk.open(partial_path, open_mode::create);
+  if (!opened) return opened.error();
+  if (auto truncated = (*opened)->truncate(0); !truncated) return truncated;
+  if (auto written = (*opened)->write_at(0, std::as_bytes(std::span{bytes})); !written) return written;
+  if (auto synced = (*opened)->sync(); !synced) return synced;
+  snapshot.info.bytes = bytes.size();
+  return disk.rename(partial_path, path(files, snapshot_kind::installed));
+}
+
+status snapshot_installer::finalize(const log_files& files, loaded_snapshot& snapshot) const {
+  snapshot.info.installed = true;
+  auto& disk = *files.where;
+  const auto incoming_path = path(files, snapshot_kind::incoming);
+  auto* stored = snapshot.state->stored();
+  auto renamed = stored != nullptr ? write_metadata_snapshot(files, *stored, snapshot)
+                                 : disk.rename(incoming_path, path(files, snapshot_kind::installed));
+  if (!renamed) return renamed;
+  if (auto synced = disk.sync_directory(files.directory); !synced) return synced;
+  if (stored != nullptr) (void)disk.remove(incoming_path);  // what stays goes with the next one
+  return done{};
+}
+
+}  // namespace us

@@ -1,0 +1,196 @@
+#include "actors/leader_follower/snapshots/snapshot_loader.hpp"
+
+#include "runtime/log/damage.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/probe.hpp"
+
+#include <algorithm>
+
+namespace us {
+
+namespace {
+
+constexpr std::size_t usable_max = 2;
+constexpr log_index all_synced{UINT64_MAX};  ///< of records that no snapshot names yet
+
+/// Whether replicas may go on with what else there is.
+bool is_skippable(errc code) {
+  return code == errc::corrupted || code == errc::not_found || code == errc::invalid_config;
+}
+
+}  // namespace
+
+snapshot_visitor loading_visitor(loaded_snapshot& target,
+                              std::function<void(std::span<const state_change>)> put, bool load_metadata) {
+  return {[&target, load_metadata](auto payload) { return !load_metadata || target.sessions.load(payload); },
+          std::move(put),
+          [&target, load_metadata](auto payload) { return !load_metadata || target.epochs.load(payload); },
+          [&target, load_metadata](auto payload) { return !load_metadata || target.members.load(payload); }};
+}
+
+namespace rules {
+
+snapshot_use classify_snapshot(const snapshot_info& snapshot, log_index first_index, log_index last_index,
+                    std::optional<us::epoch> epoch_at_index) {
+  const auto index = snapshot.id.index;
+  if (index.next() < first_index)
+    return mutant(bug::gap_after_snapshot) ? snapshot_use::extends_log : snapshot_use::none;
+  const bool log_matches = epoch_at_index == snapshot.id.epoch;
+  if (snapshot.installed) return log_matches ? snapshot_use::extends_log : snapshot_use::resets_log;
+  return log_matches && snapshot.complete <= last_index ? snapshot_use::extends_log : snapshot_use::conflicts_with_log;
+}
+
+}  // namespace rules
+
+result<std::optional<loaded_snapshot>> snapshot_loader::run() {
+  auto names = list_snapshots(*ports_.disk, files_.directory);
+  if (!names) return names.error();
+  std::stable_partition(names->begin(), names->end(), [this](const snapshot_name& name) {
+    return names_store(*ports_.disk, path_in(files_.directory, name));
+  });
+  for (const auto& name : *names)
+    if (auto visited = visit_file(name); !visited) return visited.error();
+  if (unusable_reason_)
+    ports_.log->write(severity::error, "records_not_used", {{"error", unusable_reason_->text}});
+  if (!newest_ && log_.first_index() > log_index{1} && !mutant(bug::gap_after_snapshot)) {
+    if (unusable_reason_) return *unusable_reason_;
+    return failure{errc::corrupted, files_.directory + ": the change log begins at entry " +
+                                        to_string(log_.first_index()) +
+                                        " and no snapshot reaches up to it"};
+  }
+  return std::move(newest_);
+}
+
+std::vector<snapshot_info> snapshot_loader::take_usable() {
+  std::ranges::stable_sort(usable_, std::greater{},
+                           [](const snapshot_info& each) { return each.id.index; });
+  return std::move(usable_);
+}
+
+status snapshot_loader::clean_up(us::state& live_state) {
+  for (const auto& path : obsolete_)
+    if (auto removed = ports_.disk->remove(path); !removed) return removed;
+  auto* stored = live_state.stored();
+  return remove_states_but(records_, stored != nullptr ? stored->name().number : 0);
+}
+
+status snapshot_loader::visit_file(const snapshot_name& name) {
+  if (name.kind == snapshot_kind::incoming) return done{};  // to be gone on with
+  const bool finished = name.kind != snapshot_kind::partial;
+  if (finished && usable_.size() < usable_max) {
+    auto loaded = load(name);
+    if (!loaded) return loaded.error();
+    if (*loaded) return done{};
+  }
+  obsolete_.push_back(path_in(files_.directory, name));
+  return done{};
+}
+
+/// False: it is of no use.
+result<bool> snapshot_loader::load(const snapshot_name& name) {
+  const auto path = path_in(files_.directory, name);
+  const bool is_first = !newest_;
+  loaded_snapshot found;
+  status created = done{};
+  const auto put = [&](std::span<const state_change> records) {
+    if (!is_first || !created) return;
+    if (!found.state) {
+      auto fresh = engine_.make(records_, ports_.random->next() | 1);
+      if (!fresh) return void(created = fresh.error());
+      found.state = std::move(*fresh);
+    }
+    (void)found.state->ready(all_synced);
+    found.state->apply(records, {});
+  };
+  auto info = read_snapshot(*ports_.disk, path, loading_visitor(found, put, is_first));
+  if (!created) return created.error();
+  if (!info && info.error().code == errc::corrupted) {
+    if (auto confirmed = confirm_corruption(info.error(), path, is_first); !confirmed) return confirmed.error();
+    probe(rare::snapshot_damaged);
+    ports_.log->write(severity::error, "snapshot_damaged", {{"error", info.error().text}});
+    auto moved = quarantine(path);
+    return moved ? result<bool>{true} : moved.error();
+  }
+  if (!info) return info.error();
+  info->installed = name.kind == snapshot_kind::installed;
+  found.use =
+      rules::classify_snapshot(*info, log_.first_index(), log_.last_index(), log_.epoch_at(info->id.index));
+  if (found.use == rules::snapshot_use::none) return false;
+  if (found.use == rules::snapshot_use::conflicts_with_log)
+    return failure{errc::corrupted, path +
+                                        ": the change log lacks entries that this snapshot "
+                                        "was taken with"};
+  found.info = std::move(*info);
+  return adopt(std::move(found));
+}
+
+result<bool> snapshot_loader::adopt(loaded_snapshot&& found) {
+  if (!newest_) {
+    if (!found.info.whole() || !found.state) {
+      auto created = state_of(found.info);
+      if (!created && is_skippable(created.error().code)) {
+        if (!unusable_reason_) unusable_reason_ = created.error();
+        return false;
+      }
+      if (!created) return created.error();
+      found.state = std::move(*created);
+      if (auto consistent = check_consistency(found.info, *found.state); !consistent) {
+        unusable_reason_ = consistent.error();
+        found.state.reset();
+        return false;
+      }
+    }
+    if (found.info.whole()) found.state->apply({}, {found.info.id.index, found.info.id.epoch});
+    usable_.push_back(found.info);
+    newest_ = std::move(found);
+    return true;
+  }
+  usable_.push_back(std::move(found.info));
+  return true;
+}
+
+/// The records that it names; or an empty state, when it has its records and there are none.
+result<std::unique_ptr<us::state>> snapshot_loader::state_of(const snapshot_info& info) {
+  if (info.whole()) return engine_.make(records_, ports_.random->next() | 1);
+  auto opened = engine_.open(records_, info.store);
+  if (!opened && opened.error().code == errc::not_found)
+    return failure{errc::corrupted, directory_of(records_, info.store.number) +
+                                        ": the records that the snapshot of entry " +
+                                        to_string(info.id.index) + " belongs to are gone"};
+  return opened;
+}
+
+/// Records that lie on the disk by themselves are at or beyond their snapshot, and at an entry that
+/// the log has.
+status snapshot_loader::check_consistency(const snapshot_info& info, const us::state& records) const {
+  if (info.whole()) return done{};
+  const auto applied = records.applied();
+  const auto snapshot_entry = entry_id{info.id.index, info.id.epoch};
+  const bool extends_snapshot = applied.index > info.id.index && log_.epoch_at(applied.index) == applied.epoch &&
+                       log_.epoch_at(info.id.index) == info.id.epoch;
+  if (applied == snapshot_entry || extends_snapshot) return done{};
+  return failure{errc::corrupted, directory_of(records_, info.store.number) +
+                                      ": the records are those of entry " + to_string(applied.index) +
+                                      " of epoch " + to_string(applied.epoch) +
+                                      ", which do not go with the snapshot of entry " +
+                                      to_string(info.id.index) + " and the change log"};
+}
+
+/// Damage is believed when it is found twice at the same place: where this snapshot is the only way
+/// to what the log no longer has, one bad read would have the whole replica rebuilt.
+status snapshot_loader::confirm_corruption(const failure& corruption, const std::string& path,
+                                    bool load_metadata) const {
+  loaded_snapshot unused;
+  auto reread = read_snapshot(*ports_.disk, path,
+                             loading_visitor(
+                                 unused, [](auto) {}, load_metadata));
+  if (!reread && reread.error().text == corruption.text) return done{};
+  return reads_differ(corruption.text + "; " + (reread ? path + ": is whole" : reread.error().text));
+}
+
+status snapshot_loader::quarantine(const std::string& path) {
+  if (auto moved = ports_.disk->rename(path, path + ".damaged"); !moved) return moved.error();
+  return ports_.disk->sync_directory(files_.directory);
+}
+
+}  // namespace us

@@ -1,0 +1,400 @@
+#include "actors/leader_follower/snapshots/snapshot_manager.hpp"
+
+#include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
+#include "actors/leader_follower/store.hpp"
+#include "runtime/ensure.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/probe.hpp"
+
+#include <algorithm>
+
+namespace us {
+
+namespace {
+
+constexpr auto retry_after = std::chrono::seconds{1};
+constexpr auto retry_when_full_after = std::chrono::seconds{10};
+constexpr auto flush_poll_interval = std::chrono::milliseconds{20};
+constexpr auto request_ttl = std::chrono::seconds{30};
+constexpr duration retention_check_min = std::chrono::seconds{1};  // between two looks at what is too old
+constexpr duration retention_check_max = std::chrono::minutes{10};
+constexpr std::uint64_t force_snapshot_bytes = UINT64_MAX / 2;  // as many bytes of entries call for a snapshot
+
+snapshot_name name_of(const snapshot_info& info, snapshot_kind kind) {
+  return {info.id.index, info.id.salt, kind};
+}
+
+/// What roles that ended left half taken.
+status remove_abandoned(const log_files& files, const std::string& except) {
+  auto names = list_snapshots(*files.where, files.directory);
+  if (!names) return names.error();
+  for (const auto& name : *names) {
+    const auto path = path_in(files.directory, name);
+    if (name.kind != snapshot_kind::partial || path == except) continue;
+    if (auto removed = files.where->remove(path); !removed) return removed;
+  }
+  return done{};
+}
+
+}  // namespace
+
+/// What is written next, and what became of it.
+struct snapshot_manager::chunk_writer {
+  std::shared_ptr<log_files> files;
+  std::string path;
+  std::shared_ptr<file> handle;
+  std::uint64_t offset = 0;
+  std::string bytes;
+  std::uint64_t records = 0;  ///< so far
+  bool is_last = false;
+  status outcome = done{};
+  std::shared_ptr<record_cursor> cursor = {};  ///< null: filled by the owner
+  snapshot_info info = {};                     ///< with `from`
+  std::size_t bytes_max = 0;                 ///< with `from`
+
+  void run() noexcept {
+    outcome = files->preparing.enter([this]() -> status {
+      if (handle && cursor)
+        if (auto filled = fill_chunk(); !filled) return filled;
+      if (!handle) {
+        if (auto removed = remove_abandoned(*files, path); !removed) return removed;
+        auto opened = files->where->open(path, open_mode::create);
+        if (!opened) return opened.error();
+        handle = std::move(*opened);
+        if (auto truncated = handle->truncate(0); !truncated) return truncated;
+      }
+      auto written = handle->write_at(offset, std::as_bytes(std::span{bytes}));
+      return written ? handle->sync() : written;
+    });
+  }
+
+  status fill_chunk() {
+    bytes.clear();
+    const auto block = begin_block(bytes);
+    auto has_more = cursor->read(bytes_max, [this](std::string_view key, std::string_view value) {
+      encode_record(key, value, bytes);
+      ++records;
+    });
+    if (!has_more) return has_more.error();
+    end_block(info.id, snapshot_block::records, bytes, block, offset);
+    if (*has_more) return done{};
+    is_last = true;
+    info.records = records;
+    encode_snapshot_end(info, bytes, offset + bytes.size());
+    return done{};
+  }
+};
+
+snapshot_manager::snapshot_manager(const ports& node_ports, std::shared_ptr<log_files> files,
+                     std::vector<snapshot_info> found)
+    : ports_(node_ports), files_(std::move(files)), retained_(std::move(found)) {}
+
+snapshot_manager::~snapshot_manager() {
+  if (owner_token_) owner_token_->self = nullptr;
+}
+
+void snapshot_manager::attach(caf::actor owner, replica_store& store, const group_limits& limits) {
+  if (owner_token_) owner_token_->self = nullptr;
+  owner_token_ = std::make_shared<owner_token>(owner_token{this});
+  owner_ = std::move(owner);
+  store_ = &store;
+  limits_ = limits;
+  pinned_.clear();
+  requested_until_ = {};
+  if (phase_ != phase::idle) probe(rare::snapshot_dropped);
+  phase_ = phase::idle;
+  writer_.reset();
+  schedule_retention_check();
+}
+
+/// Entries become too old also where nothing happens. A quiet group's roles have no other timer.
+void snapshot_manager::schedule_retention_check() {
+  const auto wait = std::clamp<duration>(limits_.retention.age / 8, retention_check_min, retention_check_max);
+  ports_.clock->after(wait, owner_, owner_task([](snapshot_manager& self) {
+                        self.compact();
+                        self.schedule_retention_check();
+                      }));
+}
+
+std::string snapshot_manager::path_of(const log_files& files, const snapshot_info& info) {
+  return path_in(files.directory,
+                 name_of(info, info.installed ? snapshot_kind::installed : snapshot_kind::taken));
+}
+
+stored_records* snapshot_manager::stored() const {
+  return store_ != nullptr ? store_->state->stored() : nullptr;
+}
+
+const snapshot_info* snapshot_manager::newest_sendable() const {
+  if (stored() == nullptr) return newest();
+  const auto first = store_->log->first_index();
+  const auto it = std::ranges::find_if(retained_, [&](const snapshot_info& each) {
+    return each.whole() && each.id.index.next() >= first;
+  });
+  return it == retained_.end() ? nullptr : &*it;
+}
+
+bool snapshot_manager::is_requested() const {
+  return ports_.clock->now() < requested_until_;
+}
+
+const snapshot_info* snapshot_manager::request_sendable() {
+  if (owner_ && stored() != nullptr) {
+    requested_until_ = ports_.clock->now() + request_ttl;
+    advance();
+  }
+  return newest_sendable();
+}
+
+bool snapshot_manager::is_redundant(const snapshot_info& info) const {
+  return stored() != nullptr && info.whole() && !pinned_.contains(info.id) && !is_requested();
+}
+
+bool snapshot_manager::is_due() const {
+  const auto* last = newest();
+  // What is lost no more is told by entries that a snapshot makes needless.
+  if (store_->losses && !store_->losses->idle()) return false;
+  if (store_->applied < store_->consistent_index || ports_.clock->now() < not_before_) return false;
+  if (last != nullptr && is_redundant(*last)) return true;
+  // A disk that was full may have space again: found out by trying.
+  if (auto* on_disk = stored(); on_disk != nullptr && !on_disk->written()) return true;
+  if (store_->applied.none() || (last != nullptr && last->id.index >= store_->applied))
+    return false;
+  if (would_free_space()) return true;
+  const auto bytes_min = last != nullptr && stored() == nullptr ? last->bytes : 0;
+  return store_->bytes_since_snapshot >= std::max(limits_.snapshot_bytes, bytes_min);
+}
+
+/// A full disk gets space when the log forgets what a snapshot covers: if that takes less than it
+/// gives, going by the last one. While one is sent, the log forgets nothing behind it.
+bool snapshot_manager::would_free_space() const {
+  if (!store_->log->full() || stored() != nullptr || !pinned_.empty()) return false;
+  const auto* last = newest();
+  const auto bytes_per_record = last == nullptr || last->records == 0 ? 0 : last->bytes / last->records;
+  return bytes_per_record * store_->state->size() < store_->log->older_bytes();
+}
+
+void snapshot_manager::advance() {
+  if (!owner_) return;
+  if (store_->log->full()) compact();  // the log keeps more than it has to, while there is space
+  const bool needs_sendable = stored() != nullptr && is_requested() && newest_sendable() == nullptr;
+  const bool can_start = store_->applied >= store_->consistent_index && ports_.clock->now() >= not_before_;
+  if (phase_ == phase::idle && needs_sendable && can_start) return start_full();
+  if (phase_ == phase::idle && is_due()) return start_periodic();
+  if (phase_ == phase::awaiting_log_sync && store_->log->synced_index() >= current_.complete) finalize();
+}
+
+void snapshot_manager::prepare(store_name records) {
+  const auto epoch = store_->log->epoch_at(store_->applied);
+  ensure(epoch.has_value(), store_->applied.value);
+  current_ = {};
+  current_.store = std::move(records);
+  current_.id = {store_->applied, *epoch, ports_.random->next()};
+  next_slot_ = 0;
+  writer_ = std::make_shared<chunk_writer>();
+  writer_->files = files_;
+  writer_->path = path_in(files_->directory, name_of(current_, snapshot_kind::partial));
+}
+
+void snapshot_manager::start_periodic() {
+  auto* on_disk = stored();
+  prepare(on_disk != nullptr ? on_disk->name() : store_name{});
+  store_->bytes_since_snapshot = 0;
+  const auto& members = store_->configurations.at(current_.id.index);
+  if (on_disk == nullptr) {
+    writer_->bytes = encode_snapshot_prefix(current_, store_->sessions, store_->history, members);
+    phase_ = phase::scanning;
+    return write_chunk();
+  }
+  current_.complete = current_.id.index;
+  writer_->bytes = encode_snapshot_without_records(current_, store_->sessions, store_->history, members);
+  writer_->is_last = true;
+  phase_ = phase::flushing_state;
+  on_disk->write_out();
+  await_state_flush();
+}
+
+/// The records as they are at this moment, read by the jobs.
+void snapshot_manager::start_full() {
+  prepare({});
+  current_.complete = current_.id.index;
+  writer_->cursor = stored()->cursor();
+  writer_->info = current_;
+  writer_->bytes_max = limits_.snapshot_chunk_bytes;
+  writer_->bytes = encode_snapshot_prefix(current_, store_->sessions, store_->history,
+                                        store_->configurations.at(current_.id.index));
+  phase_ = phase::scanning;
+  write_chunk();
+}
+
+void snapshot_manager::await_state_flush() {
+  (void)store_->state->ready(store_->log->synced_index());
+  const auto written = stored()->written();
+  if (!written) return abort(written.error());
+  if (*written < current_.id.index)
+    return ports_.clock->after(flush_poll_interval, owner_,
+                               owner_task([](snapshot_manager& self) { self.await_state_flush(); }));
+  phase_ = phase::scanning;
+  write_chunk();
+}
+
+/// The next slots' records, and the end when there are no more.
+void snapshot_manager::fill_chunk() {
+  auto& bytes = writer_->bytes;
+  bytes.clear();
+  const auto block = begin_block(bytes);
+  scan_budget budget;
+  next_slot_ = store_->state->scan(next_slot_, budget, [&](std::string_view key, std::string_view value) {
+    encode_record(key, value, bytes);
+    ++writer_->records;
+    if (bytes.size() >= limits_.snapshot_chunk_bytes) budget.end();
+  });
+  end_block(current_.id, snapshot_block::records, bytes, block, writer_->offset);
+  if (next_slot_ != 0) return;
+  writer_->is_last = true;
+  current_.records = writer_->records;
+  current_.complete = store_->applied;
+  if (current_.complete > current_.id.index) probe(rare::snapshot_fuzzy);
+  encode_snapshot_end(current_, bytes, writer_->offset + bytes.size());
+}
+
+void snapshot_manager::write_chunk() {
+  chunk_started_at_ = ports_.clock->now();
+  ports_.executor->run(
+      lane::bulk, [job = writer_] { job->run(); }, owner_,
+      owner_task([](snapshot_manager& self) { self.on_chunk_written(); }));
+}
+
+void snapshot_manager::on_chunk_written() {
+  if (!writer_->outcome) return abort(writer_->outcome.error());
+  writer_->offset += writer_->bytes.size();
+  if (writer_->is_last) {
+    current_.bytes = writer_->offset;
+    current_.records = writer_->records;
+    phase_ = phase::awaiting_log_sync;
+    return advance();
+  }
+  const auto seconds = static_cast<double>(writer_->bytes.size()) /
+                     static_cast<double>(std::max<std::uint64_t>(limits_.snapshot_rate, 1));
+  const auto pause = std::chrono::duration_cast<duration>(std::chrono::duration<double>{seconds}) -
+                     (ports_.clock->now() - chunk_started_at_);
+  ports_.clock->after(pause, owner_, owner_task([](snapshot_manager& self) {
+                        if (!self.writer_->cursor) self.fill_chunk();
+                        self.write_chunk();
+                      }));
+}
+
+void snapshot_manager::finalize() {
+  phase_ = phase::renaming;
+  auto job = [files = files_, writer = writer_,
+              to = path_in(files_->directory, name_of(current_, snapshot_kind::taken))] {
+    writer->outcome = files->preparing.enter([&]() -> status {
+      writer->handle.reset();
+      writer->cursor.reset();
+      if (auto renamed = files->where->rename(writer->path, to); !renamed) return renamed;
+      return files->where->sync_directory(files->directory);
+    });
+  };
+  ports_.executor->run(lane::bulk, std::move(job), owner_,
+                       owner_task([](snapshot_manager& self) { self.on_finalized(); }));
+}
+
+void snapshot_manager::on_finalized() {
+  if (!writer_->outcome) return abort(writer_->outcome.error());
+  probe(rare::snapshot_taken);
+  phase_ = phase::idle;
+  writer_.reset();
+  ports_.log->write(severity::info, "snapshot_taken",
+                    {{"index", current_.id.index.value},
+                     {"complete", current_.complete.value},
+                     {"records", current_.records},
+                     {"bytes", current_.bytes}});
+  retained_.insert(retained_.begin(), current_);
+  compact();
+}
+
+void snapshot_manager::abort(const failure& error) {
+  if (stored() != nullptr && error.code == errc::corrupted) throw state_failure{error};
+  ports_.log->write(severity::warning, "snapshot_failed", {{"error", error.text}});
+  phase_ = phase::idle;
+  writer_.reset();
+  store_->bytes_since_snapshot = force_snapshot_bytes;
+  const bool full = error.code == errc::disk_full;
+  not_before_ = ports_.clock->now() + (full ? retry_when_full_after : retry_after);
+  if (!full) return;
+  // Half a snapshot would take the space that others could use.
+  ports_.executor->run(
+      lane::bulk,
+      [files = files_] {
+        (void)files->preparing.enter([&] { return remove_abandoned(*files, {}); });
+      },
+      owner_, task{});
+}
+
+void snapshot_manager::add(snapshot_info installed) {
+  installed.installed = true;
+  // What is being taken is of a state that is no more.
+  if (owner_token_) attach(owner_, *store_, limits_);
+  std::erase_if(retained_, [&](const snapshot_info& s) { return s.id == installed.id; });
+  retained_.insert(retained_.begin(), installed);
+  store_->bytes_since_snapshot = 0;
+  compact();
+}
+
+void snapshot_manager::pin(const snapshot_id& id) {
+  pinned_.insert(id);
+}
+
+void snapshot_manager::unpin(const snapshot_id& id) {
+  if (auto it = pinned_.find(id); it != pinned_.end()) pinned_.erase(it);
+  compact();
+}
+
+void snapshot_manager::discard(const snapshot_id& id) {
+  auto it =
+      std::find_if(retained_.begin(), retained_.end(), [&](const snapshot_info& s) { return s.id == id; });
+  if (it == retained_.end()) return;
+  const auto path = path_of(*files_, *it);
+  ports_.log->write(severity::error, "snapshot_damaged", {{"file", path}});
+  retained_.erase(it);
+  ports_.executor->run(
+      lane::bulk,
+      [files = files_, path] {
+        (void)files->preparing.enter([&] { return files->where->rename(path, path + ".damaged"); });
+      },
+      owner_, task{});
+  store_->bytes_since_snapshot = force_snapshot_bytes;
+  advance();
+}
+
+/// Keeps the newest, one more as long as the log reaches back to it, and those that are being sent.
+void snapshot_manager::compact() {
+  if (retained_.empty()) return;
+  auto up_to = retained_.front().id.index;
+  if (!pinned_.empty()) up_to = std::min(up_to, pinned_.begin()->index);
+  if (mutant(bug::log_cut_beyond_snapshot)) up_to = store_->log->synced_index();
+  store_->log->compact(std::min(up_to, store_->log->synced_index()),
+                       store_->log->full() ? log_retention{0, {}} : limits_.retention);
+  const auto first = store_->log->first_index();
+  std::vector<std::string> obsolete;
+  for (std::size_t i = retained_.size(); i-- > 1;) {
+    const bool log_reaches = i == 1 && retained_[i].id.index.next() >= first;
+    const bool retain = log_reaches || (is_requested() && &retained_[i] == newest_sendable());
+    if (pinned_.contains(retained_[i].id) || (retain && !is_redundant(retained_[i]))) continue;
+    obsolete.push_back(path_of(*files_, retained_[i]));
+    retained_.erase(retained_.begin() + static_cast<std::ptrdiff_t>(i));
+  }
+  if (obsolete.empty()) return;
+  ports_.executor->run(
+      lane::bulk,
+      [files = files_, obsolete = std::move(obsolete)] {
+        // What stays is deleted after the next opening.
+        (void)files->preparing.enter([&]() -> status {
+          for (const auto& path : obsolete) (void)files->where->remove(path);
+          return files->where->sync_directory(files->directory);
+        });
+      },
+      owner_, task{});
+}
+
+}  // namespace us

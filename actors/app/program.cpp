@@ -105,9 +105,9 @@ caf::actor start_follower(caf::actor_system& system, const node_ptr& node, const
                           .is_only_service = plan->application.services.size() <= 1});
 }
 
-versions::merge_plans plans_of(const service& of, const service_config* how) {
+crdt::merge_plans plans_of(const service& of, const service_config* how) {
   const auto made =
-      versions::merge_plans::of(of, how == nullptr ? conflict_policy::newest : how->conflicts);
+      crdt::merge_plans::from_service(of, how == nullptr ? conflict_policy::newest : how->conflicts);
   if (!made) throw std::invalid_argument{made.error().text};
   return *made;
 }

@@ -1,7 +1,7 @@
 #include "actors/client/partitioned_client.hpp"
 
 #include "runtime/mutants.hpp"
-#include "runtime/versions/vector.hpp"
+#include "runtime/versions/version_vector.hpp"
 
 #include <kj/exception.h>
 
@@ -47,9 +47,9 @@ std::string seen_by_both(std::string_view first, std::string_view second) {
   if (first.substr(0, mark) != second.substr(0, mark)) return std::string{second};
   auto first_vector = first.substr(mark);
   auto more = second.substr(mark);
-  if (versions::vector::continues(first_vector, more)) return std::string{second};
-  auto all = versions::vector::decode(first_vector);
-  const auto other = versions::vector::decode(more);
+  if (crdt::version_vector::is_successor(first_vector, more)) return std::string{second};
+  auto all = crdt::version_vector::decode(first_vector);
+  const auto other = crdt::version_vector::decode(more);
   if (!all || !other) return std::string{second};
   all->merge(*other);
   std::string text{second.substr(0, mark)};

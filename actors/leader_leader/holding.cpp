@@ -20,7 +20,7 @@ void holding::take(const frame& request, const sender& from) {
   const bool bounded = reads != message::Reads::LEADER && reads != message::Reads::LOCAL;
   if (!batch.hasSeen() && !bounded) return execute_(request, from, std::nullopt);
   auto bytes = text_of(batch.getSeen());
-  const auto seen = bytes.empty() ? versions::vector{} : versions::vector::decode(bytes);
+  const auto seen = bytes.empty() ? crdt::version_vector{} : crdt::version_vector::decode(bytes);
   if (!seen)
     return execute_(request, from,
                     rejection{message::Reason::MALFORMED, "what the client has seen is malformed"});

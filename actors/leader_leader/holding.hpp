@@ -34,7 +34,7 @@ class holding {
   struct waiting {
     frame request;
     sender from;
-    versions::vector seen;          ///< by its client
+    crdt::version_vector seen;          ///< by its client
     std::optional<duration> bound;  ///< of the answer's age
     time_point until;
   };

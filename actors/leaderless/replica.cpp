@@ -170,7 +170,7 @@ replica::answerer replica::route_of(const frame& f) const {
   const auto reads = batch.getReads();
   if (reads == message::Reads::LEADER) return answerer::executor;
   if (reads == message::Reads::ALL) return answerer::this_one_with_all;
-  const auto seen = versions::vector::decode(bytes).value_or(versions::vector{});
+  const auto seen = crdt::version_vector::decode(bytes).value_or(crdt::version_vector{});
   if (!own().records().applied().covers(seen)) return answerer::executor;
   if (reads == message::Reads::LOCAL) return answerer::this_one;
   const auto age = others().age();

@@ -8,7 +8,7 @@ namespace us::leaderless {
 
 log_index first_unshared(const multi_writer::log_contents& log,
                          const multi_writer::store::own_tail& own,
-                         const std::vector<versions::vector>& others) {
+                         const std::vector<crdt::version_vector>& others) {
   const auto elsewhere = [&](const multi_writer::bundle_range& what) {
     return std::ranges::any_of(others, [&](const auto& has) { return has.covers(what.end()); });
   };

@@ -17,6 +17,6 @@ namespace us::leaderless {
 /// From where on the log is to be cut: none: nowhere. `others`: what each other owner has.
 log_index first_unshared(const multi_writer::log_contents& log,
                          const multi_writer::store::own_tail& own,
-                         const std::vector<versions::vector>& others);
+                         const std::vector<crdt::version_vector>& others);
 
 }  // namespace us::leaderless

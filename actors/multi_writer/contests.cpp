@@ -39,7 +39,7 @@ class history {
       if (const auto seen = last_up_to(own, child.seen[origin])) last.push_back(*seen);
     return not_replaced(last);
   }
-  std::optional<std::size_t> find(const versions::dot& id) const {
+  std::optional<std::size_t> find(const crdt::dot& id) const {
     const auto own = of_.find(id.origin);
     if (own == of_.end()) return std::nullopt;
     const auto at = last_up_to(own->second, id.number);
@@ -75,7 +75,7 @@ class history {
   }
 
   const std::vector<contender>& all_;
-  std::map<versions::origin_id, places> of_;
+  std::map<crdt::origin_id, places> of_;
 };
 
 /// That one, and all that it was built on.
@@ -94,7 +94,7 @@ std::vector<bool> line_of(const std::vector<contender>& all, std::size_t count,
 
 /// Of each origin the last one in the line that erased the record: it has seen the most.
 places erasers_in(const std::vector<contender>& all, const std::vector<bool>& line) {
-  std::map<versions::origin_id, std::size_t> last;
+  std::map<crdt::origin_id, std::size_t> last;
   for (std::size_t i = 0; i < line.size(); ++i)
     if (line[i] && !all[i].shows()) last[all[i].id.origin] = i;
   places found;
@@ -126,13 +126,13 @@ void sort_by_time(std::vector<contender>& all) {
   });
 }
 
-std::size_t decided(const std::vector<contender>& all, const versions::vector& everywhere) {
+std::size_t decided(const std::vector<contender>& all, const crdt::version_vector& everywhere) {
   std::size_t count = 0;
   while (count < all.size() && everywhere.covers(all[count].id)) ++count;
   if (count == all.size()) return count;
   auto seen_by_rest = all[count].seen;
-  for (auto i = count + 1; i < all.size(); ++i) seen_by_rest.meet(all[i].seen);
-  std::map<versions::origin_id, std::vector<std::uint64_t>> before;  // by origin, in order
+  for (auto i = count + 1; i < all.size(); ++i) seen_by_rest.intersect(all[i].seen);
+  std::map<crdt::origin_id, std::vector<std::uint64_t>> before;  // by origin, in order
   for (std::size_t i = 0; i < count; ++i) before[all[i].id.origin].push_back(all[i].id.number);
   const auto unseen = [&](const auto& own) {
     return !own.second.empty() && seen_by_rest[own.first] < own.second.back();
@@ -141,7 +141,7 @@ std::size_t decided(const std::vector<contender>& all, const versions::vector& e
   while (std::ranges::any_of(before, unseen)) {
     --count;
     before[all[count].id.origin].pop_back();
-    seen_by_rest.meet(all[count].seen);
+    seen_by_rest.intersect(all[count].seen);
   }
   return count;
 }
@@ -164,7 +164,7 @@ contest_outcome decide(const std::vector<contender>& all, std::size_t count) {
   for (std::size_t i = 0; i < count; ++i) {
     const auto& one = all[i];
     const bool counts =
-        one.kind != versions::change_kind::clear && (one.shows() || all[shown].shows());
+        one.kind != crdt::change_kind::clear && (one.shows() || all[shown].shows());
     const bool erased =
         std::ranges::any_of(erasers, [&](std::size_t each) { return all[each].saw(one); });
     if (in_line[i] || !counts || erased) continue;
@@ -184,12 +184,12 @@ std::vector<lost_write> lost_of(const std::vector<contender>& all, std::size_t c
       lost.push_back({outcome.lost[i], outcome.by[i]});
     return lost;
   }
-  std::set<versions::dot> told;
+  std::set<crdt::dot> told;
   for (const auto path : paths) {
     std::vector<contender> some;
     places places_of_some;
     for (std::size_t i = 0; i < count; ++i) {
-      if (!versions::overlap(all[i].path, path)) continue;
+      if (!crdt::paths_overlap(all[i].path, path)) continue;
       some.push_back(all[i]);
       places_of_some.push_back(i);
     }

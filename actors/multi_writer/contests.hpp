@@ -25,12 +25,12 @@ namespace us::multi_writer {
 
 /// What one entry did to the record, or to a part of it.
 struct contender {
-  versions::dot id;
-  versions::stamp stamp;
+  crdt::dot id;
+  crdt::hlc_timestamp stamp;
   std::string node;  ///< that wrote it
-  versions::dot base;
-  versions::vector seen;
-  versions::change_kind kind = versions::change_kind::put;  ///< the last thing that it did
+  crdt::dot base;
+  crdt::version_vector seen;
+  crdt::change_kind kind = crdt::change_kind::put;  ///< the last thing that it did
   bool settles = false;   ///< it was built on all versions that it had seen, not on its base alone
   std::string path = {};  ///< see versions::effect; empty: all of the record
 
@@ -38,7 +38,7 @@ struct contender {
   log_index place = {};    ///< in the log; none: only its version is known
   std::string notes = {};  ///< of its entry
 
-  bool shows() const { return kind == versions::change_kind::put; }
+  bool shows() const { return kind == crdt::change_kind::put; }
   bool saw(const contender& other) const { return seen.covers(other.id); }
 };
 
@@ -47,7 +47,7 @@ void sort_by_time(std::vector<contender>& all);
 
 /// How many of them, from the front, are decided: all leaders have them, and all those behind them
 /// had seen them. `all`: sorted.
-std::size_t decided(const std::vector<contender>& all, const versions::vector& everywhere);
+std::size_t decided(const std::vector<contender>& all, const crdt::version_vector& everywhere);
 
 struct contest_outcome {
   std::size_t shown = 0;          ///< what the record shows after them, or what removed it

@@ -130,7 +130,7 @@ bool exchange::has_news_for(const peer& to) const {
 void exchange::hear(message::ReplicaHas::Reader has, const sender& from) {
   auto* peer = find(from.node);
   auto bytes = text_of(has.getVector());
-  const auto more = versions::vector::decode(bytes);
+  const auto more = crdt::version_vector::decode(bytes);
   if (peer == nullptr || !more || has.getRun() == 0) return;
   if (has.getTable() != group_.table) return;
   const auto before = progress_of(*peer);
@@ -197,7 +197,7 @@ void exchange::on_peer_restarted(peer& with, std::uint64_t run) {
   with.passed_on.again(store_.contents().first());
 }
 
-void exchange::learn(peer& of, const versions::vector& more) {
+void exchange::learn(peer& of, const crdt::version_vector& more) {
   for (const auto& last : more.dots())
     if (!of.has.covers(last)) of.supplied[last.origin] = self_.now();
   of.has.merge(more);
@@ -263,11 +263,11 @@ bool exchange::offers_records(const peer& to) const {
   return has_theirs || self_.now() - to.known_since >= heartbeats(offer_timeout_heartbeats);
 }
 
-std::optional<versions::vector> exchange::everywhere() const {
+std::optional<crdt::version_vector> exchange::everywhere() const {
   auto all = store_.on_disk();
   for (const auto& each : peers_) {
     if (!each.known || !store_.records().applied().covers(each.has)) return std::nullopt;
-    all.meet(each.has);
+    all.intersect(each.has);
   }
   return all;
 }

@@ -35,7 +35,7 @@ namespace us::multi_writer {
 class exchange {
  public:
   struct callbacks {
-    std::function<void(const versions::conflict&)> conflict;
+    std::function<void(const crdt::conflict&)> conflict;
     /// Somebody has more, or more of what is here, than before.
     std::function<void()> heard;
   };
@@ -71,15 +71,15 @@ class exchange {
     node_id node;
     bool heard = false;           ///< of late
     duration lag{};               ///< since when it lacks something of what is here; 0: it does not
-    const versions::vector& has;  ///< on its disk
+    const crdt::version_vector& has;  ///< on its disk
   };
   std::vector<peer_view> peers() const;
   /// On how many disks that is, for a majority; `here`: also on this one.
-  std::size_t holders(const versions::dot& entry, bool here) const;
+  std::size_t holders(const crdt::dot& entry, bool here) const;
   /// Whether this disk counts for it (leases.hpp).
-  bool counts_here(const versions::dot& entry) const;
+  bool counts_here(const crdt::dot& entry) const;
   /// Of those that were heard of late, how many have not.
-  std::size_t awaited(const versions::dot& entry) const;
+  std::size_t awaited(const crdt::dot& entry) const;
   /// Asks them what they have; the question's number. See answered(). `every`: asks all at once,
   /// and not only a majority, from which it wants leases, too.
   std::uint64_t ask(bool every);
@@ -101,7 +101,7 @@ class exchange {
   void pass_on_now();
   /// What each of them has applied; nullopt while one is not heard, has not heard this replica, or
   /// takes no requests.
-  std::optional<std::vector<versions::vector>> all_have() const;
+  std::optional<std::vector<crdt::version_vector>> all_have() const;
   /// One of them has heard of more that this replica's disk once had.
   bool doubted() const;
   /// So many know what is on this replica's disk that they would have noticed.
@@ -109,7 +109,7 @@ class exchange {
   /// Whether this replica takes requests: the others count its answers only then.
   void serve(bool now);
   /// All that any of them had when it was heard again after a silence, or for the first time.
-  versions::vector had_apart() const;
+  crdt::version_vector had_apart() const;
   /// How many were heard of late.
   std::size_t heard() const;
   /// How many of these take requests, and so can answer a question.
@@ -144,9 +144,9 @@ class exchange {
   std::vector<node_id> unmet() const;
   /// What every replica has on its disk, while all that they had by then is here too; nullopt: that
   /// is not known.
-  std::optional<versions::vector> everywhere() const;
+  std::optional<crdt::version_vector> everywhere() const;
   /// The same as it was known last.
-  const versions::vector& common() const { return common_; }
+  const crdt::version_vector& common() const { return common_; }
   /// Whether this node's name is the first of all replicas that hear each other: it does for all
   /// what one is to do.
   bool first_of_heard() const;
@@ -195,15 +195,15 @@ class exchange {
     bool doubted = false;        ///< it may be dead
     time_point expected{};       ///< it has said elsewhere that it takes requests
     time_point told{};           ///< anything
-    versions::origin_id origin;  ///< of the entries that it makes now
+    crdt::origin_id origin;  ///< of the entries that it makes now
     bool went_back = false;      ///< its disk lacks some of what it had in a former run
     bool doubts = false;         ///< it says the same of this replica's
     time_point offers_since{};   ///< its records; the clock's epoch: it does not
-    versions::vector has;
-    versions::vector had;                       ///< in its former runs
-    versions::vector received;                  ///< applied there, and not on its disk yet
-    std::optional<versions::vector> had_first;  ///< when it was heard first
-    versions::vector had_apart;                 ///< when it was heard after a silence
+    crdt::version_vector has;
+    crdt::version_vector had;                       ///< in its former runs
+    crdt::version_vector received;                  ///< applied there, and not on its disk yet
+    std::optional<crdt::version_vector> had_first;  ///< when it was heard first
+    crdt::version_vector had_apart;                 ///< when it was heard after a silence
     std::uint64_t question = 0;                 ///< its newest
     /// Of this replica's questions, the newest
     std::uint64_t echoed = 0;    ///< that it has heard,
@@ -213,19 +213,19 @@ class exchange {
     time_point leased_until{};   ///< its newest lease for this replica
     std::uint64_t number = 0;    ///< of its newest message
     bool granted = false;        ///< it gets a lease with the answer to its question
-    versions::vector counted;    ///< leaderless: of `has`, what counts for a majority
+    crdt::version_vector counted;    ///< leaderless: of `has`, what counts for a majority
     bool uncounted = false;      ///< it was told what does not count for it yet
     struct round_reply {
       std::uint64_t question = 0;
       bool served = false;
       time_point leased_until{};
-      versions::vector had;  ///< on its disk or not
+      crdt::version_vector had;  ///< on its disk or not
     };
     std::deque<round_reply> pending_replies;  ///< of which something is not here yet
     bool first = false;          ///< leaderless: it gets questions and entries at once
     log_index wanted;            ///< it waits for the log up to here
     /// When it had more of an origin than before: it gets those entries from elsewhere.
-    std::map<versions::origin_id, time_point> supplied;
+    std::map<crdt::origin_id, time_point> supplied;
     flow own;
     flow passed_on;
   };
@@ -252,19 +252,19 @@ class exchange {
   void tell_all();
   void tell(peer& to);
   void on_peer_restarted(peer& with, std::uint64_t run);
-  void learn(peer& of, const versions::vector& more);
+  void learn(peer& of, const crdt::version_vector& more);
   void look_at_disk(peer& of, message::ReplicaHas::Reader has);
   void forget_taken_back(peer& by);
   void handle_round_fields(peer& from, message::ReplicaHas::Reader has);
   void settle(peer& of);
   void heed_lease(peer& of, message::ReplicaHas::Reader has);
   bool grants(const peer& to, message::ReplicaHas::Reader has);
-  bool holder_has(const versions::dot& entry) const;
+  bool holder_has(const crdt::dot& entry) const;
   bool counts_for(const peer& who) const;
-  const versions::vector& counted(const peer& of) const;
+  const crdt::version_vector& counted(const peer& of) const;
   void count_again_later();
   bool misses(const peer& giver) const;
-  bool made_by_peer(versions::origin_id origin) const;
+  bool made_by_peer(crdt::origin_id origin) const;
   void confirm(const peer& by, flow& of);
   void repeat(const peer& to, flow& f);
   bool needs_records(const peer& who) const;
@@ -314,17 +314,17 @@ class exchange {
   struct said {
     std::uint64_t heartbeat;
     time_point at;
-    versions::vector vector;
+    crdt::version_vector vector;
     log_index end;  ///< of the log
     bool full;
   };
-  versions::vector common_;
+  crdt::version_vector common_;
   std::deque<said> said_;                             ///< at the last beats
   std::vector<std::pair<node_id, log_index>> asked_;  ///< who waits until the log is on the disk
   /// By origin and number: came before what they build on.
-  std::map<versions::origin_id, std::map<std::uint64_t, entry_bytes>> early_;
+  std::map<crdt::origin_id, std::map<std::uint64_t, entry_bytes>> early_;
   std::size_t early_bytes_ = 0;
-  std::vector<versions::conflict> conflicts_;
+  std::vector<crdt::conflict> conflicts_;
   std::string rejection_reason_;  ///< why the last entries that were no good were
 };
 

@@ -20,12 +20,12 @@ void exchange::heed_lease(peer& of, message::ReplicaHas::Reader has) {
     if (each.uncounted && counts_for(each)) tell(each);
 }
 
-const versions::vector& exchange::counted(const peer& of) const {
+const crdt::version_vector& exchange::counted(const peer& of) const {
   return group_.strict ? of.counted : of.has;
 }
 
 /// On its disk or not: it executes nothing without having seen that.
-bool exchange::holder_has(const versions::dot& entry) const {
+bool exchange::holder_has(const crdt::dot& entry) const {
   const auto at = std::ranges::find(peers_, leases_.holder(self_.now()), &peer::id);
   return at != peers_.end() && (at->has.covers(entry) || at->received.covers(entry));
 }
@@ -36,15 +36,15 @@ bool exchange::counts_for(const peer& who) const {
   if (holder.none() || holder == who.id) return true;
   const auto at = std::ranges::find(peers_, holder, &peer::id);
   if (at == peers_.end()) return false;
-  const auto more = store_.on_disk().beyond(at->has).dots();
+  const auto more = store_.on_disk().difference(at->has).dots();
   return std::ranges::all_of(more, [this](const auto& last) { return holder_has(last); });
 }
 
-bool exchange::counts_here(const versions::dot& entry) const {
+bool exchange::counts_here(const crdt::dot& entry) const {
   return leases_.holder(self_.now()).none() || holder_has(entry);
 }
 
-std::size_t exchange::holders(const versions::dot& entry, bool here) const {
+std::size_t exchange::holders(const crdt::dot& entry, bool here) const {
   const auto others =
       std::ranges::count_if(peers_, [&](const peer& each) { return counted(each).covers(entry); });
   return static_cast<std::size_t>(others) + (here && counts_here(entry) ? 1 : 0);

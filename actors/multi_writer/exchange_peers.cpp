@@ -30,7 +30,7 @@ std::vector<exchange::peer_view> exchange::peers() const {
   return all;
 }
 
-std::size_t exchange::awaited(const versions::dot& entry) const {
+std::size_t exchange::awaited(const crdt::dot& entry) const {
   return static_cast<std::size_t>(std::ranges::count_if(
       peers_, [&](const peer& each) { return hears(each) && !each.has.covers(entry); }));
 }
@@ -56,8 +56,8 @@ bool exchange::behind() const {
   });
 }
 
-versions::vector exchange::had_apart() const {
-  versions::vector all;
+crdt::version_vector exchange::had_apart() const {
+  crdt::version_vector all;
   for (const auto& each : peers_) all.merge(each.had_apart);
   return all;
 }
@@ -134,8 +134,8 @@ void exchange::settle(peer& of) {
 bool exchange::misses(const peer& giver) const {
   const auto& applied = store_.records().applied();
   if (!giver.known || !hears(giver) || applied.covers(giver.has)) return false;
-  const auto missing = giver.has.beyond(applied).dots();
-  return std::ranges::any_of(missing, [&](const versions::dot& last) {
+  const auto missing = giver.has.difference(applied).dots();
+  return std::ranges::any_of(missing, [&](const crdt::dot& last) {
     const auto gives = [&](const peer& each) {
       return hears(each) && each.has[last.origin] > applied[last.origin];
     };
@@ -144,7 +144,7 @@ bool exchange::misses(const peer& giver) const {
 }
 
 /// Whoever makes its entries now gives them to everybody.
-bool exchange::made_by_peer(versions::origin_id origin) const {
+bool exchange::made_by_peer(crdt::origin_id origin) const {
   return std::ranges::any_of(
       peers_, [&](const peer& each) { return each.origin == origin && hears(each); });
 }
@@ -152,7 +152,7 @@ bool exchange::made_by_peer(versions::origin_id origin) const {
 /// What is not on its disk counts, too: a request that it has seen must not be executed again.
 void exchange::handle_round_fields(peer& from, message::ReplicaHas::Reader has) {
   auto bytes = text_of(has.getReceived());
-  from.received = versions::vector::decode(bytes).value_or(versions::vector{});
+  from.received = crdt::version_vector::decode(bytes).value_or(crdt::version_vector{});
   from.stays = has.getStays() || !group_.strict;
   // What it had answered before it took requests counts only now that it has said it again.
   if (!std::exchange(from.serves, has.getServes()) && from.serves) from.replied = 0;
@@ -173,8 +173,8 @@ void exchange::handle_round_fields(peer& from, message::ReplicaHas::Reader has) 
   tell(from);
 }
 
-std::optional<std::vector<versions::vector>> exchange::all_have() const {
-  std::vector<versions::vector> all;
+std::optional<std::vector<crdt::version_vector>> exchange::all_have() const {
+  std::vector<crdt::version_vector> all;
   for (const auto& each : peers_) {
     if (!hears(each) || !each.known || !each.serves || each.confirmed == 0) return std::nullopt;
     all.push_back(each.has);
@@ -213,7 +213,7 @@ void exchange::forget_taken_back(peer& by) {
     if (!each.known || !hears(each)) return;
     for (const auto* some : {&each.has, &each.received, &each.had}) somewhere.merge(*some);
   }
-  by.had.meet(somewhere);
+  by.had.intersect(somewhere);
 }
 
 bool exchange::doubted() const {
@@ -232,9 +232,9 @@ void exchange::tell(peer& to) {
   const bool whole = base == said_.end();
   std::string vector;
   const auto& on_disk = mutant(bug::unsynced_told) ? store_.records().applied() : store_.on_disk();
-  (whole ? on_disk : on_disk.beyond(base->vector)).encode(vector);
+  (whole ? on_disk : on_disk.difference(base->vector)).encode(vector);
   std::string received;
-  if (group_.strict) store_.records().applied().beyond(store_.on_disk()).encode(received);
+  if (group_.strict) store_.records().applied().difference(store_.on_disk()).encode(received);
   (void)self_.send_frame<message::ReplicaHas>(
       {to.id, self_.key()}, {},
       [&](message::ReplicaHas::Builder has) {

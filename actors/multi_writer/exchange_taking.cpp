@@ -32,7 +32,7 @@ void exchange::take(const frame& f, const sender& from) {
       take(std::make_shared<const std::string>(text_of(bundle)));
   while (newest < store_.log().last_index()) {
     newest = newest.next();
-    peer->received.cover(store_.contents().at(newest).end());
+    peer->received.advance_to(store_.contents().at(newest).end());
   }
   retry_early();
   for (auto& each : peers_) settle(each);

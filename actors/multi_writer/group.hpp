@@ -52,7 +52,7 @@ struct group {
   bool clients_coordinate = false;
   /// Leaderless: see leases.hpp.
   bool read_lease = true;
-  versions::merge_plans plans = {};  ///< of the service's records
+  crdt::merge_plans plans = {};  ///< of the service's records
   bool existing = false;             ///< it is never founded: it has data
   std::string directory;             ///< of the log, on the node's disk
 

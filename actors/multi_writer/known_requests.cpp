@@ -21,14 +21,14 @@ const std::pair<request_sequence, known_requests::run>* known_requests::session:
   return at != ended.end() && std::max(at->first, first_open) <= sequence ? &*at : nullptr;
 }
 
-bool known_requests::note(const versions::entry& applied, const request_notes& of) {
+bool known_requests::note(const crdt::entry& applied, const request_notes& of) {
   if (!of.reply || mutant(bug::executed_elsewhere_forgotten)) return false;
   const auto& reply = *of.reply;
   if (last_ == nullptr || last_->reply != reply.reply)
     last_ = std::make_shared<const cached_reply>(
         cached_reply{message::Outcome::DONE, message::Reason::NONE, {}, std::string{reply.reply}});
   if (reply.name != 0) put_named(reply.name, {last_, applied.id, reply.mark});
-  auto& in = touch(of.session, applied.stamp);
+  auto& in = touch(of.session, applied.timestamp);
   advance(in, reply.first_open);
   if (extend(in, of.sequence, applied.id)) return true;
   put(in, of.sequence, {last_, applied.id});
@@ -37,7 +37,7 @@ bool known_requests::note(const versions::entry& applied, const request_notes& o
 }
 
 void known_requests::keep(session_id which, request_sequence sequence, outcome what,
-                          versions::stamp now) {
+                          crdt::hlc_timestamp now) {
   put(touch(which, now), sequence, std::move(what));
   shrink();
 }
@@ -47,12 +47,12 @@ void known_requests::advance(session_id which, request_sequence first_open) {
 }
 
 known_requests::standing known_requests::look(session_id which, request_sequence sequence,
-                                              versions::stamp born) const {
+                                              crdt::hlc_timestamp born) const {
   if (const auto at = sessions_.find(which); at != sessions_.end()) {
     if (sequence < at->second.first_open) return standing::late;
     if (at->second.with(sequence) != nullptr) return standing::known;
   }
-  const bool any = forgotten_until_ > versions::stamp{} && !mutant(bug::forgotten_executed);
+  const bool any = forgotten_until_ > crdt::hlc_timestamp{} && !mutant(bug::forgotten_executed);
   return any && born <= forgotten_until_ ? standing::forgotten : standing::fresh;
 }
 
@@ -81,7 +81,7 @@ std::optional<request_sequence> known_requests::executed_from(session_id which,
   return std::nullopt;
 }
 
-known_requests::session& known_requests::touch(session_id which, versions::stamp now) {
+known_requests::session& known_requests::touch(session_id which, crdt::hlc_timestamp now) {
   const auto [at, added] = sessions_.try_emplace(which);
   auto& found = at->second;
   if (added)
@@ -101,10 +101,10 @@ void known_requests::advance(session& in, request_sequence first_open) {
 }
 
 /// Adds a request that was answered with last_ to the newest run. False: it does not continue that.
-bool known_requests::extend(session& in, request_sequence sequence, const versions::dot& by) {
+bool known_requests::extend(session& in, request_sequence sequence, const crdt::dot& by) {
   if (in.ended.empty()) return false;
   const auto& [begin, newest] = in.ended.end()[-1];
-  const versions::dot next{newest.first.by.origin, newest.first.by.number + newest.count};
+  const crdt::dot next{newest.first.by.origin, newest.first.by.number + newest.count};
   if (newest.first.what != last_ || by != next || sequence <= begin ||
       sequence.value - begin.value != newest.count)
     return false;

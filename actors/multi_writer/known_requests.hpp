@@ -37,7 +37,7 @@ class known_requests {
   using cached_reply = reply_cache::cached_reply;
   struct outcome {
     std::shared_ptr<const cached_reply> what;
-    versions::dot by = {};   ///< the entry that it made; none: nothing was changed
+    crdt::dot by = {};   ///< the entry that it made; none: nothing was changed
     std::uint64_t mark = 0;  ///< of a named one: tells it apart from others under its name
   };
   enum class standing : unsigned char {
@@ -55,15 +55,15 @@ class known_requests {
     request_sequence sequence;
   };
   /// An entry was applied here, which that request made. False: its answer was not noted.
-  bool note(const versions::entry& applied, const request_notes& of);
+  bool note(const crdt::entry& applied, const request_notes& of);
   /// What is not learnt from an entry. `now`: the newest stamp.
-  void keep(session_id session, request_sequence sequence, outcome what, versions::stamp now);
+  void keep(session_id session, request_sequence sequence, outcome what, crdt::hlc_timestamp now);
   /// The client waits for no outcome below `first_open` any more.
   void advance(session_id session, request_sequence first_open);
   /// Entries up to that stamp may have been applied without being seen here.
-  void forget_until(versions::stamp last) { forgotten_until_ = std::max(forgotten_until_, last); }
+  void forget_until(crdt::hlc_timestamp last) { forgotten_until_ = std::max(forgotten_until_, last); }
 
-  standing look(session_id session, request_sequence sequence, versions::stamp born) const;
+  standing look(session_id session, request_sequence sequence, crdt::hlc_timestamp born) const;
   /// nullopt unless known.
   std::optional<outcome> find(session_id session, request_sequence sequence) const;
   /// Null unless known.
@@ -72,7 +72,7 @@ class known_requests {
   /// did.
   std::optional<request_sequence> executed_from(session_id session, request_sequence from) const;
 
-  versions::stamp forgotten_until() const { return forgotten_until_; }
+  crdt::hlc_timestamp forgotten_until() const { return forgotten_until_; }
   std::size_t sessions() const { return sessions_.size(); }
   std::size_t bytes() const { return bytes_; }
 
@@ -85,7 +85,7 @@ class known_requests {
   };
   struct session {
     request_sequence first_open{1};
-    versions::stamp latest;  ///< of all that was executed in it
+    crdt::hlc_timestamp latest;  ///< of all that was executed in it
     by_sequence<run> ended;  ///< by the first of each; that may be below first_open
     std::list<session_id>::iterator used;
 
@@ -98,9 +98,9 @@ class known_requests {
   static std::size_t cost(const outcome& of) {
     return 128 + of.what->text.size() + of.what->reply.size();
   }
-  session& touch(session_id which, versions::stamp now);
+  session& touch(session_id which, crdt::hlc_timestamp now);
   void advance(session& in, request_sequence first_open);
-  bool extend(session& in, request_sequence sequence, const versions::dot& by);
+  bool extend(session& in, request_sequence sequence, const crdt::dot& by);
   void put(session& in, request_sequence sequence, outcome what);
   void put_named(std::uint64_t name, outcome what);
   void shrink();
@@ -113,7 +113,7 @@ class known_requests {
   std::unordered_map<std::uint64_t, outcome> named_;
   std::deque<std::uint64_t> names_;  ///< the oldest first
   std::size_t names_bytes_ = 0;
-  versions::stamp forgotten_until_;
+  crdt::hlc_timestamp forgotten_until_;
 };
 
 }  // namespace us::multi_writer

@@ -10,8 +10,8 @@ void log_contents::push(const bundle_range& next, std::size_t bytes) {
     auto& of = sizes_[next.origin];
     of.until.emplace_back(next.last,
                           bytes + (of.until.empty() ? of.forgotten : of.until.back().second));
-    if (next.first > held_[next.origin] + 1) missing_.cover({next.origin, next.first - 1});
-    held_.cover(next.end());
+    if (next.first > held_[next.origin] + 1) missing_.advance_to({next.origin, next.first - 1});
+    held_.advance_to(next.end());
   }
   ranges_.push_back(next);
 }
@@ -19,7 +19,7 @@ void log_contents::push(const bundle_range& next, std::size_t bytes) {
 void log_contents::forget_before(log_index first) {
   for (; first_ < first && !ranges_.empty(); first_ = first_.next()) {
     const auto& gone = ranges_.front();
-    missing_.cover(gone.end());
+    missing_.advance_to(gone.end());
     if (const auto of = sizes_.find(gone.origin); of != sizes_.end()) {
       of->second.forgotten = of->second.until.front().second;
       of->second.until.pop_front();
@@ -29,7 +29,7 @@ void log_contents::forget_before(log_index first) {
   }
 }
 
-std::uint64_t log_contents::bytes_beyond(const versions::vector& has) const {
+std::uint64_t log_contents::bytes_beyond(const crdt::version_vector& has) const {
   std::uint64_t sum = 0;
   for (const auto& [origin, of] : sizes_) {
     const auto next = std::ranges::upper_bound(of.until, has[origin], {},
@@ -40,8 +40,8 @@ std::uint64_t log_contents::bytes_beyond(const versions::vector& has) const {
   return sum;
 }
 
-void log_contents::skip_to(const versions::vector& applied) {
-  const auto beyond = applied.beyond(held_);
+void log_contents::skip_to(const crdt::version_vector& applied) {
+  const auto beyond = applied.difference(held_);
   missing_.merge(beyond);
   held_.merge(beyond);
 }

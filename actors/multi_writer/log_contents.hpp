@@ -8,7 +8,7 @@
 /// I/O.
 
 #include "messages/ids.hpp"
-#include "runtime/versions/vector.hpp"
+#include "runtime/versions/version_vector.hpp"
 
 #include <cstdint>
 #include <deque>
@@ -35,12 +35,12 @@ inline log_record_type record_type_of(std::string_view record) {
 
 /// The entries of a bundle: of one origin, without a gap. None: the record is no bundle.
 struct bundle_range {
-  versions::origin_id origin;
+  crdt::origin_id origin;
   std::uint64_t first = 0;
   std::uint64_t last = 0;
 
   bool none() const { return last == 0; }
-  versions::dot end() const { return {origin, last}; }
+  crdt::dot end() const { return {origin, last}; }
 };
 
 class log_contents {
@@ -52,10 +52,10 @@ class log_contents {
   /// The log has forgotten what was before.
   void forget_before(log_index first);
   /// What is here by other ways than entries of the log.
-  void skip_to(const versions::vector& applied);
+  void skip_to(const crdt::version_vector& applied);
 
   /// See versions::vector.
-  void rebase(const versions::landmark_ptr& base) {
+  void rebase(const crdt::base_vector_ptr& base) {
     held_.rebase(base);
     missing_.rebase(base);
   }
@@ -64,9 +64,9 @@ class log_contents {
   log_index last() const { return {first_.value + ranges_.size() - 1}; }
   const bundle_range& at(log_index index) const { return ranges_[index.value - first_.value]; }
   /// Whoever has all of this can be given the rest from the log; anybody else needs the records.
-  const versions::vector& missing() const { return missing_; }
+  const crdt::version_vector& missing() const { return missing_; }
   /// Of the entries here that somebody who has that lacks.
-  std::uint64_t bytes_beyond(const versions::vector& has) const;
+  std::uint64_t bytes_beyond(const crdt::version_vector& has) const;
 
  private:
   /// Of one origin's entries.
@@ -78,9 +78,9 @@ class log_contents {
 
   log_index first_{1};
   std::deque<bundle_range> ranges_;
-  std::map<versions::origin_id, sizes> sizes_;
-  versions::vector held_;     ///< the last entry of each origin that ever was in the log
-  versions::vector missing_;  ///< the last of each that is not in it any more, or never was
+  std::map<crdt::origin_id, sizes> sizes_;
+  crdt::version_vector held_;     ///< the last entry of each origin that ever was in the log
+  crdt::version_vector missing_;  ///< the last of each that is not in it any more, or never was
 };
 
 }  // namespace us::multi_writer

@@ -40,11 +40,11 @@ losing::losing(node_actor& self, const group& of, store& own, const exchange& ot
       others_(others),
       decided_(own.decided()),
       salvage_(self, of, own, others,
-               {[this](const versions::conflict& each) {
-                  met(each.key, each.late);
+               {[this](const crdt::conflict& each) {
+                  met(each.key, each.is_late);
                   count_conflict(self_.node(), group_, each);
                 },
-                [this](const versions::entry& lost) { unreadable(lost); },
+                [this](const crdt::entry& lost) { unreadable(lost); },
                 [this](noted then) { note(std::exchange(unreadable_, {}), std::move(then)); }}) {}
 
 void losing::met(const std::string& key, bool late) {
@@ -146,22 +146,22 @@ void losing::give_up() {
 
 void losing::find_in(const log_entry& record) {
   if (record_type_of(*record.bytes) != log_record_type::bundle) return;
-  versions::bundle_reader bundle{*record.bytes, store_.records().landmarks()};
-  versions::entry each;
-  const auto add = [&](contest& to, const versions::change& change, const versions::effect& what) {
+  crdt::entry_batch_reader bundle{*record.bytes, store_.records().bases()};
+  crdt::entry each;
+  const auto add = [&](contest& to, const crdt::change& change, const crdt::write_effect& what) {
     if (record.index < to.since) return;
     auto* last = to.writes.empty() ? nullptr : &to.writes.back();
     if (last != nullptr && last->id == each.id && last->path == what.path)
       last->kind = what.kind;  // the same request changed it twice
     else
-      to.writes.push_back({each.id, each.stamp, std::string{each.node}, change.base, each.seen,
-                           what.kind, change.settles || !what.path.empty(), what.path, record.index,
+      to.writes.push_back({each.id, each.timestamp, std::string{each.node}, change.base, each.context,
+                           what.kind, change.resolves_siblings || !what.path.empty(), what.path, record.index,
                            whole_notes(each)});
   };
   for (auto more = bundle.next(each); more && *more; more = bundle.next(each))
     for (const auto& change : each.changes)
-      for (const auto& what : versions::effects_of(change)) {
-        if (what.kind == versions::change_kind::clear)
+      for (const auto& what : crdt::effects_of(change)) {
+        if (what.kind == crdt::change_kind::clear)
           for (auto& [key, one] : contested_) add(one, change, what);
         else if (auto* one = contest_of(each, change.key))
           add(*one, change, what);
@@ -169,7 +169,7 @@ void losing::find_in(const log_entry& record) {
 }
 
 /// Null: nobody has met there.
-losing::contest* losing::contest_of(const versions::entry& from, std::string_view key) {
+losing::contest* losing::contest_of(const crdt::entry& from, std::string_view key) {
   const auto at = contested_.find(key);
   if (at != contested_.end()) return &at->second;
   if (!looks_at_given_ || contested_.size() >= contested_max || !undone(from, key)) return nullptr;
@@ -182,29 +182,29 @@ losing::contest* losing::contest_of(const versions::entry& from, std::string_vie
 }
 
 /// Whether the others had not seen that write of this node, and the record shows another's.
-bool losing::undone(const versions::entry& from, std::string_view key) const {
+bool losing::undone(const crdt::entry& from, std::string_view key) const {
   if (from.node != self_.node().name || given_->covers(from.id)) return false;
-  if (store_.records().get(key).form == versions::record_form::cells) return true;
-  const auto living = store_.records().all(key);
+  if (store_.records().get(key).form == crdt::record_form::cells) return true;
+  const auto living = store_.records().siblings_of(key);
   return !living.empty() && living.front().node != from.node;
 }
 
 /// What their writers had seen is not known. Here it counts as all that they can have seen: so
 /// nothing is listed that they may have built on.
 void losing::know_living(std::string_view key, contest& in) const {
-  const auto living = store_.records().all(key);
-  versions::vector seen;
+  const auto living = store_.records().siblings_of(key);
+  crdt::version_vector seen;
   for (auto last : store_.records().applied().dots()) {
     for (const auto& each : living)
       if (each.id.origin == last.origin) last.number = std::min(last.number, each.id.number - 1);
-    seen.cover(last);
+    seen.advance_to(last);
   }
-  if (given_) seen.meet(*given_);
+  if (given_) seen.intersect(*given_);
   for (const auto& each : living)
     if (in.known.size() < known_max &&
         std::ranges::find(in.known, each.id, &contender::id) == in.known.end())
       in.known.push_back({.id = each.id,
-                          .stamp = each.stamp,
+                          .stamp = each.timestamp,
                           .node = each.node,
                           .base = {},
                           .seen = seen,
@@ -301,12 +301,12 @@ loss losing::loss_of(const contender& lost, std::vector<std::string> keys, std::
           .body = std::string{request.body}};
 }
 
-void losing::unreadable(const versions::entry& lost) {
+void losing::unreadable(const crdt::entry& lost) {
   std::vector<std::string> keys;
   for (const auto& each : lost.changes)
     if (!each.key.empty()) keys.emplace_back(each.key);
   const contender made{.id = lost.id,
-                       .stamp = lost.stamp,
+                       .stamp = lost.timestamp,
                        .node = std::string{lost.node},
                        .base = {},
                        .seen = {},

@@ -53,13 +53,13 @@ class losing {
   void resume_scan();
   void give_up();
   void find_in(const log_entry& record);
-  contest* contest_of(const versions::entry& from, std::string_view key);
-  bool undone(const versions::entry& from, std::string_view key) const;
+  contest* contest_of(const crdt::entry& from, std::string_view key);
+  bool undone(const crdt::entry& from, std::string_view key) const;
   void know_living(std::string_view key, contest& in) const;
   void judge();
   std::vector<loss> lost_in(const std::string& key, contest& one) const;
   loss loss_of(const contender& lost, std::vector<std::string> keys, std::string reason) const;
-  void unreadable(const versions::entry& lost);
+  void unreadable(const crdt::entry& lost);
   /// `then`: whether they are in the journal.
   using noted = salvage::noted;
   void note(std::vector<loss> lost, noted then);
@@ -68,7 +68,7 @@ class losing {
   const group& group_;
   store& store_;
   const exchange& others_;
-  versions::vector decided_;  ///< of conflicts among these writes, all losses are in the journal
+  crdt::version_vector decided_;  ///< of conflicts among these writes, all losses are in the journal
   bool unlisted_ = false;     ///< some are not: it could not be written
   std::map<std::string, contest, std::less<>> contested_;
   log_index everywhere_until_;  ///< every leader has what lies in the log up to here
@@ -81,12 +81,12 @@ class losing {
   std::vector<loss> unreadable_;  ///< to be noted
   /// Somebody's records were taken. Until the others were heard again they had no more than this:
   /// own writes beyond may be undone. nullopt: nobody's were, or that has been looked at.
-  std::optional<versions::vector> given_;
+  std::optional<crdt::version_vector> given_;
 
   // -- the present look
   bool looking_ = false;
   bool looks_at_given_ = false;
-  versions::vector everywhere_;
+  crdt::version_vector everywhere_;
   log_index next_;
   log_index last_;
   time_point looked_{};

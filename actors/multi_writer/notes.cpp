@@ -1,6 +1,6 @@
 #include "actors/multi_writer/notes.hpp"
 
-#include "runtime/versions/numbers.hpp"
+#include "runtime/versions/varint.hpp"
 
 #include <algorithm>
 #include <cstring>
@@ -39,38 +39,38 @@ std::size_t same_at_end(std::string_view x, std::string_view y) {
 }
 
 /// `named`: name and mark are written even if there is no name.
-void encode(const request_notes& what, bool named, versions::number_writer& out) {
-  out.fixed(what.session.value);
-  out.number(what.sequence.value);
-  out.fixed(what.type);
+void encode(const request_notes& what, bool named, crdt::varint_writer& out) {
+  out.fixed64(what.session.value);
+  out.varint(what.sequence.value);
+  out.fixed64(what.type);
   out.text(what.body);
   if (!what.reply) return;
   const auto open = what.sequence.value - what.reply->first_open.value;
-  out.number(2 * open + (what.reply->alone ? 1 : 0));
+  out.varint(2 * open + (what.reply->alone ? 1 : 0));
   out.text(what.reply->reply);
   if (what.reply->name == 0 && !named) return;
-  out.fixed(what.reply->name);
-  out.fixed(what.reply->mark);
+  out.fixed64(what.reply->name);
+  out.fixed64(what.reply->mark);
 }
 
 /// `request`: null if it is not wanted.
 std::optional<request_notes> read(std::string_view notes, shortened_request* request) {
-  versions::number_reader in{notes};
-  std::optional read{request_notes{{in.fixed()}, {in.number()}, in.fixed(), in.text()}};
-  if (!in.done()) {
-    const auto head = in.number();
-    in.insist(head / 2 <= read->sequence.value);
+  crdt::varint_reader in{notes};
+  std::optional read{request_notes{{in.fixed64()}, {in.varint()}, in.fixed64(), in.text()}};
+  if (!in.at_end()) {
+    const auto head = in.varint();
+    in.require(head / 2 <= read->sequence.value);
     auto& reply = read->reply.emplace();
     reply.first_open = {read->sequence.value - head / 2};
     reply.reply = in.text();
     reply.alone = head % 2 != 0;
-    if (!in.done()) {
-      reply.name = in.fixed();
-      reply.mark = in.fixed();
+    if (!in.at_end()) {
+      reply.name = in.fixed64();
+      reply.mark = in.fixed64();
     }
-    if (!in.done() && request != nullptr) *request = {in.fixed(), in.text(), in.number()};
+    if (!in.at_end() && request != nullptr) *request = {in.fixed64(), in.text(), in.varint()};
   }
-  if (!in.sound()) read.reset();
+  if (!in.ok()) read.reset();
   return read;
 }
 
@@ -86,27 +86,27 @@ std::string encode(const request_notes& what) {
   return read(notes, nullptr);
 }
 
-[[gnu::flatten]] void encode(const request_notes& what, const std::vector<versions::change>& made,
+[[gnu::flatten]] void encode(const request_notes& what, const std::vector<crdt::change>& made,
                              std::string& into) {
   into.clear();
   const auto same = what.reply && !made.empty() ? same_at_end(what.body, made.front().value) : 0;
-  versions::number_writer out{into};
+  crdt::varint_writer out{into};
   if (same < left_out_min) {
     encode(what, false, out);
   } else {
     encode({what.session, what.sequence, 0, {}, what.reply}, true, out);
-    out.fixed(what.type);
+    out.fixed64(what.type);
     out.text(what.body.substr(0, what.body.size() - same));
-    out.number(same);
+    out.varint(same);
   }
   out.flush();
 }
 
-std::string whole_notes(const versions::entry& of) {
+std::string whole_notes(const crdt::entry& of) {
   shortened_request request;
-  auto what = read(of.notes, &request);
+  auto what = read(of.metadata, &request);
   const auto value = of.changes.empty() ? std::string_view{} : of.changes.front().value;
-  if (!what || request.left_out == 0 || request.left_out > value.size()) return of.notes;
+  if (!what || request.left_out == 0 || request.left_out > value.size()) return of.metadata;
   const auto body =
       std::string{request.begin} + std::string{value.substr(value.size() - request.left_out)};
   what->type = request.type;

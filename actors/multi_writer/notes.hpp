@@ -41,9 +41,9 @@ std::optional<request_notes> read_notes(std::string_view notes);
 /// In place of what `into` has: the notes of an entry that made these changes. They leave out the
 /// end of the request that is the end of what it wrote, too: the value of a SET is in its entry
 /// once.
-void encode(const request_notes& what, const std::vector<versions::change>& made,
+void encode(const request_notes& what, const std::vector<crdt::change>& made,
             std::string& into);
 /// An entry's notes with all of its request.
-std::string whole_notes(const versions::entry& of);
+std::string whole_notes(const crdt::entry& of);
 
 }  // namespace us::multi_writer

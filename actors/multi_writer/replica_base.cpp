@@ -110,7 +110,7 @@ void replica_base::opened(result<std::unique_ptr<multi_writer::store>> store) {
                  {[this] { disks_have_more(); }, [this](const failure& reason) { fail(reason.text); }});
   exchange_ = std::make_unique<exchange>(
       *this, group_, *store_,
-      exchange::callbacks{[this](const versions::conflict& met) { conflict(met); },
+      exchange::callbacks{[this](const crdt::conflict& met) { conflict(met); },
                           [this] {
                             heard();
                             send_ready_replies();
@@ -336,8 +336,8 @@ void replica_base::disks_have_more() {
   may_end();
 }
 
-void replica_base::conflict(const versions::conflict& met) {
-  losing_->met(met.key, met.late);
+void replica_base::conflict(const crdt::conflict& met) {
+  losing_->met(met.key, met.is_late);
   count_conflict(node(), group_, met);
 }
 

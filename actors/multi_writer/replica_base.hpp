@@ -129,7 +129,7 @@ class replica_base : public node_actor, private inspected {
   void schedule_flush();
   void send_ready_replies();
   void disks_have_more();
-  void conflict(const versions::conflict& met);
+  void conflict(const crdt::conflict& met);
   void report(const us::sender& to);
   void stop();
   void may_end();

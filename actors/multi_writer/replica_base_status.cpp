@@ -94,7 +94,7 @@ std::uint64_t replica_base::state_digest() const {
   scan_budget all{std::numeric_limits<std::size_t>::max()};
   const auto& records = store_->records();
   (void)records.scan(0, all, [&](std::string_view key, const auto&) {
-    const auto text = std::string{key} + '\0' + records.content(key);
+    const auto text = std::string{key} + '\0' + records.fingerprint(key);
     sum += XXH3_64bits(text.data(), text.size());
   });
   return sum;
@@ -106,8 +106,8 @@ std::uint64_t replica_base::record_bytes() const {
   const auto& records = store_->records();
   (void)records.scan(0, all, [&](std::string_view key, const auto& shown) {
     constexpr std::size_t head = 16;  // of a record with one version: see versions::records
-    const bool one = shown.form == versions::record_form::one;
-    sum += key.size() + (one ? head + shown.value->size() : records.content(key).size());
+    const bool one = shown.form == crdt::record_form::single;
+    sum += key.size() + (one ? head + shown.value->size() : records.fingerprint(key).size());
   });
   return sum;
 }

@@ -12,18 +12,18 @@ std::uint64_t in_ms(duration length) {
 }
 
 /// How many entries of `all` are not in `some`.
-std::uint64_t lacking(const versions::vector& some, const versions::vector& all) {
+std::uint64_t lacking(const crdt::version_vector& some, const crdt::version_vector& all) {
   std::uint64_t sum = 0;
-  for (const auto& last : all.beyond(some).dots()) sum += last.number - some[last.origin];
+  for (const auto& last : all.difference(some).dots()) sum += last.number - some[last.origin];
   return sum;
 }
 
-std::string_view name_of(versions::conflict_kind kind) {
+std::string_view name_of(crdt::conflict_kind kind) {
   switch (kind) {
-    case versions::conflict_kind::created_both: return "created-both";
-    case versions::conflict_kind::updated_both: return "updated-both";
-    case versions::conflict_kind::erased_updated: return "erased-updated";
-    case versions::conflict_kind::cleared_updated: return "cleared-updated";
+    case crdt::conflict_kind::created_both: return "created-both";
+    case crdt::conflict_kind::updated_both: return "updated-both";
+    case crdt::conflict_kind::erased_updated: return "erased-updated";
+    case crdt::conflict_kind::cleared_updated: return "cleared-updated";
   }
   return "unknown";
 }
@@ -58,7 +58,7 @@ void measure_lag(const node_context& node, const group& of, const store& own,
 
 }  // namespace
 
-std::uint64_t entries_in(const versions::vector& applied) {
+std::uint64_t entries_in(const crdt::version_vector& applied) {
   return lacking({}, applied);
 }
 
@@ -103,7 +103,7 @@ void measure(const node_context& node, const group& of, store& own, const exchan
   for (const auto& peer : others.peers()) measure_lag(node, of, own, peer);
 }
 
-void count_conflict(const node_context& node, const group& of, const versions::conflict& met) {
+void count_conflict(const node_context& node, const group& of, const crdt::conflict& met) {
   const std::string kind{name_of(met.kind)};
   node.metrics
       ->make_counter("understudy_conflicts_total",

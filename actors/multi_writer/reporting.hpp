@@ -10,7 +10,7 @@
 namespace us::multi_writer {
 
 /// How many entries have been applied.
-std::uint64_t entries_in(const versions::vector& applied);
+std::uint64_t entries_in(const crdt::version_vector& applied);
 
 /// Of the group's names and settings; nothing yet of what it holds.
 void fill_settings(message::ServiceStatus::Builder into, const node_context& node, const group& of);
@@ -20,6 +20,6 @@ void fill_state(message::ServiceStatus::Builder into, const node_context& node, 
 /// `contested`: records of which it is not decided yet whose write has no effect.
 void measure(const node_context& node, const group& of, store& own, const exchange& others,
              std::size_t contested);
-void count_conflict(const node_context& node, const group& of, const versions::conflict& met);
+void count_conflict(const node_context& node, const group& of, const crdt::conflict& met);
 
 }  // namespace us::multi_writer

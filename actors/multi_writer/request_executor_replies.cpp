@@ -48,7 +48,7 @@ bool requests::enough_have(const held& what) const {
 }
 
 /// Whoever has an entry on its disk has all that the entry had seen.
-std::size_t requests::holders(const versions::dot& wrote, log_index needs) const {
+std::size_t requests::holders(const crdt::dot& wrote, log_index needs) const {
   return others_.holders(wrote, needs <= store_.log().durable_index());
 }
 

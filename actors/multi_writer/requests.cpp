@@ -21,7 +21,7 @@ namespace {
 using standing = known_requests::standing;
 
 /// Returns the entry that a refused request makes: none.
-versions::dot reject(request_reply& reply, rejection reason) {
+crdt::dot reject(request_reply& reply, rejection reason) {
   reply.outcome = message::Outcome::REJECTED;
   reply.reason = reason.reason;
   reply.text = std::move(reason.text);
@@ -45,7 +45,7 @@ std::string no_space_text(bool here, bool reserve) {
 }
 
 /// Stands for an entry where only equality counts; 0: none.
-std::uint64_t number_of(const versions::dot& entry) {
+std::uint64_t number_of(const crdt::dot& entry) {
   constexpr std::uint64_t spread = 0x9e3779b97f4a7c15;
   return entry.none() ? 0 : entry.origin.value ^ (entry.number * spread);
 }
@@ -59,7 +59,7 @@ std::uint64_t mark_of(message::Request::Reader request) {
 
 /// Whether executing that request once more would do no harm. `view`: as its handler left it.
 bool repeatable(const watched_view& view, const message::Request::Reader& request) {
-  return !view.changed() && view.reads_only() &&
+  return !view.has_changes() && view.reads_only() &&
          (!request.getRemember() || mutant(bug::pipelined_read_forgotten));
 }
 
@@ -87,7 +87,7 @@ void expect_records(const group& of, const store& own, request_list requests, un
     } catch (...) {  // malformed: its handler will say so
     }
   }
-  own.records().expect(all);
+  own.records().prefetch(all);
 }
 
 /// The last request of that batch that has an entry here, also of those that were answered and are
@@ -114,7 +114,7 @@ struct requests::running {
   session_id session;
   acknowledgement when;
   watched_view view;
-  versions::vector saw;                 ///< whoever has this can give the same answers
+  crdt::version_vector saw;                 ///< whoever has this can give the same answers
   std::optional<rejection> instead = {};  ///< see terms
   request_sequence passed = {};         ///< this one was executed: earlier ones must not write now
   log_index needs = {};                 ///< has to be on a disk before the answers are told
@@ -146,7 +146,7 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
                        const terms& how) {
   now_ms_ = now_ms();
   const session_id session{batch.getSession()};
-  const versions::stamp born{batch.getBorn()};
+  const crdt::hlc_timestamp born{batch.getBorn()};
   const bool reads = batch.getReads() != message::Reads::LEADER;
   store_.heard(born);
   if (!reads) store_.requests().advance(session, {batch.getFirstOpen()});
@@ -162,7 +162,7 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
               session,
               pending.when,
               {store_, now_ms_, group_},
-              versions::vector::decode(known).value_or(versions::vector{}),
+              crdt::version_vector::decode(known).value_or(crdt::version_vector{}),
               how.instead};
   const bool counts = batch.getExecutor() != 0;  // its client counts the disks of all owners
   bool all_logged = counts;
@@ -182,7 +182,7 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
     reply.sequence = sequence;
     const auto wrote = reads ? read_one(all, request, how.up_to_date, reply)
                              : execute_one(all, request, before, reply);
-    all.saw.cover(wrote);  // whoever has it has all that its handler had seen
+    all.saw.advance_to(wrote);  // whoever has it has all that its handler had seen
     const bool newer = wrote.origin != pending.wrote.origin || wrote.number > pending.wrote.number;
     if (!wrote.none() && newer) pending.wrote = wrote;
     // Not those that were known by their name: other owners look for an entry of this request.
@@ -193,7 +193,7 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
   pending.needs = all.needs;
   if (replies.empty()) return;
   std::string told;
-  if (const auto some = all.saw.beyond(others_.common()); !some.empty()) some.encode(told);
+  if (const auto some = all.saw.difference(others_.common()); !some.empty()) some.encode(told);
   // What was asked of a majority is as new as its question.
   const auto age = !reads ? std::nullopt : how.up_to_date ? duration{0} : others_.age();
   const auto disks = counts ? group_.disks(pending.when) : 0;
@@ -210,7 +210,7 @@ void requests::execute(message::SubmitBatch::Reader batch, std::size_t bytes, co
   hold(std::move(pending));
 }
 
-versions::dot requests::execute_one(running& in, const request_reader& request, standing before,
+crdt::dot requests::execute_one(running& in, const request_reader& request, standing before,
                                     request_reply& reply) {
   auto& known = store_.requests();
   if (before == standing::known) return repeat(in, *known.find(in.session, reply.sequence), reply);
@@ -251,7 +251,7 @@ versions::dot requests::execute_one(running& in, const request_reader& request, 
 }
 
 /// Answers as before. What was done then may not be on the disks yet.
-versions::dot requests::repeat(running& in, const known_requests::outcome& before,
+crdt::dot requests::repeat(running& in, const known_requests::outcome& before,
                                request_reply& reply) const {
   const auto& what = *before.what;
   reply = {reply.sequence, what.outcome, what.reason, what.text, what.reply};
@@ -259,7 +259,7 @@ versions::dot requests::repeat(running& in, const known_requests::outcome& befor
   return before.by;
 }
 
-versions::dot requests::read_one(running& in, const request_reader& request, bool up_to_date,
+crdt::dot requests::read_one(running& in, const request_reader& request, bool up_to_date,
                                  request_reply& reply) {
   if (in.instead) return reject(reply, *in.instead);
   if (in.batch.getAfter() != 0)
@@ -277,7 +277,7 @@ versions::dot requests::read_one(running& in, const request_reader& request, boo
   return run(in, request, false, 0, reply);
 }
 
-versions::dot requests::run(running& in, const request_reader& request, bool may_write,
+crdt::dot requests::run(running& in, const request_reader& request, bool may_write,
                             std::uint64_t mark, request_reply& reply) {
   if (held_bytes_ > group_.limits.unanswered_bytes)
     return reject(reply,
@@ -290,14 +290,14 @@ versions::dot requests::run(running& in, const request_reader& request, bool may
     in.needs = std::max(in.needs, view.seen());
     return reject(reply, *ran.error);
   }
-  if (!may_write && (view.changed() || !view.reads_only()))
+  if (!may_write && (view.has_changes() || !view.reads_only()))
     return reject(reply, {message::Reason::NOT_A_READ, not_a_read});
   const auto bytes = view.bytes() + ran.reply.size();
   if (bytes > most) return reject(reply, {message::Reason::FAILED, outcome_too_long(bytes, most)});
   const bool full = store_.log().full() || (group_.strict && others_.too_many_full());
   constexpr std::size_t head = 4096;  // of an entry: what it notes beside keys and reply
-  const bool erases = view.changed() && view.only_erases();
-  if (full && view.changed()) {
+  const bool erases = view.has_changes() && view.only_erases();
+  if (full && view.has_changes()) {
     // What only takes records away has a reserve, as it is how people get space.
     const bool reserve = store_.has_room(4 * bytes + 2 * head) &&
                          !(group_.strict && others_.too_many_without_reserve());
@@ -309,8 +309,8 @@ versions::dot requests::run(running& in, const request_reader& request, bool may
   // that found no record would otherwise be executed there again, after the SET that followed it.
   const bool tell = !repeatable(view, request) && logs_reply_of(request) && may_write && !full &&
                     !mutant(bug::idle_write_without_entry);
-  versions::dot wrote;
-  if (view.changed() || tell) {
+  crdt::dot wrote;
+  if (view.has_changes() || tell) {
     try {
       if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);
     } catch (...) {  // it is malformed where its handler did not look
@@ -364,7 +364,7 @@ bool requests::run_periodic_task(const service::periodic_task& work) {
                                   {{"service", group_.name()}, {"why", ran.error->text}});
     return false;
   }
-  if (view.changed() && !store_.log().full()) (void)store_.write(view, nullptr);
+  if (view.has_changes() && !store_.log().full()) (void)store_.write(view, nullptr);
   return ran.more;
 }
 

@@ -57,7 +57,7 @@ class requests {
     std::vector<frame> frames;
     std::size_t bytes = 0;
     acknowledgement when = acknowledgement::async;
-    versions::dot wrote{};
+    crdt::dot wrote{};
     log_index needs{};         ///< what they say was made by the log up to here
     bool of_majority = false;  ///< so much has to be on the disks of one
     bool counted = false;      ///< by its client, as one disk that has it
@@ -65,13 +65,13 @@ class requests {
   };
 
   // These four fill in `reply`, and return the request's entry; none: it has none.
-  versions::dot execute_one(running& in, const request_reader& request,
+  crdt::dot execute_one(running& in, const request_reader& request,
                             known_requests::standing before, request_reply& reply);
-  versions::dot read_one(running& in, const request_reader& request, bool up_to_date,
+  crdt::dot read_one(running& in, const request_reader& request, bool up_to_date,
                          request_reply& reply);
-  versions::dot run(running& in, const request_reader& request, bool may_write, std::uint64_t mark,
+  crdt::dot run(running& in, const request_reader& request, bool may_write, std::uint64_t mark,
                     request_reply& reply);
-  versions::dot repeat(running& in, const known_requests::outcome& before,
+  crdt::dot repeat(running& in, const known_requests::outcome& before,
                        request_reply& reply) const;
 
   bool logs_reply_of(const request_reader& request) const;
@@ -80,7 +80,7 @@ class requests {
                          std::uint64_t mark, std::size_t bytes_max) const;
   void hold(held pending);
   bool enough_have(const held& what) const;
-  std::size_t holders(const versions::dot& wrote, log_index needs) const;
+  std::size_t holders(const crdt::dot& wrote, log_index needs) const;
   void give_up(const held& what);
   void send(const held& what);
   std::int64_t now_ms() const;

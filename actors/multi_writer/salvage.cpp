@@ -20,9 +20,9 @@ constexpr duration again_after = 10s;  ///< the loss journal could not be writte
 
 /// Of entries that are not covered: f(entry). Nothing is known of what they had seen.
 template <class F>
-void each_unknown(std::string_view bundle, const versions::vector& known, F&& f) {
-  versions::bundle_reader reader{bundle};
-  versions::entry next;
+void each_unknown(std::string_view bundle, const crdt::version_vector& known, F&& f) {
+  crdt::entry_batch_reader reader{bundle};
+  crdt::entry next;
   for (auto more = reader.next(next); more && *more; more = reader.next(next))
     if (!known.covers(next.id)) f(next);
 }
@@ -31,7 +31,7 @@ void each_unknown(std::string_view bundle, const versions::vector& known, F&& f)
 /// the log was read before.
 result<std::optional<std::deque<entry_bytes>>> unknown_in(disk& where, const std::string& log,
                                                           std::size_t file,
-                                                          const versions::vector& known) {
+                                                          const crdt::version_vector& known) {
   auto names = where.list(log);
   if (!names) return names.error();
   const std::optional<std::deque<entry_bytes>> nothing;
@@ -43,7 +43,7 @@ result<std::optional<std::deque<entry_bytes>>> unknown_in(disk& where, const std
   for (auto& each : **read) {
     bool any = false;
     if (record_type_of(*each) == log_record_type::bundle)
-      each_unknown(*each, known, [&](const versions::entry&) { any = true; });
+      each_unknown(*each, known, [&](const crdt::entry&) { any = true; });
     if (any) found.push_back(std::move(each));
   }
   return std::optional{std::move(found)};
@@ -103,17 +103,17 @@ void salvage::resume(std::size_t file) {
 void salvage::take(const entry_bytes& bundle) {
   const auto before = store_.records().applied();
   if (!group_.strict) {
-    std::vector<versions::conflict> met;
+    std::vector<crdt::conflict> met;
     (void)store_.take(bundle, met);
     for (const auto& each : met) calls_.conflict(each);
   }
   const auto& now = store_.records().applied();
-  each_unknown(*bundle, before, [&](const versions::entry& each) {
+  each_unknown(*bundle, before, [&](const crdt::entry& each) {
     if (now.covers(each.id)) {
       ++returned_;
       return;
     }
-    const auto request = read_notes(each.notes);
+    const auto request = read_notes(each.metadata);
     if (!request || (request->reply && !request->reply->alone)) return;
     ++left_;
     if (last_) calls_.lost(each);

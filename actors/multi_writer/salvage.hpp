@@ -26,8 +26,8 @@ class salvage {
  public:
   using noted = std::function<void(bool done)>;
   struct callbacks {
-    std::function<void(const versions::conflict&)> conflict;
-    std::function<void(const versions::entry&)> lost;
+    std::function<void(const crdt::conflict&)> conflict;
+    std::function<void(const crdt::entry&)> lost;
     /// A file was read: puts what was lost into the loss journal, then says whether it is there.
     std::function<void(noted then)> note;
   };

@@ -25,11 +25,11 @@ constexpr std::size_t notes_kept_bytes = 1024;
 
 /// Those entries of a bundle alone: the others were applied before, or cannot be yet.
 entry_bytes only(std::string_view bundle, const bundle_range& range,
-                 const versions::landmarks& known) {
+                 const crdt::base_vector_set& known) {
   auto some = std::make_shared<std::string>();
-  versions::bundle_writer writer{*some};
-  versions::bundle_reader reader{bundle, known};
-  versions::entry each;
+  crdt::entry_batch_writer writer{*some};
+  crdt::entry_batch_reader reader{bundle, known};
+  crdt::entry each;
   for (auto more = reader.next(each); more && *more; more = reader.next(each))
     if (each.id.origin == range.origin && each.id.number >= range.first &&
         each.id.number <= range.last)
@@ -67,7 +67,7 @@ result<std::unique_ptr<store>> store::look(const ports& with, const std::string&
   // Without the list, or with a damaged one, all conflicts in the log are looked at once more.
   if (auto list = read_conflict_list(*with.disk, of.losses_directory())) {
     std::string_view bytes{list->decided};
-    made->decided_ = versions::vector::decode(bytes).value_or(versions::vector{});
+    made->decided_ = crdt::version_vector::decode(bytes).value_or(crdt::version_vector{});
   }
   if (auto restored = made->restore(); !restored) return restored.error();
   return made;
@@ -104,7 +104,7 @@ void store::wrote(log_index durable) {
   const auto last = std::min(durable, contents_.last());
   for (; on_disk_until_ < last; on_disk_until_ = on_disk_until_.next()) {
     const auto index = on_disk_until_.next();
-    on_disk_.cover(contents_.at(index).end());
+    on_disk_.advance_to(contents_.at(index).end());
     if (const auto all = taken_at_.find(index); all != taken_at_.end()) {
       on_disk_.merge(all->second);
       taken_at_.erase(all);
@@ -115,15 +115,15 @@ void store::wrote(log_index durable) {
   calls_.durable();
 }
 
-versions::dot store::write(const versions::request_view& what, const request_notes* notes) {
-  if (records_.applied().loose() > loose_origins_max) {
+crdt::dot store::write(const crdt::request_view& what, const request_notes* notes) {
+  if (records_.applied().delta_size() > loose_origins_max) {
     begin_entry(what.now_ms());
-    entry_.changes = {{versions::change_kind::landmark, {}, {}, {}}};
+    entry_.changes = {{crdt::change_kind::base_vector, {}, {}, {}}};
     write_entry(nullptr);
   }
   begin_entry(what.now_ms());
   entry_.changes = what.changes(entry_.id, std::move(entry_.changes));
-  if (notes) encode(*notes, entry_.changes, entry_.notes);
+  if (notes) encode(*notes, entry_.changes, entry_.metadata);
   write_entry(notes);
   const auto id = entry_.id;
   if (batch_->size() >= limits_.bundle_bytes) (void)flush_batch();
@@ -135,15 +135,15 @@ void store::begin_entry(std::int64_t now_ms) {
     origin_ = {mutant(bug::origin_kept) ? std::hash<std::string>{}(node_) | 1
                                         : with_.random->next() | 1};
   entry_.id = {origin_, records_.applied()[origin_] + 1};
-  entry_.stamp = clock_.next(now_ms);
+  entry_.timestamp = clock_.next(now_ms);
   entry_.node = node_;
-  entry_.seen = records_.applied();
-  entry_.notes.clear();
+  entry_.context = records_.applied();
+  entry_.metadata.clear();
 }
 
 void store::write_entry(const request_notes* notes) {
-  const auto applied = records_.apply_own(entry_);
-  ensure(applied && *applied == versions::verdict::applied, entry_.id.number);
+  const auto applied = records_.apply_local(entry_);
+  ensure(applied && *applied == crdt::apply_outcome::applied, entry_.id.number);
   if (!batch_) {
     batch_ = std::make_shared<std::string>();
     batch_->reserve(batch_reserve_bytes_);
@@ -170,15 +170,15 @@ void store::append(entry_bytes record, const bundle_range& range) {
   log_->append({next_index(), only_epoch, std::move(record)}, on_majority_);
 }
 
-void store::add_made_at(log_index place, versions::vector& to) const {
+void store::add_made_at(log_index place, crdt::version_vector& to) const {
   if (place <= whole_until_)
     to.merge(whole_);
   else if (place < contents_.first())
     to.merge(contents_.missing());
   else if (place <= contents_.last())
-    to.cover(contents_.at(place).end());
+    to.advance_to(contents_.at(place).end());
   else
-    to.cover({origin_, records_.applied()[origin_]});
+    to.advance_to({origin_, records_.applied()[origin_]});
 }
 
 /// Nothing tells of single records when they were changed last: at the latest now.
@@ -188,11 +188,11 @@ void store::came_whole() {
   changed_at_.fill(whole_until_);
 }
 
-void store::note(const versions::entry& applied, const request_notes* of, log_index place) {
+void store::note(const crdt::entry& applied, const request_notes* of, log_index place) {
   if (of && requests_.note(applied, *of) && logs_replies_)
     executed_.push_back({of->session, of->sequence});
   for (const auto& each : applied.changes)
-    if (each.kind == versions::change_kind::clear)
+    if (each.kind == crdt::change_kind::clear)
       changed_at_.fill(place);
     else
       changed_at_[cell_of(each.key)] = place;
@@ -207,7 +207,7 @@ void store::doubt_origin() {
 /// take longer than all else. Errors: those of `f`, and what is malformed, once all before it was
 /// told.
 status store::each_entry(std::string_view bundle, const entry_function& f) {
-  versions::bundle_reader reader{bundle, records_.landmarks()};
+  crdt::entry_batch_reader reader{bundle, records_.bases()};
   result<bool> more = true;
   for (bool first = true; more && *more; first = false) {
     std::size_t count = 0;
@@ -218,7 +218,7 @@ status store::each_entry(std::string_view bundle, const entry_function& f) {
       for (const auto& each : read_[count].changes) hashes_.push_back(key_hash(each.key));
     }
     entries all{read_.data(), first && more && !*more ? count : 0};
-    records_.expect(hashes_);
+    records_.prefetch(hashes_);
     for (std::size_t i = 0; i < count; ++i) {
       const auto proceed = f(read_[i], std::exchange(all, {}));
       if (!proceed || !*proceed) {
@@ -227,25 +227,25 @@ status store::each_entry(std::string_view bundle, const entry_function& f) {
       }
     }
     for (auto& each : std::span{read_}.first(count))
-      if (each.notes.capacity() > notes_kept_bytes) std::string{}.swap(each.notes);
+      if (each.metadata.capacity() > notes_kept_bytes) std::string{}.swap(each.metadata);
   }
   return more ? status{done{}} : more.error();
 }
 
-store::taken store::take(entry_bytes bundle, std::vector<versions::conflict>& conflicts) {
+store::taken store::take(entry_bytes bundle, std::vector<crdt::conflict>& conflicts) {
   (void)flush_batch();
   bundle_range range;  // of what was new
   taken ended;
   const auto place = next_index();
   const auto read =
-      each_entry(*bundle, [&](const versions::entry& next, entries all) -> result<bool> {
+      each_entry(*bundle, [&](const crdt::entry& next, entries all) -> result<bool> {
         const auto id = next.id;
-        if (!range.none() && id != versions::dot{range.origin, range.last + 1})
+        if (!range.none() && id != crdt::dot{range.origin, range.last + 1})
           return failure{errc::corrupted, "a bundle has entries of several origins, or a gap"};
         const auto applied = records_.apply(next, &conflicts);
         if (!applied) return applied.error();
-        if (*applied == versions::verdict::early) ended.early = id;
-        if (*applied == versions::verdict::applied) {
+        if (*applied == crdt::apply_outcome::missing_dependencies) ended.early = id;
+        if (*applied == crdt::apply_outcome::applied) {
           // The disk works while the other entries are applied.
           if (all.size() > 1 && records_.can_apply_rest(all))
             append(bundle, {id.origin, id.number, all.back().id.number});
@@ -260,17 +260,17 @@ store::taken store::take(entry_bytes bundle, std::vector<versions::conflict>& co
   const bool logged = place != next_index();
   ensure(whole || !logged, range.first, range.last);
   if (!ended.applied || logged) return ended;
-  if (!whole) bundle = only(*bundle, range, records_.landmarks());
+  if (!whole) bundle = only(*bundle, range, records_.bases());
   append(std::move(bundle), range);
   return ended;
 }
 
-void store::took(const versions::entry& theirs, log_index place) {
-  clock_.heard(theirs.stamp);
-  const auto notes = read_notes(theirs.notes);
+void store::took(const crdt::entry& theirs, log_index place) {
+  clock_.observe(theirs.timestamp);
+  const auto notes = read_notes(theirs.metadata);
   note(theirs, notes ? &*notes : nullptr, place);
   // Made by a former seat here, and lost by the disk. Only with its answer it would be known.
-  if (!logs_replies_ && theirs.node == node_) requests_.forget_until(theirs.stamp);
+  if (!logs_replies_ && theirs.node == node_) requests_.forget_until(theirs.timestamp);
 }
 
 }  // namespace us::multi_writer

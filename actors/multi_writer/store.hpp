@@ -65,13 +65,13 @@ class store {
   bool copied() const { return copied_; }
 
   // -- what is here
-  const versions::records& records() const { return records_; }
+  const crdt::record_store& records() const { return records_; }
   const log_contents& contents() const { return contents_; }
   /// The records of which the log has writes that had not seen each other, and of which nobody has
   /// noted yet which are lost; asked for once.
   std::set<std::string> take_contested() { return std::exchange(contested_, {}); }
   /// Of conflicts among these writes, all losses were noted by a former run.
-  const versions::vector& decided() const { return decided_; }
+  const crdt::version_vector& decided() const { return decided_; }
   /// Of requests whose effect is gone.
   loss_journal& losses() { return *losses_; }
   known_requests& requests() { return requests_; }
@@ -85,7 +85,7 @@ class store {
   /// A majority has the log up to here: the log remembers it, a little behind.
   void on_majority(log_index until) { on_majority_ = until; }
   /// What has been applied and would survive the end of the process.
-  const versions::vector& on_disk() const { return on_disk_; }
+  const crdt::version_vector& on_disk() const { return on_disk_; }
   /// Of this node's entries that were in the log when it was opened.
   struct own_tail {
     log_index last;         ///< the newest; none: there is none
@@ -101,7 +101,7 @@ class store {
   void read(log_index first, std::size_t bytes_max,
             std::function<void(result<std::vector<log_entry>>)> then);
   /// Adds what is to be had first by whoever is to see what was made by the log up to there.
-  void add_made_at(log_index place, versions::vector& to) const;
+  void add_made_at(log_index place, crdt::version_vector& to) const;
   /// The record is as it is since this place of the log, or since an earlier one.
   log_index changed_at(std::string_view key) const { return changed_at_[cell_of(key)]; }
 
@@ -113,16 +113,16 @@ class store {
   // -- own entries
   /// Applies an entry of what a request has changed; it joins the turn's bundle.
   /// `notes`: of the request; null: it is no client's.
-  versions::dot write(const versions::request_view& what, const request_notes* notes);
+  crdt::dot write(const crdt::request_view& what, const request_notes* notes);
   /// Appends the turn's bundle to the log; true: there was one.
   bool flush_batch();
   /// The next entry is stamped later than that.
-  void heard(versions::stamp of) { clock_.heard(of); }
-  versions::stamp latest_stamp() const { return clock_.last(); }
+  void heard(crdt::hlc_timestamp of) { clock_.observe(of); }
+  crdt::hlc_timestamp latest_stamp() const { return clock_.last(); }
   /// This replica's present one; none before its first write.
-  versions::origin_id origin() const { return origin_; }
+  crdt::origin_id origin() const { return origin_; }
   /// Every replica has this much on its disk.
-  void have_all(const versions::vector& everywhere) { records_.have_all(everywhere); }
+  void have_all(const crdt::version_vector& everywhere) { records_.set_stable_vector(everywhere); }
   /// Somebody has entries of it that were never made here: the next write draws another.
   void doubt_origin();
 
@@ -130,10 +130,10 @@ class store {
   struct taken {
     bool applied = false;   ///< some of it was new
     std::string wrong;      ///< why it ends there; empty: it does not
-    versions::dot early{};  ///< this one and those after it build on what is not here yet
+    crdt::dot early{};  ///< this one and those after it build on what is not here yet
   };
   /// A bundle as it came from a peer. The turn ends before: its handlers have not seen this.
-  taken take(entry_bytes bundle, std::vector<versions::conflict>& conflicts);
+  taken take(entry_bytes bundle, std::vector<crdt::conflict>& conflicts);
 
   // -- all records, for the log here and for others
   /// Whether it is time to copy them into the log, so that this can forget what is before.
@@ -192,17 +192,17 @@ class store {
   status merge_received(log_index begin, log_index end);
   status merge_chunks(const std::vector<entry_bytes>& chunks);
   status merge_chunk(std::string_view chunk);
-  void contest(std::vector<versions::conflict> met);
-  using entries = std::span<const versions::entry>;
+  void contest(std::vector<crdt::conflict> met);
+  using entries = std::span<const crdt::entry>;
   /// False: enough. `all`: with the first entry of a short bundle, all of its entries; else empty.
-  using entry_function = std::function<result<bool>(const versions::entry&, entries all)>;
+  using entry_function = std::function<result<bool>(const crdt::entry&, entries all)>;
   status each_entry(std::string_view bundle, const entry_function& f);
   result<read_bundle> apply_bundle(std::string_view bundle);
   void begin_entry(std::int64_t now_ms);
   void write_entry(const request_notes* notes);
   void came_whole();
-  void took(const versions::entry& theirs, log_index place);
-  void note(const versions::entry& applied, const request_notes* of, log_index place);
+  void took(const crdt::entry& theirs, log_index place);
+  void note(const crdt::entry& applied, const request_notes* of, log_index place);
   void append(entry_bytes record, const bundle_range& range = {});
   void wrote(log_index durable);
   void forget_copied();
@@ -213,7 +213,7 @@ class store {
   std::unique_ptr<change_log> log_;
   std::unique_ptr<loss_journal> losses_;
   std::set<std::string> contested_;
-  versions::vector decided_;
+  crdt::version_vector decided_;
   known_requests requests_;
   std::vector<known_requests::request_id> executed_;
   bool logs_replies_;  ///< entries do, of all requests
@@ -221,26 +221,26 @@ class store {
   bool copied_ = false;
   bool begins_again_ = false;
   log_index on_majority_;
-  versions::records records_;
-  versions::stamp_clock clock_;
+  crdt::record_store records_;
+  crdt::hybrid_clock clock_;
   log_contents contents_;
-  versions::vector on_disk_;
+  crdt::version_vector on_disk_;
   log_index on_disk_until_;
   callbacks calls_;
 
-  versions::origin_id origin_;
+  crdt::origin_id origin_;
   // Their memory is used again.
-  versions::entry entry_;              ///< that is being made
-  std::vector<versions::entry> read_;  ///< of a bundle
+  crdt::entry entry_;              ///< that is being made
+  std::vector<crdt::entry> read_;  ///< of a bundle
   std::vector<std::uint64_t> hashes_;  ///< of the keys that these change
   std::shared_ptr<std::string> batch_;
   std::size_t batch_reserve_bytes_ = 0;  ///< of the next one, as it seems
-  std::optional<versions::bundle_writer> writer_;
+  std::optional<crdt::entry_batch_writer> writer_;
   bundle_range batch_range_;
   /// By a part of the keys each: where the newest change of any of them lies in the log.
   std::array<log_index, cells> changed_at_{};
   log_index whole_until_;  ///< what came by then came as a whole: read from the log, or taken
-  versions::vector whole_;
+  crdt::version_vector whole_;
 
   struct copy {
     std::uint32_t slot = 0;  ///< to go on with; 0: none is being made
@@ -257,7 +257,7 @@ class store {
   log_index damaged_at_;  ///< what lies there was read wrongly once
   std::uint64_t records_taken_ = 0;
   log_index taken_until_;
-  std::map<log_index, versions::vector> taken_at_;  ///< not on the disk yet
+  std::map<log_index, crdt::version_vector> taken_at_;  ///< not on the disk yet
 };
 
 }  // namespace us::multi_writer

@@ -2,7 +2,7 @@
 #include "actors/multi_writer/notes.hpp"
 #include "actors/multi_writer/store.hpp"
 #include "runtime/ensure.hpp"
-#include "runtime/versions/numbers.hpp"
+#include "runtime/versions/varint.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -48,16 +48,16 @@ status store::restore() {
                      "the log lacks what its entry " + to_string(each.index) + " builds on"};
     });
   if (!read) return read;
-  if (!records_.settled()) return failure{errc::corrupted, "the log lacks a part of the records"};
+  if (!records_.is_consistent()) return failure{errc::corrupted, "the log lacks a part of the records"};
   tail_.told_before = std::max(tail_.told_before, std::min(log_->stored_commit(), tail_.last));
   on_majority_ = log_->stored_commit();
-  clock_.heard(records_.latest());
+  clock_.observe(records_.latest_timestamp());
   contents_.skip_to(records_.applied());
   on_disk_ = records_.applied();
   on_disk_until_ = log_->last_index();
   came_whole();
   // The log says of all that was executed only while it goes back to the beginning.
-  if (!logs_replies_ || !contents_.missing().empty()) requests_.forget_until(records_.latest());
+  if (!logs_replies_ || !contents_.missing().empty()) requests_.forget_until(records_.latest_timestamp());
   return done{};
 }
 
@@ -76,13 +76,13 @@ status store::restore_one(const log_entry& each, restored& found) {
       break;
     }
     case log_record_type::copied:
-      if (auto merged = records_.merge(record.substr(1)); !merged) return merged;
+      if (auto merged = records_.merge_chunk(record.substr(1)); !merged) return merged;
       break;
     case log_record_type::received:
     case log_record_type::received_bundle: break;
     case log_record_type::taken: {
       auto number = record.substr(1);
-      const log_index begin{each.index.value - versions::number_reader{number}.fixed()};
+      const log_index begin{each.index.value - crdt::varint_reader{number}.fixed64()};
       if (begin < log_->first_index()) break;  // a copy after it has all of that
       found.sets.emplace_back(begin, each.index);
       found.again = found.again.none() ? begin : std::min(found.again, begin);
@@ -107,29 +107,29 @@ status store::merge_received(log_index begin, log_index end) {
 
 /// Of another leader's records.
 status store::merge_chunk(std::string_view chunk) {
-  std::vector<versions::conflict> conflicts;
-  if (auto merged = records_.merge(chunk, &conflicts); !merged) return merged;
+  std::vector<crdt::conflict> conflicts;
+  if (auto merged = records_.merge_chunk(chunk, &conflicts); !merged) return merged;
   contest(std::move(conflicts));
   return done{};
 }
 
-void store::contest(std::vector<versions::conflict> met) {
+void store::contest(std::vector<crdt::conflict> met) {
   for (auto& each : met)
-    if (!decided_.covers(each.arrived) || !decided_.covers(each.met))
+    if (!decided_.covers(each.incoming) || !decided_.covers(each.existing))
       contested_.insert(std::move(each.key));
 }
 
 result<store::read_bundle> store::apply_bundle(std::string_view bundle) {
   read_bundle found;
-  std::vector<versions::conflict> conflicts;
-  const auto read = each_entry(bundle, [&](const versions::entry& next, entries) -> result<bool> {
+  std::vector<crdt::conflict> conflicts;
+  const auto read = each_entry(bundle, [&](const crdt::entry& next, entries) -> result<bool> {
     const auto applied = records_.apply(next, &conflicts);
     if (!applied) return applied.error();
     if (found.range.none()) found.range = {next.id.origin, next.id.number, 0};
     found.range.last = next.id.number;
-    found.early = found.early || *applied == versions::verdict::early;
-    const auto notes = read_notes(next.notes);
-    if (*applied == versions::verdict::applied && notes) requests_.note(next, *notes);
+    found.early = found.early || *applied == crdt::apply_outcome::missing_dependencies;
+    const auto notes = read_notes(next.metadata);
+    if (*applied == crdt::apply_outcome::applied && notes) requests_.note(next, *notes);
     if (next.node != node_) return true;
     found.own = true;
     found.told_alone = found.told_alone || (notes && (!notes->reply || notes->reply->alone));
@@ -144,7 +144,7 @@ result<store::read_bundle> store::apply_bundle(std::string_view bundle) {
 
 /// A log of many starts and few writes has to end, too.
 bool store::copy_due() const {
-  const bool many = records_.new_origins() >= new_origins_max;
+  const bool many = records_.new_origin_count() >= new_origins_max;
   const auto due = std::max<std::uint64_t>(limits_.snapshot_bytes, copy_.bytes);
   return copy_.first.none() && !log_->full() && (many || bytes_since_copy_ >= due);
 }
@@ -155,7 +155,7 @@ std::size_t store::copy_some() {
   if (copy_.slot == 0) bytes_since_copy_ = 0;
   auto chunk = std::make_shared<std::string>(1, static_cast<char>(log_record_type::copied));
   scan_budget budget;
-  copy_.slot = records_.copy(copy_.slot, limits_.chunk_bytes, budget, *chunk);
+  copy_.slot = records_.write_chunk(copy_.slot, limits_.chunk_bytes, budget, *chunk);
   const auto bytes = chunk->size();
   copy_.bytes += bytes;
   append(std::move(chunk));
@@ -173,7 +173,7 @@ void store::copy_if_small() {
   do {
     auto chunk = std::make_shared<std::string>(1, static_cast<char>(log_record_type::copied));
     scan_budget budget;
-    slot = records_.copy(slot, limits_.chunk_bytes, budget, *chunk);
+    slot = records_.write_chunk(slot, limits_.chunk_bytes, budget, *chunk);
     bytes += chunk->size();
     chunks.push_back(std::move(chunk));
     if (!log_->has_room(2 * bytes)) return;  // half of what is left stays for deletes
@@ -205,7 +205,7 @@ std::uint32_t store::copy_for_other(std::uint32_t slot, std::string& to) {
   (void)flush_batch();
   to.push_back(static_cast<char>(log_record_type::received));
   scan_budget budget;
-  return records_.copy(slot, limits_.chunk_bytes, budget, to);
+  return records_.write_chunk(slot, limits_.chunk_bytes, budget, to);
 }
 
 void store::keep(log_index from) {
@@ -217,20 +217,20 @@ status store::take_records(const std::vector<entry_bytes>& chunks) {
   (void)flush_batch();
   const auto before = records_.applied();
   if (auto merged = merge_chunks(chunks); !merged) {
-    if (!records_.settled() || records_.applied() != before) calls_.failed(merged.error());
+    if (!records_.is_consistent() || records_.applied() != before) calls_.failed(merged.error());
     return merged;
   }
   for (const auto& each : chunks) append(each);
   auto mark = std::make_shared<std::string>(1, static_cast<char>(log_record_type::taken));
-  versions::put_fixed(chunks.size(), *mark);
+  crdt::put_fixed64(chunks.size(), *mark);
   append(std::move(mark));
   const auto end = log_->last_index();
   taken_at_[end] = records_.applied();
   taken_until_ = end;
   contents_.skip_to(records_.applied());
   came_whole();
-  clock_.heard(records_.latest());
-  requests_.forget_until(records_.latest());
+  clock_.observe(records_.latest_timestamp());
+  requests_.forget_until(records_.latest_timestamp());
   ++records_taken_;
   return done{};
 }
@@ -252,7 +252,7 @@ status store::merge_chunks(const std::vector<entry_bytes>& chunks) {
     if (!applied) return applied.error();
     if (applied->early) return partly;
   }
-  return records_.settled() ? status{done{}} : partly;
+  return records_.is_consistent() ? status{done{}} : partly;
 }
 
 }  // namespace us::multi_writer

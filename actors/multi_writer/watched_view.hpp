@@ -11,7 +11,7 @@
 
 namespace us::multi_writer {
 
-class watched_view final : public versions::request_view {
+class watched_view final : public crdt::request_view {
  public:
   watched_view(const store& base, std::int64_t now_ms, const group& of)
       : request_view(base.records(), now_ms, of.partition, of.plans), base_(base) {}
@@ -24,9 +24,9 @@ class watched_view final : public versions::request_view {
     look(base_.changed_at(key));
     return request_view::versions(key);
   }
-  std::uint64_t mark(std::string_view key) override {
+  std::uint64_t revision(std::string_view key) override {
     look(base_.changed_at(key));
-    return request_view::mark(key);
+    return request_view::revision(key);
   }
   std::uint64_t size() override {
     look_at_all();
@@ -44,7 +44,7 @@ class watched_view final : public versions::request_view {
     if (!saw_.empty()) saw_ = {};
   }
   log_index seen() const { return seen_; }
-  const versions::vector& saw() const { return saw_; }
+  const crdt::version_vector& saw() const { return saw_; }
 
  private:
   void look(log_index place) {
@@ -59,7 +59,7 @@ class watched_view final : public versions::request_view {
 
   const store& base_;
   log_index seen_;
-  versions::vector saw_;
+  crdt::version_vector saw_;
 };
 
 }  // namespace us::multi_writer

@@ -51,7 +51,7 @@ class record_view {
   virtual void only_reads() {}
   /// A number for what is at this key, be it nothing. Two requests that get the same one know that
   /// no request has changed it between them, nor this one so far. 0: nobody knows.
-  virtual std::uint64_t mark(std::string_view key) {
+  virtual std::uint64_t revision(std::string_view key) {
     (void)key;
     return 0;
   }
@@ -260,7 +260,7 @@ class records {
   partition_id partition() const { return view_.partition(); }
   void only_reads() { view_.only_reads(); }
   /// As record_view::mark(), of what was there before this request.
-  std::uint64_t mark(std::string_view key) { return view_.mark(key); }
+  std::uint64_t mark(std::string_view key) { return view_.revision(key); }
   void store() {
     each_open([](record<T>& opened) { opened.store(); });
   }

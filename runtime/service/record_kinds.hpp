@@ -77,7 +77,7 @@ class kind_view final : public record_view {
   std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) override;
   std::int64_t now_ms() const override { return all_.now_ms(); }
   void only_reads() override { all_.only_reads(); }
-  std::uint64_t mark(std::string_view key) override { return all_.mark(whole(key)); }
+  std::uint64_t revision(std::string_view key) override { return all_.revision(whole(key)); }
   partition_id partition() const override { return all_.partition(); }
 
  private:

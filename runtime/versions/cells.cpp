@@ -1,259 +1,259 @@
 #include "runtime/versions/cells.hpp"
 
-#include "runtime/versions/numbers.hpp"
+#include "runtime/versions/varint.hpp"
 
 #include <algorithm>
 #include <limits>
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
-enum cell_bits : unsigned char { cell_takes = 1, cell_sets = 2, cell_adds = 4 };
+enum cell_flags : unsigned char { cell_resets = 1, cell_sets = 2, cell_increments = 4 };
 
-void take(cell& from, const cell_change* told, const entry& e, const cells::id_of& id) {
-  std::erase_if(from.versions, [&](const living& each) { return e.takes(id(each.tag)); });
-  if (told == nullptr) return;
-  for (const auto& each : told->sums)
-    take_share(from, {each.origin, e.seen[each.origin]}, each.sum, id);
+void reset_cell(cell& target, const cell_change* change, const entry& writer_entry, const cell_map::tag_resolver& dot_of) {
+  std::erase_if(target.siblings, [&](const sibling& each) { return writer_entry.supersedes(dot_of(each.tag)); });
+  if (change == nullptr) return;
+  for (const auto& each : change->observed_totals)
+    reset_contribution(target, {each.origin, writer_entry.context[each.origin]}, each.total, dot_of);
 }
 
-void add(cell& to, const cell_change::addition& made, const entry& e, std::uint64_t tag,
-         const cells::id_of& id) {
-  const auto own = std::ranges::find_if(
-      to.shares, [&](const share& each) { return id(each.tag).origin == e.id.origin; });
-  if (own != to.shares.end()) {
-    own->tag = tag;
-    own->sum = made.sum;
+void add_increment(cell& target, const cell_change::counter_increment& increment, const entry& writer_entry, std::uint64_t tag,
+         const cell_map::tag_resolver& dot_of) {
+  const auto existing = std::ranges::find_if(
+      target.contributions, [&](const contribution& each) { return dot_of(each.tag).origin == writer_entry.id.origin; });
+  if (existing != target.contributions.end()) {
+    existing->tag = tag;
+    existing->total = increment.total;
   } else {  // what it had added before was taken, if anything
-    to.shares.push_back({tag, made.sum, e.id.number - 1, difference(made.sum, made.amount)});
+    target.contributions.push_back({tag, increment.total, writer_entry.id.number - 1, wrapping_sub(increment.total, increment.amount)});
   }
 }
 
-void put_version(const living& version, std::string& to) {
-  put_fixed(version.stamp.value, to);
-  put_fixed(version.tag, to);
-  put_text(version.value, to);
+void put_sibling(const sibling& version, std::string& out) {
+  put_fixed64(version.timestamp.value, out);
+  put_fixed64(version.tag, out);
+  put_text(version.value, out);
 }
 
-void put_share(const share& added, std::string& to) {
-  put_fixed(added.tag, to);
-  put_signed(added.sum, to);
-  put_number(added.taken_until, to);
-  put_signed(added.taken, to);
+void put_contribution(const contribution& contributed, std::string& out) {
+  put_fixed64(contributed.tag, out);
+  put_signed_varint(contributed.total, out);
+  put_varint(contributed.reset_until, out);
+  put_signed_varint(contributed.reset_total, out);
 }
 
-cell_change read_change(number_reader& in) {
-  cell_change read{in.text()};
+cell_change read_change(varint_reader& in) {
+  cell_change decoded{in.text()};
   const auto bits = in.byte();
-  in.insist(bits <= (cell_takes | cell_sets | cell_adds));
-  read.takes = (bits & cell_takes) != 0;
-  if (read.takes)
-    for (auto sums = in.number(); sums > 0 && in.sound(); --sums) {
-      const origin_id origin{in.fixed()};
-      read.sums.push_back({origin, in.signed_number()});
+  in.require(bits <= (cell_resets | cell_sets | cell_increments));
+  decoded.resets = (bits & cell_resets) != 0;
+  if (decoded.resets)
+    for (auto total_count = in.varint(); total_count > 0 && in.ok(); --total_count) {
+      const origin_id origin{in.fixed64()};
+      decoded.observed_totals.push_back({origin, in.signed_varint()});
     }
-  if ((bits & cell_sets) != 0) read.value = in.text();
-  if ((bits & cell_adds) != 0) {
-    const auto amount = in.signed_number();
-    read.adds = {amount, in.signed_number()};
+  if ((bits & cell_sets) != 0) decoded.value = in.text();
+  if ((bits & cell_increments) != 0) {
+    const auto amount = in.signed_varint();
+    decoded.increment = {amount, in.signed_varint()};
   }
-  return read;
+  return decoded;
 }
 
 }  // namespace
 
-std::int64_t share::counts() const {
-  return difference(sum, taken);
+std::int64_t contribution::net_value() const {
+  return wrapping_sub(total, reset_total);
 }
 
-std::int64_t cell::sum(std::int64_t base) const {
+std::int64_t cell::counter_value(std::int64_t base) const {
   __extension__ using wide = __int128;
-  wide all = base;
-  for (const auto& each : shares) all += each.counts();
+  wide result = base;
+  for (const auto& each : contributions) result += each.net_value();
   using bounds = std::numeric_limits<std::int64_t>;
-  return static_cast<std::int64_t>(std::clamp<wide>(all, bounds::min(), bounds::max()));
+  return static_cast<std::int64_t>(std::clamp<wide>(result, bounds::min(), bounds::max()));
 }
 
-void take_share(cell& from, const dot& until, std::int64_t sum, const cells::id_of& id) {
-  const auto at = std::ranges::find_if(
-      from.shares, [&](const share& each) { return id(each.tag).origin == until.origin; });
-  if (at == from.shares.end() || until.number <= at->taken_until) return;
-  at->taken_until = until.number;
-  at->taken = sum;
-  if (id(at->tag).number <= until.number) from.shares.erase(at);
+void reset_contribution(cell& target, const dot& until, std::int64_t total, const cell_map::tag_resolver& dot_of) {
+  const auto it = std::ranges::find_if(
+      target.contributions, [&](const contribution& each) { return dot_of(each.tag).origin == until.origin; });
+  if (it == target.contributions.end() || until.number <= it->reset_until) return;
+  it->reset_until = until.number;
+  it->reset_total = total;
+  if (dot_of(it->tag).number <= until.number) target.contributions.erase(it);
 }
 
-const cell* cells::find(std::string_view id) const {
-  const auto at = std::ranges::lower_bound(all_, id, {}, &cell::id);
-  return at != all_.end() && at->id == id ? &*at : nullptr;
+const cell* cell_map::find(std::string_view id) const {
+  const auto it = std::ranges::lower_bound(cells_, id, {}, &cell::id);
+  return it != cells_.end() && it->id == id ? &*it : nullptr;
 }
 
-cell& cells::at(std::string_view id) {
-  const auto at = std::ranges::lower_bound(all_, id, {}, &cell::id);
-  return at != all_.end() && at->id == id ? *at : *all_.insert(at, cell{id});
+cell& cell_map::get_or_insert(std::string_view id) {
+  const auto it = std::ranges::lower_bound(cells_, id, {}, &cell::id);
+  return it != cells_.end() && it->id == id ? *it : *cells_.insert(it, cell{id});
 }
 
-void cells::drop_empty() {
-  std::erase_if(all_, [](const cell& each) { return each.empty(); });
+void cell_map::drop_empty() {
+  std::erase_if(cells_, [](const cell& each) { return each.empty(); });
 }
 
-void cells::apply(const cells_change& made, const entry& e, std::uint64_t tag, const id_of& id) {
-  const auto told = [&](std::string_view of) -> const cell_change* {
-    const auto at = std::ranges::lower_bound(made.cells, of, {}, &cell_change::id);
-    return at != made.cells.end() && at->id == of ? &*at : nullptr;
+void cell_map::apply(const cell_delta& delta, const entry& writer_entry, std::uint64_t tag, const tag_resolver& dot_of) {
+  const auto find_change = [&](std::string_view wanted_id) -> const cell_change* {
+    const auto it = std::ranges::lower_bound(delta.changes, wanted_id, {}, &cell_change::id);
+    return it != delta.changes.end() && it->id == wanted_id ? &*it : nullptr;
   };
-  if (made.takes_all)
-    for (auto& each : all_) take(each, told(each.id), e, id);
-  for (const auto& change : made.cells) {
-    auto& changed = at(change.id);
-    if (change.takes && !made.takes_all) take(changed, &change, e, id);
-    if (change.value) changed.versions.push_back({e.stamp, tag, *change.value});
-    if (change.adds) add(changed, *change.adds, e, tag, id);
+  if (delta.resets_all)
+    for (auto& each : cells_) reset_cell(each, find_change(each.id), writer_entry, dot_of);
+  for (const auto& change : delta.changes) {
+    auto& changed = get_or_insert(change.id);
+    if (change.resets && !delta.resets_all) reset_cell(changed, &change, writer_entry, dot_of);
+    if (change.value) changed.siblings.push_back({writer_entry.timestamp, tag, *change.value});
+    if (change.increment) add_increment(changed, *change.increment, writer_entry, tag, dot_of);
   }
   drop_empty();
 }
 
-void cells::take_versions(const entry& e, const id_of& id) {
-  for (auto& each : all_) take(each, nullptr, e, id);
+void cell_map::remove_superseded(const entry& writer_entry, const tag_resolver& dot_of) {
+  for (auto& each : cells_) reset_cell(each, nullptr, writer_entry, dot_of);
   drop_empty();
 }
 
-std::vector<seen_sum> sums_of(const cell& seen, const cells::id_of& id) {
-  std::vector<seen_sum> sums;
-  for (const auto& each : seen.shares) sums.push_back({id(each.tag).origin, each.sum});
-  return sums;
+std::vector<observed_total> observed_totals_of(const cell& observed, const cell_map::tag_resolver& dot_of) {
+  std::vector<observed_total> totals;
+  for (const auto& each : observed.contributions) totals.push_back({dot_of(each.tag).origin, each.total});
+  return totals;
 }
 
-cells_change cells::taken(const id_of& id) const {
-  cells_change all{true, {}};
-  for (const auto& each : all_)
-    if (!each.shares.empty()) all.cells.push_back({each.id, true, sums_of(each, id)});
-  return all;
+cell_delta cell_map::make_reset_delta(const tag_resolver& dot_of) const {
+  cell_delta delta{true, {}};
+  for (const auto& each : cells_)
+    if (!each.contributions.empty()) delta.changes.push_back({each.id, true, observed_totals_of(each, dot_of)});
+  return delta;
 }
 
-std::optional<cell_change::addition> cells::adding(origin_id by, std::string_view cell,
-                                                   std::int64_t was, std::int64_t now,
-                                                   const id_of& id) const {
-  share own;
-  if (const auto* found = find(cell))
-    for (const auto& each : found->shares)
-      if (id(each.tag).origin == by) own = each;
-  if (was == now) return cell_change::addition{0, own.sum};
+std::optional<cell_change::counter_increment> cell_map::make_increment(origin_id origin, std::string_view id,
+                                                   std::int64_t old_value, std::int64_t new_value,
+                                                   const tag_resolver& dot_of) const {
+  contribution existing;
+  if (const auto* found = find(id))
+    for (const auto& each : found->contributions)
+      if (dot_of(each.tag).origin == origin) existing = each;
+  if (old_value == new_value) return cell_change::counter_increment{0, existing.total};
   using bounds = std::numeric_limits<std::int64_t>;
   std::int64_t amount = 0;
-  std::int64_t counts = 0;
-  if (was == bounds::min() || was == bounds::max() || __builtin_sub_overflow(now, was, &amount) ||
-      __builtin_add_overflow(own.counts(), amount, &counts))
+  std::int64_t net_value = 0;
+  if (old_value == bounds::min() || old_value == bounds::max() || __builtin_sub_overflow(new_value, old_value, &amount) ||
+      __builtin_add_overflow(existing.net_value(), amount, &net_value))
     return std::nullopt;
-  return cell_change::addition{amount, sum_of(own.sum, amount)};
+  return cell_change::counter_increment{amount, wrapping_add(existing.total, amount)};
 }
 
-void cells_change::encode(std::string& to) const {
-  to.push_back(takes_all ? 1 : 0);
-  put_number(cells.size(), to);
-  for (const auto& each : cells) {
-    put_text(each.id, to);
-    to.push_back(static_cast<char>((each.takes ? cell_takes : 0) | (each.value ? cell_sets : 0) |
-                                   (each.adds ? cell_adds : 0)));
-    if (each.takes) {
-      put_number(each.sums.size(), to);
-      for (const auto& sum : each.sums) {
-        put_fixed(sum.origin.value, to);
-        put_signed(sum.sum, to);
+void cell_delta::encode(std::string& out) const {
+  out.push_back(resets_all ? 1 : 0);
+  put_varint(changes.size(), out);
+  for (const auto& each : changes) {
+    put_text(each.id, out);
+    out.push_back(static_cast<char>((each.resets ? cell_resets : 0) | (each.value ? cell_sets : 0) |
+                                   (each.increment ? cell_increments : 0)));
+    if (each.resets) {
+      put_varint(each.observed_totals.size(), out);
+      for (const auto& sum : each.observed_totals) {
+        put_fixed64(sum.origin.value, out);
+        put_signed_varint(sum.total, out);
       }
     }
-    if (each.value) put_text(*each.value, to);
-    if (each.adds) put_signed(each.adds->amount, to);
-    if (each.adds) put_signed(each.adds->sum, to);
+    if (each.value) put_text(*each.value, out);
+    if (each.increment) put_signed_varint(each.increment->amount, out);
+    if (each.increment) put_signed_varint(each.increment->total, out);
   }
 }
 
-std::optional<cells_change> cells_change::decode(std::string_view bytes) {
-  number_reader in{bytes};
-  cells_change read;
-  const auto all = in.byte();
-  in.insist(all <= 1);
-  read.takes_all = all != 0;
-  for (auto count = in.number(); count > 0 && in.sound(); --count) {
+std::optional<cell_delta> cell_delta::decode(std::string_view bytes) {
+  varint_reader in{bytes};
+  cell_delta decoded;
+  const auto reset_flag = in.byte();
+  in.require(reset_flag <= 1);
+  decoded.resets_all = reset_flag != 0;
+  for (auto count = in.varint(); count > 0 && in.ok(); --count) {
     auto next = read_change(in);
-    in.insist(read.cells.empty() || read.cells.back().id < next.id);
-    read.cells.push_back(std::move(next));
+    in.require(decoded.changes.empty() || decoded.changes.back().id < next.id);
+    decoded.changes.push_back(std::move(next));
   }
-  if (!in.sound() || !in.done()) return std::nullopt;
-  return read;
+  if (!in.ok() || !in.at_end()) return std::nullopt;
+  return decoded;
 }
 
 std::optional<field_numbers> changed_fields(std::string_view value) {
-  number_reader in{value};
-  if (in.fixed() == 0) return std::nullopt;
+  varint_reader in{value};
+  if (in.fixed64() == 0) return std::nullopt;
   field_numbers changed;
-  for (auto count = in.number(); count > 0 && in.sound(); --count) {
-    const auto number = in.number();
-    if (in.fixed() == 0) changed.push_back(number);
+  for (auto count = in.varint(); count > 0 && in.ok(); --count) {
+    const auto number = in.varint();
+    if (in.fixed64() == 0) changed.push_back(number);
   }
   return changed;
 }
 
-std::vector<effect> effects_of(const change& made) {
-  if (made.kind != change_kind::merge) return {effect{{}, made.kind}};
-  const auto read = cells_change::decode(made.value);
-  if (!read) return {};
-  const auto writes = [](const cell_change& each) { return each.value || each.adds; };
-  if (read->takes_all && std::ranges::none_of(read->cells, writes))
-    return {effect{{}, change_kind::erase}};
-  std::vector<effect> all;
-  for (const auto& each : read->cells) {
+std::vector<write_effect> effects_of(const change& record_change) {
+  if (record_change.kind != change_kind::merge) return {write_effect{{}, record_change.kind}};
+  const auto decoded = cell_delta::decode(record_change.value);
+  if (!decoded) return {};
+  const auto writes = [](const cell_change& each) { return each.value || each.increment; };
+  if (decoded->resets_all && std::ranges::none_of(decoded->changes, writes))
+    return {write_effect{{}, change_kind::erase}};
+  std::vector<write_effect> effects;
+  for (const auto& each : decoded->changes) {
     if (!each.value || (each.value->empty() && !each.id.empty())) continue;
-    const auto fields = each.id == plain_cell ? changed_fields(*each.value) : std::nullopt;
-    if (!fields) all.push_back({std::string{each.id}, change_kind::put});
+    const auto fields = each.id == lww_cell_id ? changed_fields(*each.value) : std::nullopt;
+    if (!fields) effects.push_back({std::string{each.id}, change_kind::put});
     for (const auto number : fields.value_or(field_numbers{})) {
-      all.push_back({std::string{plain_cell}, change_kind::put});
-      put_number(number, all.back().path);
+      effects.push_back({std::string{lww_cell_id}, change_kind::put});
+      put_varint(number, effects.back().path);
     }
   }
-  return all;
+  return effects;
 }
 
-bool overlap(std::string_view path, std::string_view other) {
-  const auto within = [](std::string_view one, std::string_view whole) {
-    return whole.empty() || one == whole || (whole == plain_cell && one.starts_with(plain_cell));
+bool paths_overlap(std::string_view path, std::string_view other) {
+  const auto within = [](std::string_view inner, std::string_view outer) {
+    return outer.empty() || inner == outer || (outer == lww_cell_id && inner.starts_with(lww_cell_id));
   };
   return within(path, other) || within(other, path);
 }
 
-void cells::encode(std::string& to) const {
-  put_number(all_.size(), to);
-  for (const auto& each : all_) {
-    put_text(each.id, to);
-    put_number(each.versions.size(), to);
-    for (const auto& version : each.versions) put_version(version, to);
-    put_number(each.shares.size(), to);
-    for (const auto& added : each.shares) put_share(added, to);
+void cell_map::encode(std::string& out) const {
+  put_varint(cells_.size(), out);
+  for (const auto& each : cells_) {
+    put_text(each.id, out);
+    put_varint(each.siblings.size(), out);
+    for (const auto& version : each.siblings) put_sibling(version, out);
+    put_varint(each.contributions.size(), out);
+    for (const auto& contributed : each.contributions) put_contribution(contributed, out);
   }
 }
 
-std::optional<cells> cells::decode(std::string_view bytes) {
-  number_reader in{bytes};
-  cells read;
-  for (auto count = in.number(); count > 0 && in.sound(); --count) {
+std::optional<cell_map> cell_map::decode(std::string_view bytes) {
+  varint_reader in{bytes};
+  cell_map decoded;
+  for (auto count = in.varint(); count > 0 && in.ok(); --count) {
     cell next{in.text()};
-    in.insist(read.all_.empty() || read.all_.back().id < next.id);
-    for (auto versions = in.number(); versions > 0 && in.sound(); --versions) {
-      const stamp made{in.fixed()};
-      const auto tag = in.fixed();
-      next.versions.push_back({made, tag, in.text()});
+    in.require(decoded.cells_.empty() || decoded.cells_.back().id < next.id);
+    for (auto sibling_count = in.varint(); sibling_count > 0 && in.ok(); --sibling_count) {
+      const hlc_timestamp timestamp{in.fixed64()};
+      const auto tag = in.fixed64();
+      next.siblings.push_back({timestamp, tag, in.text()});
     }
-    for (auto shares = in.number(); shares > 0 && in.sound(); --shares) {
-      const auto tag = in.fixed();
-      const auto sum = in.signed_number();
-      const auto until = in.number();
-      next.shares.push_back({tag, sum, until, in.signed_number()});
+    for (auto contribution_count = in.varint(); contribution_count > 0 && in.ok(); --contribution_count) {
+      const auto tag = in.fixed64();
+      const auto sum = in.signed_varint();
+      const auto until = in.varint();
+      next.contributions.push_back({tag, sum, until, in.signed_varint()});
     }
-    in.insist(!next.empty());
-    read.all_.push_back(std::move(next));
+    in.require(!next.empty());
+    decoded.cells_.push_back(std::move(next));
   }
-  if (!in.sound() || !in.done()) return std::nullopt;
-  return read;
+  if (!in.ok() || !in.at_end()) return std::nullopt;
+  return decoded;
 }
 
 }  // namespace us::versions

@@ -19,69 +19,69 @@
 #include <string_view>
 #include <vector>
 
-namespace us::versions {
+namespace us::crdt {
 
 /// A version as it lies in a state. The value is a view of that: valid until the record is written.
-struct living {
-  versions::stamp stamp;
-  std::uint64_t tag = 0;  ///< see living.hpp
+struct sibling {
+  crdt::hlc_timestamp timestamp;
+  std::uint64_t tag = 0;  ///< see sibling_store.hpp
   std::string_view value;
 };
 
 /// What one origin has added to a cell: `sum - taken`.
-struct share {
+struct contribution {
   std::uint64_t tag = 0;          ///< of the entry with its last addition
-  std::int64_t sum = 0;           ///< of all its additions
-  std::uint64_t taken_until = 0;  ///< all additions up to this entry of the origin were taken
-  std::int64_t taken = 0;         ///< what the sum was then
+  std::int64_t total = 0;           ///< of all its additions
+  std::uint64_t reset_until = 0;  ///< all additions up to this entry of the origin were taken
+  std::int64_t reset_total = 0;         ///< what the sum was then
 
-  std::int64_t counts() const;
+  std::int64_t net_value() const;
 };
 
 struct cell {
   std::string_view id;
-  std::vector<living> versions = {};  ///< in no order
-  std::vector<share> shares = {};
+  std::vector<sibling> siblings = {};  ///< in no order
+  std::vector<contribution> contributions = {};
 
-  bool empty() const { return versions.empty() && shares.empty(); }
+  bool empty() const { return siblings.empty() && contributions.empty(); }
   /// `base` and all that was added to it. Where that is beyond 64 bits, their largest or smallest
   /// number: the same at every replica.
-  std::int64_t sum(std::int64_t base) const;
+  std::int64_t counter_value(std::int64_t base) const;
 };
 
 /// What a write had seen of an origin's additions.
-struct seen_sum {
+struct observed_total {
   origin_id origin;
-  std::int64_t sum = 0;
+  std::int64_t total = 0;
 };
 
 /// What one write does to one cell, in this order: it takes what it saw, sets a value, adds.
 struct cell_change {
-  struct addition {
+  struct counter_increment {
     std::int64_t amount = 0;
-    std::int64_t sum = 0;  ///< of all that the origin has added, with this
+    std::int64_t total = 0;  ///< of all that the origin has added, with this
   };
 
   std::string_view id;
-  bool takes = false;
-  std::vector<seen_sum> sums = {};
+  bool resets = false;
+  std::vector<observed_total> observed_totals = {};
   std::optional<std::string_view> value = std::nullopt;
-  std::optional<addition> adds = std::nullopt;
+  std::optional<counter_increment> increment = std::nullopt;
 };
 
 /// What one write does to the cells of a record.
-struct cells_change {
-  bool takes_all = false;               ///< also of cells that are not named
-  std::vector<cell_change> cells = {};  ///< by id
+struct cell_delta {
+  bool resets_all = false;               ///< also of cells that are not named
+  std::vector<cell_change> changes = {};  ///< by id
 
-  void encode(std::string& to) const;
+  void encode(std::string& out) const;
   /// Views of the bytes. nullopt: malformed.
-  static std::optional<cells_change> decode(std::string_view bytes);
+  static std::optional<cell_delta> decode(std::string_view bytes);
 };
 
-/// The cell of all fields that declare nothing of how they merge (plain_fields.hpp). The names of
+/// The cell of all fields that declare nothing of how they merge (lww_fields.hpp). The names of
 /// others begin with their field's number, from 1.
-constexpr std::string_view plain_cell{"\0\0", 2};
+constexpr std::string_view lww_cell_id{"\0\0", 2};
 
 using field_numbers = std::vector<std::uint64_t>;
 /// Of the cell's value: the fields that were changed with it. nullopt: all.
@@ -89,61 +89,61 @@ std::optional<field_numbers> changed_fields(std::string_view value);
 
 /// What a change does to its record, or to a part of it that merges by itself: a field or an entry
 /// of a map.
-struct effect {
+struct write_effect {
   std::string path;  ///< empty: all of the record
   change_kind kind;  ///< no merge
 };
 /// Additions, and elements of sets, are none: no write of others undoes them.
-std::vector<effect> effects_of(const change& made);
+std::vector<write_effect> effects_of(const change& record_change);
 /// Whether a write of the one part may undo what was written to the other.
-bool overlap(std::string_view path, std::string_view other);
+bool paths_overlap(std::string_view path, std::string_view other);
 
 /// The cells of one record, as views of the bytes that they were read from.
-class cells {
+class cell_map {
  public:
   /// The entry that a tag stands for.
-  using id_of = std::function<dot(std::uint64_t tag)>;
+  using tag_resolver = std::function<dot(std::uint64_t tag)>;
 
-  const std::vector<cell>& all() const { return all_; }
-  std::vector<cell>& all() { return all_; }
+  const std::vector<cell>& items() const { return cells_; }
+  std::vector<cell>& items() { return cells_; }
   const cell* find(std::string_view id) const;
   /// It is there from now on; drop_empty() ends that if nothing was put into it.
-  cell& at(std::string_view id);
+  cell& get_or_insert(std::string_view id);
   void drop_empty();
 
   /// f(std::uint64_t& tag), of each version and share.
   template <class F>
-  void each_tag(F&& f) {
-    for (auto& each : all_) {
-      for (auto& version : each.versions) f(version.tag);
-      for (auto& added : each.shares) f(added.tag);
+  void for_each_tag(F&& visit) {
+    for (auto& each : cells_) {
+      for (auto& version : each.siblings) visit(version.tag);
+      for (auto& contributed : each.contributions) visit(contributed.tag);
     }
   }
 
   /// `tag`: of the entry. Values become views of the change.
-  void apply(const cells_change& made, const entry& e, std::uint64_t tag, const id_of& id);
+  void apply(const cell_delta& delta, const entry& writer_entry, std::uint64_t tag, const tag_resolver& dot_of);
   /// Takes the versions that the entry had seen. Who takes shares has to say their sums: apply().
-  void take_versions(const entry& e, const id_of& id);
+  void remove_superseded(const entry& writer_entry, const tag_resolver& dot_of);
   /// What a write that takes everything says of what it saw.
-  cells_change taken(const id_of& id) const;
+  cell_delta make_reset_delta(const tag_resolver& dot_of) const;
   /// What this origin adds to a counter that its handler was shown at `was` and left at `now`.
   /// nullopt: 64 bits cannot tell the difference, or `was` may stand for more (cell::sum()). Then
   /// the counter has to be written anew, as the handler left it.
-  std::optional<cell_change::addition> adding(origin_id by, std::string_view cell, std::int64_t was,
-                                              std::int64_t now, const id_of& id) const;
+  std::optional<cell_change::counter_increment> make_increment(origin_id origin, std::string_view id, std::int64_t old_value,
+                                              std::int64_t new_value, const tag_resolver& dot_of) const;
 
-  void encode(std::string& to) const;
+  void encode(std::string& out) const;
   /// Of encode()'s bytes. nullopt: malformed, which only a peer's bytes can be.
-  static std::optional<cells> decode(std::string_view bytes);
+  static std::optional<cell_map> decode(std::string_view bytes);
 
  private:
-  std::vector<cell> all_;  ///< by id
+  std::vector<cell> cells_;  ///< by id
 };
 
 /// What a write that takes a cell says of the additions that it saw.
-std::vector<seen_sum> sums_of(const cell& seen, const cells::id_of& id);
+std::vector<observed_total> observed_totals_of(const cell& observed, const cell_map::tag_resolver& dot_of);
 
 /// The origin's additions up to that entry, whose sum was `sum`, are taken.
-void take_share(cell& from, const dot& until, std::int64_t sum, const cells::id_of& id);
+void reset_contribution(cell& target, const dot& until, std::int64_t total, const cell_map::tag_resolver& dot_of);
 
 }  // namespace us::versions

@@ -1,7 +1,7 @@
 #include "runtime/versions/entry.hpp"
 
 #include "runtime/ensure.hpp"
-#include "runtime/versions/numbers.hpp"
+#include "runtime/versions/varint.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -22,22 +22,22 @@
 //   previous notes (initially zeros), then those words. Notes over 512 bytes follow their length
 //   verbatim.
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
 constexpr unsigned char bundle_format_version = 1;
 
-constexpr std::size_t words_of(std::size_t bytes) {
+constexpr std::size_t word_count(std::size_t bytes) {
   return (bytes + sizeof(std::uint64_t) - 1) / sizeof(std::uint64_t);
 }
 
-enum base_form : unsigned char { no_base = 0, own_base = 0x10, other_base = 0x20 };
+enum base_encoding : unsigned char { no_base = 0, same_origin_base = 0x10, other_origin_base = 0x20 };
 constexpr unsigned char kind_bits = 0x0f;
 constexpr unsigned char base_bits = 0x30;
-constexpr unsigned char settles_bit = 0x40;
+constexpr unsigned char resolves_bit = 0x40;
 
 bool has_key(change_kind kind) {
-  return kind != change_kind::clear && kind != change_kind::landmark;
+  return kind != change_kind::clear && kind != change_kind::base_vector;
 }
 bool has_value(change_kind kind) {
   return kind == change_kind::put || kind == change_kind::merge;
@@ -45,234 +45,234 @@ bool has_value(change_kind kind) {
 
 /// f(position) for each bit that is set, the lowest first.
 template <class F>
-void each_bit(std::uint64_t bits, F&& f) {
-  for (; bits != 0; bits &= bits - 1) f(static_cast<std::size_t>(std::countr_zero(bits)));
+void for_each_set_bit(std::uint64_t bits, F&& visit) {
+  for (; bits != 0; bits &= bits - 1) visit(static_cast<std::size_t>(std::countr_zero(bits)));
 }
 
 template <class Origins>
-std::size_t place_of(const Origins& origins, origin_id origin) {
-  std::size_t at = 0;
-  while (at < origins.size() && origins[at].origin != origin) ++at;
-  return at;
+std::size_t index_of_origin(const Origins& origins, origin_id origin) {
+  std::size_t index = 0;
+  while (index < origins.size() && origins[index].origin != origin) ++index;
+  return index;
 }
 
 }  // namespace
 
-std::size_t bundle_writer::put_origin(origin_id origin) {
-  const auto at = place_of(origins_, origin);
-  if (at < origins_.size()) {
-    out_.number(at + 1);
+std::size_t entry_batch_writer::put_origin(origin_id origin) {
+  const auto index = index_of_origin(origins_, origin);
+  if (index < origins_.size()) {
+    out_.varint(index + 1);
   } else {
-    out_.number(0);
-    out_.fixed(origin.value);
+    out_.varint(0);
+    out_.fixed64(origin.value);
     origins_.push_back({origin, 0, {}});
   }
-  return at;
+  return index;
 }
 
-[[gnu::flatten]] void bundle_writer::add(const entry& next) {
-  ensure(next.id.number > 0 && next.id.number <= number_max, next.id.number);
-  ensure(next.seen[next.id.origin] == next.id.number - 1, next.id.number);
+[[gnu::flatten]] void entry_batch_writer::add(const entry& source) {
+  ensure(source.id.number > 0 && source.id.number <= dot_number_max, source.id.number);
+  ensure(source.context[source.id.origin] == source.id.number - 1, source.id.number);
   if (origins_.empty()) out_.byte(bundle_format_version);
-  const auto writer = put_origin(next.id.origin);
-  const auto before = origins_[writer].number;
-  ensure(before < next.id.number, before, next.id.number);
-  if (before == 0) {
-    out_.text(next.node.substr(0, node_name_bytes_max));
-    put_landmark(writer, next.seen.base());
+  const auto origin_index = put_origin(source.id.origin);
+  const auto previous_number = origins_[origin_index].number;
+  ensure(previous_number < source.id.number, previous_number, source.id.number);
+  if (previous_number == 0) {
+    out_.text(source.node.substr(0, node_name_bytes_max));
+    put_base_vector(origin_index, source.context.base());
   }
-  out_.number(next.id.number - before - 1);
-  out_.signed_number(static_cast<std::int64_t>(next.stamp.value - stamp_.value));
-  stamp_ = next.stamp;
-  put_seen(writer, next);
-  out_.number(next.changes.size());
-  for (const auto& each : next.changes) put_change(each, next.id);
-  put_notes(next.notes);
+  out_.varint(source.id.number - previous_number - 1);
+  out_.signed_varint(static_cast<std::int64_t>(source.timestamp.value - last_timestamp_.value));
+  last_timestamp_ = source.timestamp;
+  put_context(origin_index, source);
+  out_.varint(source.changes.size());
+  for (const auto& each : source.changes) put_change(each, source.id);
+  put_metadata(source.metadata);
   out_.flush();
-  origins_[writer].number = next.id.number;
+  origins_[origin_index].number = source.id.number;
 }
 
-void bundle_writer::put_landmark(std::size_t writer, const landmark_ptr& base) {
+void entry_batch_writer::put_base_vector(std::size_t origin_index, const base_vector_ptr& base) {
   out_.byte(base == nullptr ? 0 : 1);
   if (base == nullptr) return;
-  put_origin(base->at.origin);
-  out_.number(base->at.number);
-  origins_[writer].seen = vector{base};
+  put_origin(base->id.origin);
+  out_.varint(base->id.number);
+  origins_[origin_index].context = version_vector{base};
 }
 
-void bundle_writer::put_seen(std::size_t writer, const entry& next) {
-  if (origins_[writer].seen.covers(next.seen)) {
-    out_.number(0);
+void entry_batch_writer::put_context(std::size_t origin_index, const entry& source) {
+  if (origins_[origin_index].context.covers(source.context)) {
+    out_.varint(0);
   } else {
-    auto more = next.seen.beyond(origins_[writer].seen).dots();
-    std::erase_if(more, [&](const dot& each) { return each.origin == next.id.origin; });
-    out_.number(more.size());
-    for (const auto& each : more) {
+    auto advanced = source.context.difference(origins_[origin_index].context).dots();
+    std::erase_if(advanced, [&](const dot& each) { return each.origin == source.id.origin; });
+    out_.varint(advanced.size());
+    for (const auto& each : advanced) {
       put_origin(each.origin);
-      out_.number(each.number - origins_[writer].seen[each.origin]);
+      out_.varint(each.number - origins_[origin_index].context[each.origin]);
     }
-    origins_[writer].seen.merge(next.seen);
+    origins_[origin_index].context.merge(source.context);
   }
-  origins_[writer].seen.cover(next.id);  // the next entry has seen this one
+  origins_[origin_index].context.advance_to(source.id);  // the next entry has seen this one
 }
 
-void bundle_writer::put_change(const change& next, const dot& of) {
-  const auto form = next.base.none()                ? no_base
-                    : next.base.origin == of.origin ? own_base
-                                                    : other_base;
-  out_.byte(static_cast<unsigned char>(static_cast<unsigned char>(next.kind) | form |
-                                       (next.settles ? settles_bit : 0)));
-  if (has_key(next.kind)) out_.text(next.key);
-  if (has_value(next.kind)) out_.text(next.value);
-  if (form == other_base) put_origin(next.base.origin);
-  if (form == other_base) out_.number(next.base.number);
-  if (form == own_base) out_.number(of.number - next.base.number);
+void entry_batch_writer::put_change(const change& record_change, const dot& entry_id) {
+  const auto form = record_change.base.none()                ? no_base
+                    : record_change.base.origin == entry_id.origin ? same_origin_base
+                                                    : other_origin_base;
+  out_.byte(static_cast<unsigned char>(static_cast<unsigned char>(record_change.kind) | form |
+                                       (record_change.resolves_siblings ? resolves_bit : 0)));
+  if (has_key(record_change.kind)) out_.text(record_change.key);
+  if (has_value(record_change.kind)) out_.text(record_change.value);
+  if (form == other_origin_base) put_origin(record_change.base.origin);
+  if (form == other_origin_base) out_.varint(record_change.base.number);
+  if (form == same_origin_base) out_.varint(entry_id.number - record_change.base.number);
 }
 
-void bundle_writer::put_notes(std::string_view next) {
-  if (next.size() > sizeof notes_) return out_.text(next);
-  const auto count = words_of(next.size());
-  notes_words words;
+void entry_batch_writer::put_metadata(std::string_view metadata) {
+  if (metadata.size() > sizeof last_metadata_) return out_.text(metadata);
+  const auto count = word_count(metadata.size());
+  metadata_words words;
   if (count > 0) words[count - 1] = 0;
-  next.copy(reinterpret_cast<char*>(words.data()), next.size());
-  std::uint64_t differ = 0;
-  for (auto i = count; i-- > 0;) differ = 2 * differ + (words[i] != notes_[i] ? 1 : 0);
-  out_.number(next.size());
-  out_.number(differ);
-  each_bit(differ, [&](std::size_t i) { out_.fixed(notes_[i] = words[i]); });
+  metadata.copy(reinterpret_cast<char*>(words.data()), metadata.size());
+  std::uint64_t changed_words = 0;
+  for (auto i = count; i-- > 0;) changed_words = 2 * changed_words + (words[i] != last_metadata_[i] ? 1 : 0);
+  out_.varint(metadata.size());
+  out_.varint(changed_words);
+  for_each_set_bit(changed_words, [&](std::size_t i) { out_.fixed64(last_metadata_[i] = words[i]); });
 }
 
 /// Reads one entry; what is malformed shows in number_reader::sound().
-class bundle_reader::parser {
+class entry_batch_reader::parser {
  public:
-  explicit parser(bundle_reader& bundle) : bundle_(bundle), in_(bundle.left_) {}
+  explicit parser(entry_batch_reader& batch) : reader_(batch), in_(batch.remaining_) {}
 
-  [[gnu::flatten]] bool read(entry& into) {
-    const auto writer = origin();
-    if (!in_.sound()) return false;
-    if (bundle_.origins_[writer].number == 0) {
-      bundle_.origins_[writer].node = in_.text();
-      in_.insist(bundle_.origins_[writer].node.size() <= node_name_bytes_max);
-      read_landmark(writer);
+  [[gnu::flatten]] bool read(entry& out) {
+    const auto origin_index = read_origin();
+    if (!in_.ok()) return false;
+    if (reader_.origins_[origin_index].number == 0) {
+      reader_.origins_[origin_index].node = in_.text();
+      in_.require(reader_.origins_[origin_index].node.size() <= node_name_bytes_max);
+      read_base_vector(origin_index);
     }
-    if (!in_.sound()) return false;
-    into.id = {bundle_.origins_[writer].origin,
-               bounded(bundle_.origins_[writer].number + 1, in_.number())};
-    into.stamp =
-        bundle_.stamp_ = {bundle_.stamp_.value + static_cast<std::uint64_t>(in_.signed_number())};
-    read_seen(writer, into.id);
-    into.changes.clear();
-    const auto changes = in_.number();
-    for (std::uint64_t i = 0; i < changes && in_.sound(); ++i) into.changes.push_back(one(into.id));
-    into.notes = notes();
-    into.node = bundle_.origins_[writer].node;
-    into.seen = bundle_.origins_[writer].seen;
-    into.lacks = bundle_.origins_[writer].lacks;
-    bundle_.origins_[writer].number = into.id.number;
-    return in_.sound();
+    if (!in_.ok()) return false;
+    out.id = {reader_.origins_[origin_index].origin,
+               checked_add(reader_.origins_[origin_index].number + 1, in_.varint())};
+    out.timestamp =
+        reader_.last_timestamp_ = {reader_.last_timestamp_.value + static_cast<std::uint64_t>(in_.signed_varint())};
+    read_context(origin_index, out.id);
+    out.changes.clear();
+    const auto changes = in_.varint();
+    for (std::uint64_t i = 0; i < changes && in_.ok(); ++i) out.changes.push_back(read_change(out.id));
+    out.metadata = read_metadata();
+    out.node = reader_.origins_[origin_index].node;
+    out.context = reader_.origins_[origin_index].context;
+    out.missing_base = reader_.origins_[origin_index].missing_base;
+    reader_.origins_[origin_index].number = out.id.number;
+    return in_.ok();
   }
 
  private:
-  std::uint64_t bounded(std::uint64_t from, std::uint64_t more) {
-    in_.insist(more <= number_max && from + more <= number_max);
-    return from + more;
+  std::uint64_t checked_add(std::uint64_t from, std::uint64_t increment) {
+    in_.require(increment <= dot_number_max && from + increment <= dot_number_max);
+    return from + increment;
   }
-  std::size_t origin() {
-    auto& known = bundle_.origins_;
-    const auto place = in_.number();
-    in_.insist(place <= known.size());
-    if (place > 0 || !in_.sound()) return place - 1;
-    const origin_id named{in_.fixed()};
-    in_.insist(!named.none() && place_of(known, named) == known.size());
-    known.push_back({named, {}, 0, {}, {}});
-    return known.size() - 1;
+  std::size_t read_origin() {
+    auto& origins = reader_.origins_;
+    const auto index = in_.varint();
+    in_.require(index <= origins.size());
+    if (index > 0 || !in_.ok()) return index - 1;
+    const origin_id new_origin{in_.fixed64()};
+    in_.require(!new_origin.none() && index_of_origin(origins, new_origin) == origins.size());
+    origins.push_back({new_origin, {}, 0, {}, {}});
+    return origins.size() - 1;
   }
-  void read_landmark(std::size_t writer) {
-    const auto given = in_.byte();
-    in_.insist(given <= 1);
-    if (given == 0 || !in_.sound()) return;
-    const auto place = origin();
-    const auto number = in_.number();
-    in_.insist(number > 0 && number <= number_max);
-    if (!in_.sound()) return;
-    const dot at{bundle_.origins_[place].origin, number};
-    if (auto known = bundle_.known_.find(at))
-      bundle_.origins_[writer].seen = vector{std::move(known)};
+  void read_base_vector(std::size_t origin_index) {
+    const auto has_base = in_.byte();
+    in_.require(has_base <= 1);
+    if (has_base == 0 || !in_.ok()) return;
+    const auto index = read_origin();
+    const auto number = in_.varint();
+    in_.require(number > 0 && number <= dot_number_max);
+    if (!in_.ok()) return;
+    const dot base_id{reader_.origins_[index].origin, number};
+    if (auto base = reader_.base_vectors_.find(base_id))
+      reader_.origins_[origin_index].context = version_vector{std::move(base)};
     else
-      bundle_.origins_[writer].lacks = at;
+      reader_.origins_[origin_index].missing_base = base_id;
   }
-  void read_seen(std::size_t writer, const dot& id) {
-    const auto count = in_.number();
-    for (std::uint64_t i = 0; i < count && in_.sound(); ++i) {
-      const auto other = origin();
-      const auto more = in_.number();
-      if (!in_.sound()) return;
-      const auto of = bundle_.origins_[other].origin;
-      auto& seen = bundle_.origins_[writer].seen;
-      in_.insist(more > 0 && of != id.origin);
-      seen.cover({of, bounded(seen[of], more)});
+  void read_context(std::size_t origin_index, const dot& id) {
+    const auto count = in_.varint();
+    for (std::uint64_t i = 0; i < count && in_.ok(); ++i) {
+      const auto other = read_origin();
+      const auto advance = in_.varint();
+      if (!in_.ok()) return;
+      const auto other_origin = reader_.origins_[other].origin;
+      auto& context = reader_.origins_[origin_index].context;
+      in_.require(advance > 0 && other_origin != id.origin);
+      context.advance_to({other_origin, checked_add(context[other_origin], advance)});
     }
-    bundle_.origins_[writer].seen.cover({id.origin, id.number - 1});
+    reader_.origins_[origin_index].context.advance_to({id.origin, id.number - 1});
   }
   /// Valid until the next ones are read.
-  std::string_view notes() {
-    auto& words = bundle_.notes_;
-    const auto size = in_.number();
+  std::string_view read_metadata() {
+    auto& words = reader_.last_metadata_;
+    const auto size = in_.varint();
     if (size > sizeof words) return in_.bytes(size);
-    const auto differ = in_.number();
-    in_.insist(static_cast<std::size_t>(std::bit_width(differ)) <= words_of(size));
-    each_bit(differ, [&](std::size_t i) { words[i] = in_.fixed(); });
+    const auto changed_words = in_.varint();
+    in_.require(static_cast<std::size_t>(std::bit_width(changed_words)) <= word_count(size));
+    for_each_set_bit(changed_words, [&](std::size_t i) { words[i] = in_.fixed64(); });
     return {reinterpret_cast<const char*>(words.data()), size};
   }
-  change one(const dot& of) {
-    const auto head = in_.byte();
-    change read{static_cast<change_kind>(head & kind_bits), {}, {}, {}, (head & settles_bit) != 0};
-    in_.insist((head & ~(kind_bits | base_bits | settles_bit)) == 0 &&
-               read.kind <= change_kind::landmark);
-    if (has_key(read.kind)) read.key = in_.text();
-    if (has_value(read.kind)) read.value = in_.text();
-    switch (head & base_bits) {
+  change read_change(const dot& entry_id) {
+    const auto flags = in_.byte();
+    change decoded{static_cast<change_kind>(flags & kind_bits), {}, {}, {}, (flags & resolves_bit) != 0};
+    in_.require((flags & ~(kind_bits | base_bits | resolves_bit)) == 0 &&
+               decoded.kind <= change_kind::base_vector);
+    if (has_key(decoded.kind)) decoded.key = in_.text();
+    if (has_value(decoded.kind)) decoded.value = in_.text();
+    switch (flags & base_bits) {
       case no_base: break;
-      case own_base: {
-        const auto back = in_.number();
-        in_.insist(back < of.number);
-        read.base = {of.origin, of.number - back};
+      case same_origin_base: {
+        const auto distance = in_.varint();
+        in_.require(distance < entry_id.number);
+        decoded.base = {entry_id.origin, entry_id.number - distance};
         break;
       }
-      case other_base: {
-        const auto place = origin();
-        const auto number = in_.number();
-        in_.insist(number > 0 && number <= number_max);
-        if (in_.sound()) read.base = {bundle_.origins_[place].origin, number};
+      case other_origin_base: {
+        const auto index = read_origin();
+        const auto number = in_.varint();
+        in_.require(number > 0 && number <= dot_number_max);
+        if (in_.ok()) decoded.base = {reader_.origins_[index].origin, number};
         break;
       }
-      default: in_.insist(false);
+      default: in_.require(false);
     }
-    return read;
+    return decoded;
   }
 
-  bundle_reader& bundle_;
-  number_reader in_;
+  entry_batch_reader& reader_;
+  varint_reader in_;
 };
 
-const landmarks& bundle_reader::no_landmarks() {
-  static const landmarks none;
+const base_vector_set& entry_batch_reader::no_base_vectors() {
+  static const base_vector_set none;
   return none;
 }
 
-result<bool> bundle_reader::next(entry& into) {
+result<bool> entry_batch_reader::next(entry& out) {
   if (!format_checked_) {
-    if (left_.empty()) return failure{errc::corrupted, "a bundle of entries has no head"};
-    const auto format = static_cast<unsigned char>(left_.front());
+    if (remaining_.empty()) return failure{errc::corrupted, "a bundle of entries has no head"};
+    const auto format = static_cast<unsigned char>(remaining_.front());
     if (format != bundle_format_version)
       return failure{errc::newer_format, "a bundle of entries has format " +
                                              std::to_string(format) +
                                              ", which this program does not know"};
-    left_.remove_prefix(1);
+    remaining_.remove_prefix(1);
     format_checked_ = true;
   }
-  if (left_.empty()) return false;
-  if (parser{*this}.read(into)) return true;
+  if (remaining_.empty()) return false;
+  if (parser{*this}.read(out)) return true;
   return failure{errc::corrupted, "an entry in a bundle is malformed"};
 }
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
 using field = capnp::StructSchema::Field;
@@ -19,117 +19,117 @@ bool can_be_key(capnp::Type type) {
          type.isInt8() || type.isUInt64() || type.isUInt32() || type.isUInt16() || type.isUInt8();
 }
 
-failure wrong(field of, const std::string& reason) {
-  return {errc::invalid_input, std::string{of.getContainingStruct().getShortDisplayName().cStr()} +
-                                   "." + of.getProto().getName().cStr() + ": " + reason};
+failure annotation_error(field annotated, const std::string& reason) {
+  return {errc::invalid_input, std::string{annotated.getContainingStruct().getShortDisplayName().cStr()} +
+                                   "." + annotated.getProto().getName().cStr() + ": " + reason};
 }
 
-result<merge_plan::merged_field> counter(field of) {
-  const auto type = of.getType();
+result<merge_plan::merged_field> plan_counter(field annotated) {
+  const auto type = annotated.getType();
   if (!type.isInt64() && !type.isText() && !type.isData())
-    return wrong(of, "$Merge.counter is for an Int64, or a Text or Data that holds a number");
-  return merge_plan::merged_field{of, merge_kind::counter};
+    return annotation_error(annotated, "$Merge.counter is for an Int64, or a Text or Data that holds a number");
+  return merge_plan::merged_field{annotated, merge_kind::counter};
 }
 
-result<merge_plan::merged_field> set(field of) {
-  if (!of.getType().isList() || !can_be_key(of.getType().asList().getElementType()))
-    return wrong(of, "$Merge.set is for a List of Text, Data or integers");
-  return merge_plan::merged_field{of, merge_kind::set};
+result<merge_plan::merged_field> plan_set(field annotated) {
+  if (!annotated.getType().isList() || !can_be_key(annotated.getType().asList().getElementType()))
+    return annotation_error(annotated, "$Merge.set is for a List of Text, Data or integers");
+  return merge_plan::merged_field{annotated, merge_kind::set};
 }
 
-result<merge_plan::merged_field> map(field of, const char* key) {
-  if (!of.getType().isList() || !of.getType().asList().getElementType().isStruct())
-    return wrong(of, "$Merge.map is for a List of structs");
-  merge_plan::merged_field made{of, merge_kind::map};
-  KJ_IF_MAYBE (named, of.getType().asList().getStructElementType().findFieldByName(key))
-    made.key = *named;
-  if (!made.key || !can_be_key(made.key->getType()))
-    return wrong(of,
+result<merge_plan::merged_field> plan_map(field annotated, const char* key) {
+  if (!annotated.getType().isList() || !annotated.getType().asList().getElementType().isStruct())
+    return annotation_error(annotated, "$Merge.map is for a List of structs");
+  merge_plan::merged_field built{annotated, merge_kind::map};
+  KJ_IF_MAYBE (named, annotated.getType().asList().getStructElementType().findFieldByName(key))
+    built.key = *named;
+  if (!built.key || !can_be_key(built.key->getType()))
+    return annotation_error(annotated,
                  "$Merge.map names a field of the list's structs, which is a Text, a Data or an "
                  "integer; \"" +
                      std::string{key} + "\" is none");
-  return made;
+  return built;
 }
 
 /// Adds one field to the plan.
-status add(field next, merge_plan& to) {
+status add_field(field schema_field, merge_plan& plan) {
   std::optional<result<merge_plan::merged_field>> merged;
-  for (const auto annotation : next.getProto().getAnnotations()) {
+  for (const auto annotation : schema_field.getProto().getAnnotations()) {
     switch (annotation.getId()) {
-      case annotation_counter: merged = counter(next); break;
-      case annotation_set: merged = set(next); break;
-      case annotation_map: merged = map(next, annotation.getValue().getText().cStr()); break;
+      case annotation_counter: merged = plan_counter(schema_field); break;
+      case annotation_set: merged = plan_set(schema_field); break;
+      case annotation_map: merged = plan_map(schema_field, annotation.getValue().getText().cStr()); break;
       case annotation_expires:
-        if (!next.getType().isInt64()) return wrong(next, "$Merge.expires is for an Int64");
-        to.expires = next;
+        if (!schema_field.getType().isInt64()) return annotation_error(schema_field, "$Merge.expires is for an Int64");
+        plan.expiry_field = schema_field;
         return done{};
       default: break;
     }
   }
   if (!merged) {
-    to.plain.push_back(next);
+    plan.lww_fields.push_back(schema_field);
     return done{};
   }
   if (!*merged) return merged->error();
-  if (in_union(next)) return wrong(next, "a field of a union cannot merge by itself");
-  to.merged_fields.push_back(std::move(**merged));
+  if (is_in_union(schema_field)) return annotation_error(schema_field, "a field of a union cannot merge by itself");
+  plan.merged_fields.push_back(std::move(**merged));
   return done{};
 }
 
 }  // namespace
 
-bool in_union(capnp::StructSchema::Field field) {
+bool is_in_union(capnp::StructSchema::Field field) {
   return field.getProto().getDiscriminantValue() != capnp::schema::Field::NO_DISCRIMINANT;
 }
 
-result<merge_plan> merge_plan::of(capnp::StructSchema type) {
-  merge_plan made{type};
+result<merge_plan> merge_plan::from_schema(capnp::StructSchema type) {
+  merge_plan built{type};
   for (const auto field : type.getFields())
-    if (auto added = add(field, made); !added) return added.error();
-  bool each_by_itself = false;
+    if (auto added = add_field(field, built); !added) return added.error();
+  bool merges_per_field = false;
   for (const auto annotation : type.getProto().getAnnotations())
-    each_by_itself = each_by_itself || annotation.getId() == annotation_fields;
-  const auto counts = [](const merge_plan::merged_field& merged) {
-    return merged.merges == merge_kind::counter;
+    merges_per_field = merges_per_field || annotation.getId() == annotation_fields;
+  const auto is_counter = [](const merge_plan::merged_field& merged) {
+    return merged.kind == merge_kind::counter;
   };
-  made.adds = !made.merged_fields.empty() && std::ranges::all_of(made.merged_fields, counts) &&
-              made.plain.empty() && !each_by_itself;
-  made.uses_cells = !made.adds && (!made.merged_fields.empty() || each_by_itself);
-  if (!made.uses_cells) return made;
-  if (made.expires) return wrong(*made.expires, "$Merge.expires is for records that are one value");
-  for (const auto& merged : made.merged_fields)
-    if (counts(merged) && !merged.field.getType().isInt64())
-      return wrong(merged.field, "beside other fields $Merge.counter is for an Int64");
-  return made;
+  built.is_counter_record = !built.merged_fields.empty() && std::ranges::all_of(built.merged_fields, is_counter) &&
+              built.lww_fields.empty() && !merges_per_field;
+  built.uses_cells = !built.is_counter_record && (!built.merged_fields.empty() || merges_per_field);
+  if (!built.uses_cells) return built;
+  if (built.expiry_field) return annotation_error(*built.expiry_field, "$Merge.expires is for records that are one value");
+  for (const auto& merged : built.merged_fields)
+    if (is_counter(merged) && !merged.field.getType().isInt64())
+      return annotation_error(merged.field, "beside other fields $Merge.counter is for an Int64");
+  return built;
 }
 
-result<merge_plans> merge_plans::of(const service& s, conflict_policy conflicts) {
-  merge_plans made;
-  made.conflicts_ = conflicts;
-  std::vector<one> all;
+result<merge_plans> merge_plans::from_service(const service& definition, conflict_policy policy) {
+  merge_plans built;
+  built.policy_ = policy;
+  std::vector<prefixed_plan> plans;
   bool trivial = true;
-  for (const auto& kind : s.kinds().all()) {
-    auto plan = merge_plan::of(kind.type);
+  for (const auto& kind : definition.kinds().all()) {
+    auto plan = merge_plan::from_schema(kind.type);
     if (!plan) return plan.error();
-    plan->function = kind.merge;
-    if (plan->function && !plan->merged_fields.empty())
+    plan->custom_merge = kind.merge;
+    if (plan->custom_merge && !plan->merged_fields.empty())
       return failure{errc::invalid_input,
                      kind.shown() +
                          " has annotations of messages/merge.capnp, so the service's "
                          "merge() would not be asked: leave out one or the other"};
-    trivial = trivial && plan->trivial();
-    all.push_back({kind.prefix(), std::move(*plan)});
+    trivial = trivial && plan->is_trivial();
+    plans.push_back({kind.prefix(), std::move(*plan)});
   }
-  if (trivial) return made;
-  std::ranges::sort(all, std::greater{}, [](const one& each) { return each.prefix.size(); });
-  made.all_ = std::make_shared<const std::vector<one>>(std::move(all));
-  return made;
+  if (trivial) return built;
+  std::ranges::sort(plans, std::greater{}, [](const prefixed_plan& each) { return each.prefix.size(); });
+  built.plans_ = std::make_shared<const std::vector<prefixed_plan>>(std::move(plans));
+  return built;
 }
 
 const merge_plan* merge_plans::find(std::string_view key) const {
-  if (all_ == nullptr) return nullptr;
-  for (const auto& each : *all_)
-    if (key.starts_with(each.prefix)) return each.plan.trivial() ? nullptr : &each.plan;
+  if (plans_ == nullptr) return nullptr;
+  for (const auto& each : *plans_)
+    if (key.starts_with(each.prefix)) return each.plan.is_trivial() ? nullptr : &each.plan;
   return nullptr;
 }
 

@@ -2,255 +2,255 @@
 
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/versions/numbers.hpp"
+#include "runtime/versions/varint.hpp"
 
 #include <algorithm>
 #include <limits>
 #include <span>
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
-conflict_kind kind_of(const change& c, bool has_sibling, bool unseen_clear) {
-  if (c.kind == change_kind::clear) return conflict_kind::cleared_updated;
+conflict_kind classify_conflict(const change& record_change, bool has_sibling, bool unseen_clear) {
+  if (record_change.kind == change_kind::clear) return conflict_kind::cleared_updated;
   if (!has_sibling && unseen_clear) return conflict_kind::cleared_updated;
-  if (c.kind == change_kind::erase || !has_sibling) return conflict_kind::erased_updated;
-  return c.base.none() ? conflict_kind::created_both : conflict_kind::updated_both;
+  if (record_change.kind == change_kind::erase || !has_sibling) return conflict_kind::erased_updated;
+  return record_change.base.none() ? conflict_kind::created_both : conflict_kind::updated_both;
 }
 
 constexpr char piece_format_version = 1;
 
 struct chunk_origin {
-  dot seen;
+  dot last_dot;
   std::string_view node;
 };
 
-void put_dot(const dot& of, std::string& to) {
-  put_fixed(of.origin.value, to);
-  put_number(of.number, to);
+void put_dot(const dot& id, std::string& out) {
+  put_fixed64(id.origin.value, out);
+  put_varint(id.number, out);
 }
-dot read_dot(number_reader& in) {
-  const origin_id origin{in.fixed()};
-  return {origin, in.number()};
+dot read_dot(varint_reader& in) {
+  const origin_id origin{in.fixed64()};
+  return {origin, in.varint()};
 }
 
 }  // namespace
 
-records::shown records::shown_of(const living_records::held& found) const {
+record_store::winner record_store::winner_of(const sibling_store::record_summary& found) const {
   if (found.form == record_form::cells) return {std::nullopt, {}, found.form};
-  return {found.newest.value, living_.id(found.newest.tag), found.form};
+  return {found.newest.value, siblings_.dot_of(found.newest.tag), found.form};
 }
 
-records::shown records::get(std::string_view key) const {
-  const auto found = living_.find(key);
+record_store::winner record_store::get(std::string_view key) const {
+  const auto found = siblings_.find(key);
   if (!found) return {std::nullopt, {}};
-  return shown_of(*found);
+  return winner_of(*found);
 }
 
-std::vector<version> records::all(std::string_view key) const {
+std::vector<version> record_store::siblings_of(std::string_view key) const {
   std::vector<version> versions;
   if (get(key).form == record_form::cells) return versions;
-  std::vector<living> found;
-  living_.read(key, found);
+  std::vector<sibling> found;
+  siblings_.read(key, found);
   for (const auto& each : found)
-    versions.push_back({living_.id(each.tag), each.stamp, living_.writer_of(each.tag).node,
+    versions.push_back({siblings_.dot_of(each.tag), each.timestamp, siblings_.writer_of(each.tag).node,
                         std::string{each.value}});
   return versions;
 }
 
-std::string records::content(std::string_view key) const {
+std::string record_store::fingerprint(std::string_view key) const {
   std::string text;
   const auto add = [&](std::uint64_t tag, std::uint64_t number, std::string_view value) {
-    const auto& writer = living_.writer_of(tag);
+    const auto& writer = siblings_.writer_of(tag);
     put_text(writer.node, text);
-    for (const auto each : {writer.origin.value, living_.id(tag).number, number})
-      put_fixed(each, text);
+    for (const auto each : {writer.origin.value, siblings_.dot_of(tag).number, number})
+      put_fixed64(each, text);
     put_text(value, text);
   };
-  auto all = living_.read_cells(key);
-  for (auto& each : all.all()) {
+  auto record_cells = siblings_.read_cells(key);
+  for (auto& each : record_cells.items()) {
     put_text(each.id, text);
-    for (const auto& version : each.versions) add(version.tag, version.stamp.value, version.value);
-    std::ranges::sort(each.shares, {}, [&](const share& of) { return living_.id(of.tag); });
-    for (const auto& of : each.shares) add(of.tag, static_cast<std::uint64_t>(of.counts()), {});
+    for (const auto& version : each.siblings) add(version.tag, version.timestamp.value, version.value);
+    std::ranges::sort(each.contributions, {}, [&](const contribution& contributed) { return siblings_.dot_of(contributed.tag); });
+    for (const auto& contributed : each.contributions) add(contributed.tag, static_cast<std::uint64_t>(contributed.net_value()), {});
   }
   return text;
 }
 
-result<verdict> records::apply(const entry& next, std::vector<conflict>* conflicts) {
-  if (next.id.none() || next.id.origin.none() || next.id.number > number_max ||
-      next.seen[next.id.origin] != next.id.number - 1)
+result<apply_outcome> record_store::apply(const entry& incoming, std::vector<conflict>* conflicts) {
+  if (incoming.id.none() || incoming.id.origin.none() || incoming.id.number > dot_number_max ||
+      incoming.context[incoming.id.origin] != incoming.id.number - 1)
     return failure{errc::corrupted, "an entry does not say which one of its origin it is"};
-  if (applied_.covers(next.id) && !mutant(bug::echo_applied)) return verdict::known;
-  if (!next.lacks.none() && applied_.covers(next.lacks))
+  if (applied_.covers(incoming.id) && !mutant(bug::echo_applied)) return apply_outcome::duplicate;
+  if (!incoming.missing_base.none() && applied_.covers(incoming.missing_base))
     return failure{errc::corrupted,
                    "an entry tells what it had seen by a landmark that is forgotten here"};
-  const bool dependencies_applied = applied_.covers(next.seen) || mutant(bug::past_not_awaited);
-  if (!next.lacks.none() || !dependencies_applied) return verdict::early;
-  return apply_changes(next, next.seen.covers(applied_), conflicts);
+  const bool dependencies_applied = applied_.covers(incoming.context) || mutant(bug::past_not_awaited);
+  if (!incoming.missing_base.none() || !dependencies_applied) return apply_outcome::missing_dependencies;
+  return apply_changes(incoming, incoming.context.covers(applied_), conflicts);
 }
 
 /// Applies an entry that is new and whose causal dependencies are applied. `saw_all` is true if the
 /// entry had seen every applied entry, so that no write is concurrent.
-result<verdict> records::apply_changes(const entry& next, bool saw_all,
+result<apply_outcome> record_store::apply_changes(const entry& incoming, bool context_covers_all,
                                        std::vector<conflict>* conflicts) {
-  if (auto read = decode_merges(next); !read) return read.error();
-  const auto tag = living_.tag(next.id, next.node);
+  if (auto decoded = decode_merges(incoming); !decoded) return decoded.error();
+  const auto tag = siblings_.make_tag(incoming.id, incoming.node);
   if (!tag)
-    return failure{errc::corrupted, "node " + std::string{next.node} +
+    return failure{errc::corrupted, "node " + std::string{incoming.node} +
                                         " has an entry of another node's origin, or there are "
                                         "more origins than a partition can have"};
-  const bool no_concurrent_writes = settled() && saw_all;
+  const bool no_concurrent_writes = is_consistent() && context_covers_all;
   const auto conflicts_before = conflicts == nullptr ? 0 : conflicts->size();
-  auto merge = merges_.begin();
-  for (const auto& each : next.changes) {
+  auto merge = deltas_.begin();
+  for (const auto& each : incoming.changes) {
     if (each.kind == change_kind::merge)
-      apply_to_cells(next, each, &*merge++, *tag, conflicts);
+      apply_to_cells(incoming, each, &*merge++, *tag, conflicts);
     else if (each.kind == change_kind::clear)
-      clear(next, no_concurrent_writes, conflicts);
-    else if (each.kind == change_kind::landmark)
+      apply_clear(incoming, no_concurrent_writes, conflicts);
+    else if (each.kind == change_kind::base_vector)
       continue;
     else if (no_concurrent_writes && each.kind == change_kind::put)
-      living_.write(each.key, {next.stamp, *tag, each.value});
+      siblings_.write(each.key, {incoming.timestamp, *tag, each.value});
     else
-      change_value(next, each, *tag, conflicts);
+      change_value(incoming, each, *tag, conflicts);
   }
-  applied_.cover(next.id);
-  taken_.heard(next);
-  if (conflicts != nullptr && conflicts->size() > conflicts_before && !next.seen.covers(stable_))
-    for (auto& each : std::span{*conflicts}.subspan(conflicts_before)) each.late = true;
-  if (next.is_landmark()) add_landmark(next);
-  latest_ = std::max(latest_, next.stamp);
-  if (!settled()) settle();
-  return verdict::applied;
+  applied_.advance_to(incoming.id);
+  reset_log_.on_entry_applied(incoming);
+  if (conflicts != nullptr && conflicts->size() > conflicts_before && !incoming.context.covers(stable_))
+    for (auto& each : std::span{*conflicts}.subspan(conflicts_before)) each.is_late = true;
+  if (incoming.is_base_vector()) add_landmark(incoming);
+  latest_timestamp_ = std::max(latest_timestamp_, incoming.timestamp);
+  if (!is_consistent()) finish_merge_if_complete();
+  return apply_outcome::applied;
 }
 
 /// Within a batch, the entries of one origin share their node and landmark, and the last entry has
 /// the largest `seen`. Checking the last entry is therefore enough.
-bool records::can_apply_rest(std::span<const entry> bundle) const {
-  const auto merges = [](const change& c) { return c.kind == change_kind::merge; };
-  auto id = bundle.front().id;
-  if (!settled()) return false;
-  for (const auto& each : bundle.subspan(1)) {
+bool record_store::can_apply_rest(std::span<const entry> batch) const {
+  const auto is_merge = [](const change& record_change) { return record_change.kind == change_kind::merge; };
+  auto id = batch.front().id;
+  if (!is_consistent()) return false;
+  for (const auto& each : batch.subspan(1)) {
     ++id.number;
-    if (each.id != id || std::ranges::any_of(each.changes, merges)) return false;
+    if (each.id != id || std::ranges::any_of(each.changes, is_merge)) return false;
   }
-  auto then = applied_;
-  then.cover(id);
-  return then.covers(bundle.back().seen);
+  auto projected = applied_;
+  projected.advance_to(id);
+  return projected.covers(batch.back().context);
 }
 
 /// Decodes all cell changes before any record is modified, so that a malformed entry has no effect.
-status records::decode_merges(const entry& next) {
-  merges_.clear();
-  for (const auto& each : next.changes) {
+status record_store::decode_merges(const entry& incoming) {
+  deltas_.clear();
+  for (const auto& each : incoming.changes) {
     if (each.kind != change_kind::merge) continue;
-    auto read = cells_change::decode(each.value);
-    if (!read)
+    auto decoded = cell_delta::decode(each.value);
+    if (!decoded)
       return failure{errc::corrupted, "an entry's change of a record's parts is malformed"};
-    merges_.push_back(std::move(*read));
+    deltas_.push_back(std::move(*decoded));
   }
   return done{};
 }
 
 /// Applies a change to a record of cells. `made` is null for a put or an erase of the whole record.
-void records::apply_to_cells(const entry& e, const change& c, const cells_change* made,
+void record_store::apply_to_cells(const entry& writer_entry, const change& record_change, const cell_delta* delta,
                            std::uint64_t tag, std::vector<conflict>* conflicts) {
-  if (!settled() && has_seen(c.key, e.id)) return;
-  auto all = living_.read_cells(c.key);
-  if (made != nullptr) {
-    all.apply(*made, e, tag, ids());
-    record_resets(e, c.key, *made);
+  if (!is_consistent() && slot_covers(record_change.key, writer_entry.id)) return;
+  auto record_cells = siblings_.read_cells(record_change.key);
+  if (delta != nullptr) {
+    record_cells.apply(*delta, writer_entry, tag, tag_resolver());
+    record_resets(writer_entry, record_change.key, *delta);
   } else {
-    all.take_versions(e, ids());
-    if (c.kind == change_kind::put) all.at({}).versions.push_back({e.stamp, tag, c.value});
+    record_cells.remove_superseded(writer_entry, tag_resolver());
+    if (record_change.kind == change_kind::put) record_cells.get_or_insert({}).siblings.push_back({writer_entry.timestamp, tag, record_change.value});
   }
-  living_.write(c.key, all);
-  if (conflicts == nullptr || !settled()) return;
-  if (auto met = find_cell_conflict(all, e, tag)) {
-    met->key = c.key;
-    conflicts->push_back(std::move(*met));
+  siblings_.write(record_change.key, record_cells);
+  if (conflicts == nullptr || !is_consistent()) return;
+  if (auto concurrent = find_cell_conflict(record_cells, writer_entry, tag)) {
+    concurrent->key = record_change.key;
+    conflicts->push_back(std::move(*concurrent));
   }
 }
 
 /// Returns a conflict if the entry wrote a version that now has a concurrent sibling. Set elements
 /// have no value and never conflict.
-std::optional<conflict> records::find_cell_conflict(const cells& all, const entry& e,
+std::optional<conflict> record_store::find_cell_conflict(const cell_map& record_cells, const entry& writer_entry,
                                                     std::uint64_t tag) const {
-  for (const auto& each : all.all()) {
-    const auto own = std::ranges::find(each.versions, tag, &living::tag);
-    if (each.versions.size() < 2 || own == each.versions.end()) continue;
-    if (own->value.empty() && !each.id.empty()) continue;
-    const auto& met = each.versions[own == each.versions.begin() ? 1 : 0];
+  for (const auto& each : record_cells.items()) {
+    const auto written = std::ranges::find(each.siblings, tag, &sibling::tag);
+    if (each.siblings.size() < 2 || written == each.siblings.end()) continue;
+    if (written->value.empty() && !each.id.empty()) continue;
+    const auto& concurrent = each.siblings[written == each.siblings.begin() ? 1 : 0];
     return conflict{conflict_kind::updated_both,
                     {},
-                    e.id,
-                    living_.id(met.tag),
-                    living_.id(each.versions.front().tag)};
+                    writer_entry.id,
+                    siblings_.dot_of(concurrent.tag),
+                    siblings_.dot_of(each.siblings.front().tag)};
   }
   return std::nullopt;
 }
 
-void records::record_resets(const entry& e, std::string_view key, const cells_change& made) {
-  for (const auto& each : made.cells)
-    for (const auto& sum : each.sums)
-      taken_.note({state::slot_of(key), std::string{key}, std::string{each.id}, sum.origin},
-                  {e.id, e.seen[sum.origin], sum.sum}, stable_);
+void record_store::record_resets(const entry& writer_entry, std::string_view key, const cell_delta& delta) {
+  for (const auto& each : delta.changes)
+    for (const auto& sum : each.observed_totals)
+      reset_log_.add({state::slot_of(key), std::string{key}, std::string{each.id}, sum.origin},
+                  {writer_entry.id, writer_entry.context[sum.origin], sum.total}, stable_);
 }
 
-void records::add_landmark(const entry& e) {
-  auto all = e.seen;
-  all.cover(e.id);
-  landmarks_.add(std::make_shared<landmark>(landmark{e.id, all.dots()}));
-  applied_.rebase(landmarks_.best());
+void record_store::add_landmark(const entry& writer_entry) {
+  auto record_cells = writer_entry.context;
+  record_cells.advance_to(writer_entry.id);
+  bases_.add(std::make_shared<base_vector>(base_vector{writer_entry.id, record_cells.dots()}));
+  applied_.rebase(bases_.preferred());
 }
 
-void records::have_all(const vector& everywhere) {
-  stable_ = everywhere;
-  if (!clears_.empty()) clears_ = clears_.beyond(everywhere);
-  taken_.forget(everywhere);
+void record_store::set_stable_vector(const version_vector& stable_vector) {
+  stable_ = stable_vector;
+  if (!clears_.empty()) clears_ = clears_.difference(stable_vector);
+  reset_log_.collect_garbage(stable_vector);
 }
 
-void records::change_value(const entry& e, const change& c, std::uint64_t tag,
+void record_store::change_value(const entry& writer_entry, const change& record_change, std::uint64_t tag,
                            std::vector<conflict>* conflicts) {
-  if (!settled() && has_seen(c.key, e.id)) return;
-  if (get(c.key).form == record_form::cells) return apply_to_cells(e, c, nullptr, tag, conflicts);
-  living_.read(c.key, found_);
-  bool base_is_here = c.base.none() || c.base == e.id;
-  dot met;
-  const auto gone = std::remove_if(found_.begin(), found_.end(), [&](const living& each) {
-    const auto id = living_.id(each.tag);
-    base_is_here = base_is_here || id == c.base;
-    if (e.takes(id)) return true;
-    if (met.none()) met = id;
+  if (!is_consistent() && slot_covers(record_change.key, writer_entry.id)) return;
+  if (get(record_change.key).form == record_form::cells) return apply_to_cells(writer_entry, record_change, nullptr, tag, conflicts);
+  siblings_.read(record_change.key, scratch_siblings_);
+  bool has_base = record_change.base.none() || record_change.base == writer_entry.id;
+  dot concurrent;
+  const auto removed_begin = std::remove_if(scratch_siblings_.begin(), scratch_siblings_.end(), [&](const sibling& each) {
+    const auto id = siblings_.dot_of(each.tag);
+    has_base = has_base || id == record_change.base;
+    if (writer_entry.supersedes(id)) return true;
+    if (concurrent.none()) concurrent = id;
     return false;
   });
-  const bool took = gone != found_.end();
-  found_.erase(gone, found_.end());
-  if (c.kind == change_kind::put) found_.push_back({e.stamp, tag, c.value});
-  if (took || c.kind == change_kind::put) living_.write(c.key, found_);
-  const bool alone =
-      met.none() && (base_is_here || c.kind != change_kind::put);  // concurrent erases agree
-  if (conflicts == nullptr || !settled() || alone) return;
+  const bool superseded_any = removed_begin != scratch_siblings_.end();
+  scratch_siblings_.erase(removed_begin, scratch_siblings_.end());
+  if (record_change.kind == change_kind::put) scratch_siblings_.push_back({writer_entry.timestamp, tag, record_change.value});
+  if (superseded_any || record_change.kind == change_kind::put) siblings_.write(record_change.key, scratch_siblings_);
+  const bool conflict_free =
+      concurrent.none() && (has_base || record_change.kind != change_kind::put);  // concurrent erases agree
+  if (conflicts == nullptr || !is_consistent() || conflict_free) return;
   const bool cleared = std::ranges::any_of(
-      clears_.dots(), [&](const dot& each) { return each != e.id && !e.seen.covers(each); });
-  conflicts->push_back({kind_of(c, !met.none(), cleared), std::string{c.key}, e.id, met,
-                        found_.empty() ? dot{} : living_.id(found_.front().tag)});
+      clears_.dots(), [&](const dot& each) { return each != writer_entry.id && !writer_entry.context.covers(each); });
+  conflicts->push_back({classify_conflict(record_change, !concurrent.none(), cleared), std::string{record_change.key}, writer_entry.id, concurrent,
+                        scratch_siblings_.empty() ? dot{} : siblings_.dot_of(scratch_siblings_.front().tag)});
 }
 
 /// Removes from every record the versions that the entry had seen. `all` is true if the entry had
 /// seen every version.
-void records::clear(const entry& e, bool all, std::vector<conflict>* conflicts) {
-  clears_.cover(e.id);
-  if (all) return living_.clear();
+void record_store::apply_clear(const entry& writer_entry, bool context_covers_all, std::vector<conflict>* conflicts) {
+  clears_.advance_to(writer_entry.id);
+  if (context_covers_all) return siblings_.clear();
   std::vector<std::string> keys;
-  scan_budget whole{std::numeric_limits<std::size_t>::max()};
-  living_.scan(0, whole, [&](std::string_view key, const auto&) { keys.emplace_back(key); });
+  scan_budget unlimited{std::numeric_limits<std::size_t>::max()};
+  siblings_.scan(0, unlimited, [&](std::string_view key, const auto&) { keys.emplace_back(key); });
   const change erase{change_kind::clear, {}, {}, {}};
   for (const auto& key : keys) {
-    auto one = erase;
-    one.key = key;
-    change_value(e, one, 0, conflicts);
+    auto keyed_erase = erase;
+    keyed_erase.key = key;
+    change_value(writer_entry, keyed_erase, 0, conflicts);
   }
 }
 
@@ -268,297 +268,297 @@ void records::clear(const entry& e, bool all, std::vector<conflict>* conflicts) 
 //   cell, the origin, the origin's last entry that the reset covers, and the sum.
 // - The landmarks, only in the chunk that begins at slot 0.
 
-struct records::decoded_chunk {
-  std::uint32_t begin = 0;
-  std::uint32_t end = 0;
-  vector seen = {};
-  stamp latest = {};
+struct record_store::decoded_chunk {
+  std::uint32_t begin_slot = 0;
+  std::uint32_t end_slot = 0;
+  version_vector context = {};
+  hlc_timestamp latest_timestamp = {};
   std::vector<chunk_origin> writers = {};
-  std::unordered_map<std::string_view, cells> all = {};
-  std::vector<std::pair<taken_shares::place, taken_shares::share>> taken = {};
-  versions::landmarks landmarks = {};
+  std::unordered_map<std::string_view, cell_map> cells_by_key = {};
+  std::vector<std::pair<reset_log::location, reset_log::counter_reset>> reset_log_size = {};
+  crdt::base_vector_set bases = {};
 
-  bool has(std::string_view key) const {
+  bool contains(std::string_view key) const {
     const auto slot = state::slot_of(key);
-    return slot >= begin && slot < end;
+    return slot >= begin_slot && slot < end_slot;
   }
 };
 
-std::uint32_t records::copy(std::uint32_t from, std::size_t bytes_max, scan_budget& budget,
-                            std::string& to) {
-  ensure(settled() && from < state::slots, from);
+std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t bytes_max, scan_budget& budget,
+                            std::string& out) {
+  ensure(is_consistent() && first_slot < state::slots, first_slot);
   std::string body{std::move(chunk_buffer_)};
   body.clear();
   std::uint64_t count = 0;
-  std::vector<living> versions;
-  living_.begin_chunk(from);
-  const auto next = living_.scan(from, budget, [&](std::string_view key, const auto& found) {
+  std::vector<sibling> siblings;
+  siblings_.begin_chunk(first_slot);
+  const auto next_slot = siblings_.scan(first_slot, budget, [&](std::string_view key, const auto& summary) {
     ++count;
     put_text(key, body);
-    versions.clear();
-    if (found.form == record_form::one) versions.push_back(found.newest);
-    if (found.form == record_form::several) living_.read(key, versions);
-    put_number(versions.size(), body);
-    for (const auto& each : versions) {
-      living_.names(each.tag);
-      put_number(each.tag >> 48, body);
-      put_number(each.tag & number_max, body);
-      put_fixed(each.stamp.value, body);
+    siblings.clear();
+    if (summary.form == record_form::single) siblings.push_back(summary.newest);
+    if (summary.form == record_form::siblings) siblings_.read(key, siblings);
+    put_varint(siblings.size(), body);
+    for (const auto& each : siblings) {
+      siblings_.mark_referenced(each.tag);
+      put_varint(each.tag >> 48, body);
+      put_varint(each.tag & dot_number_max, body);
+      put_fixed64(each.timestamp.value, body);
       put_text(each.value, body);
     }
-    if (versions.empty()) {
-      put_text(found.newest.value, body);
-      living_.read_cells(key).each_tag([this](std::uint64_t tag) { living_.names(tag); });
+    if (siblings.empty()) {
+      put_text(summary.newest.value, body);
+      siblings_.read_cells(key).for_each_tag([this](std::uint64_t tag) { siblings_.mark_referenced(tag); });
     }
     if (body.size() >= bytes_max) budget.end();
   });
-  living_.end_chunk(from, next);
-  to.reserve(to.size() + body.size() + body.size() / 64);
-  to.push_back(piece_format_version);
-  put_number(from, to);
-  put_number(next == 0 ? state::slots : next, to);
-  applied_.encode(to);
-  put_fixed(latest_.value, to);
-  put_number(living_.writers().size(), to);
-  for (const auto& each : living_.writers()) {
-    put_fixed(each.origin.value, to);
-    put_text(each.node, to);
+  siblings_.end_chunk(first_slot, next_slot);
+  out.reserve(out.size() + body.size() + body.size() / 64);
+  out.push_back(piece_format_version);
+  put_varint(first_slot, out);
+  put_varint(next_slot == 0 ? state::slots : next_slot, out);
+  applied_.encode(out);
+  put_fixed64(latest_timestamp_.value, out);
+  put_varint(siblings_.writers().size(), out);
+  for (const auto& each : siblings_.writers()) {
+    put_fixed64(each.origin.value, out);
+    put_text(each.node, out);
   }
-  put_number(count, to);
-  to.append(body);
-  encode_resets(from, next == 0 ? state::slots : next, to);
-  if (from == 0) landmarks_.encode(to);
-  if (next != 0) chunk_buffer_ = std::move(body);
-  return next;
+  put_varint(count, out);
+  out.append(body);
+  encode_resets(first_slot, next_slot == 0 ? state::slots : next_slot, out);
+  if (first_slot == 0) bases_.encode(out);
+  if (next_slot != 0) chunk_buffer_ = std::move(body);
+  return next_slot;
 }
 
-void records::encode_resets(std::uint32_t begin, std::uint32_t end, std::string& to) const {
+void record_store::encode_resets(std::uint32_t begin, std::uint32_t end, std::string& out) const {
   std::uint64_t count = 0;
   std::string body;
-  taken_.each_in(begin, end, [&](const taken_shares::place& of, const taken_shares::share& what) {
+  reset_log_.for_each_in_slots(begin, end, [&](const reset_log::location& location, const reset_log::counter_reset& reset) {
     ++count;
-    put_text(of.key, body);
-    put_dot(what.by, body);
-    put_text(of.cell, body);
-    put_dot({of.origin, what.until}, body);
-    put_signed(what.sum, body);
+    put_text(location.key, body);
+    put_dot(reset.reset_by, body);
+    put_text(location.cell, body);
+    put_dot({location.origin, reset.until}, body);
+    put_signed_varint(reset.total, body);
   });
-  put_number(count, to);
-  to.append(body);
+  put_varint(count, out);
+  out.append(body);
 }
 
-void records::decode_reset(number_reader& in, decoded_chunk& into) {
+void record_store::decode_reset(varint_reader& in, decoded_chunk& chunk) {
   const auto key = in.text();
-  const auto by = read_dot(in);
+  const auto reset_by = read_dot(in);
   const auto cell = in.text();
   const auto until = read_dot(in);
-  const auto sum = in.signed_number();
-  in.insist(into.has(key) && into.seen.covers(by));
-  into.taken.push_back({{state::slot_of(key), std::string{key}, std::string{cell}, until.origin},
-                        {by, until.number, sum}});
+  const auto sum = in.signed_varint();
+  in.require(chunk.contains(key) && chunk.context.covers(reset_by));
+  chunk.reset_log_size.push_back({{state::slot_of(key), std::string{key}, std::string{cell}, until.origin},
+                        {reset_by, until.number, sum}});
 }
 
 /// Returns the local tag of a version that the chunk identifies by its writer's position and its
 /// number. Returns 0 if the chunk is malformed.
-std::uint64_t records::local_tag(const decoded_chunk& from, std::uint64_t place, std::uint64_t number) {
-  if (place >= from.writers.size() || number == 0 || number > from.writers[place].seen.number)
+std::uint64_t record_store::local_tag(const decoded_chunk& from, std::uint64_t writer_index, std::uint64_t number) {
+  if (writer_index >= from.writers.size() || number == 0 || number > from.writers[writer_index].last_dot.number)
     return 0;
-  const auto& writer = from.writers[place];
-  return living_.tag({writer.seen.origin, number}, writer.node).value_or(0);
+  const auto& writer = from.writers[writer_index];
+  return siblings_.make_tag({writer.last_dot.origin, number}, writer.node).value_or(0);
 }
 
-void records::read_record(number_reader& in, decoded_chunk& into) {
+void record_store::read_record(varint_reader& in, decoded_chunk& chunk) {
   const auto key = in.text();
-  const auto count = in.number();
-  in.insist(into.has(key) && !into.all.contains(key));
-  auto& record = into.all[key];
+  const auto count = in.varint();
+  in.require(chunk.contains(key) && !chunk.cells_by_key.contains(key));
+  auto& record = chunk.cells_by_key[key];
   if (count == 0) {
-    auto cells_of = cells::decode(in.text());
-    in.insist(cells_of && !cells_of->all().empty());
-    if (!in.sound()) return;
+    auto cells_of = cell_map::decode(in.text());
+    in.require(cells_of && !cells_of->items().empty());
+    if (!in.ok()) return;
     record = std::move(*cells_of);
-    record.each_tag([&](std::uint64_t& tag) {
-      tag = local_tag(into, tag >> 48, tag & number_max);
-      in.insist(tag != 0);
+    record.for_each_tag([&](std::uint64_t& tag) {
+      tag = local_tag(chunk, tag >> 48, tag & dot_number_max);
+      in.require(tag != 0);
     });
   }
-  for (std::uint64_t i = 0; i < count && in.sound(); ++i) {
-    const auto place = in.number();
-    const auto tag = local_tag(into, place, in.number());
-    const stamp made{in.fixed()};
-    in.insist(tag != 0);
-    record.at({}).versions.push_back({made, tag, in.text()});
+  for (std::uint64_t i = 0; i < count && in.ok(); ++i) {
+    const auto writer_index = in.varint();
+    const auto tag = local_tag(chunk, writer_index, in.varint());
+    const hlc_timestamp delta{in.fixed64()};
+    in.require(tag != 0);
+    record.get_or_insert({}).siblings.push_back({delta, tag, in.text()});
   }
 }
 
-result<records::decoded_chunk> records::decode_chunk(std::string_view bytes) {
+result<record_store::decoded_chunk> record_store::decode_chunk(std::string_view bytes) {
   const failure malformed{errc::corrupted, "a piece of a snapshot is malformed"};
-  number_reader in{bytes};
+  varint_reader in{bytes};
   const auto format = in.byte();
-  if (in.sound() && format != piece_format_version)
+  if (in.ok() && format != piece_format_version)
     return failure{errc::newer_format, "a piece of a snapshot has format " +
                                            std::to_string(format) +
                                            ", which this program does not know"};
-  const auto begin = in.number();
-  const auto end = in.number();
-  auto seen = vector::decode(bytes);
-  if (!seen || begin >= end || end > state::slots) return malformed;
-  decoded_chunk read{static_cast<std::uint32_t>(begin),
+  const auto begin = in.varint();
+  const auto end = in.varint();
+  auto context = version_vector::decode(bytes);
+  if (!context || begin >= end || end > state::slots) return malformed;
+  decoded_chunk decoded{static_cast<std::uint32_t>(begin),
              static_cast<std::uint32_t>(end),
-             std::move(*seen),
-             {in.fixed()}};
-  const auto writers = in.number();
-  for (std::uint64_t i = 0; i < writers && in.sound(); ++i) {
-    const origin_id origin{in.fixed()};
-    read.writers.push_back({{origin, read.seen[origin]}, in.text()});
+             std::move(*context),
+             {in.fixed64()}};
+  const auto writers = in.varint();
+  for (std::uint64_t i = 0; i < writers && in.ok(); ++i) {
+    const origin_id origin{in.fixed64()};
+    decoded.writers.push_back({{origin, decoded.context[origin]}, in.text()});
   }
-  for (auto count = in.number(); count > 0 && in.sound(); --count) read_record(in, read);
-  for (auto count = in.number(); count > 0 && in.sound(); --count) decode_reset(in, read);
-  if (begin == 0 && in.sound()) {
-    auto marks = versions::landmarks::decode(bytes);
-    if (!marks) return malformed;
-    read.landmarks = std::move(*marks);
+  for (auto count = in.varint(); count > 0 && in.ok(); --count) read_record(in, decoded);
+  for (auto count = in.varint(); count > 0 && in.ok(); --count) decode_reset(in, decoded);
+  if (begin == 0 && in.ok()) {
+    auto bases = crdt::base_vector_set::decode(bytes);
+    if (!bases) return malformed;
+    decoded.bases = std::move(*bases);
   }
-  if (!in.sound() || !in.done()) return malformed;
-  return read;
+  if (!in.ok() || !in.at_end()) return malformed;
+  return decoded;
 }
 
-status records::merge(std::string_view bytes, std::vector<conflict>* conflicts) {
-  auto read = decode_chunk(bytes);
-  if (!read) return read.error();
-  latest_ = std::max(latest_, read->latest);
-  landmarks_.merge(read->landmarks);
-  if (applied_.covers(read->seen)) return done{};
-  for (auto& [where, share] : read->taken) taken_.note(std::move(where), share, stable_);
-  std::vector<std::string> only_here;
-  for (auto slot = read->begin; slot < read->end;) {
+status record_store::merge_chunk(std::string_view bytes, std::vector<conflict>* conflicts) {
+  auto decoded = decode_chunk(bytes);
+  if (!decoded) return decoded.error();
+  latest_timestamp_ = std::max(latest_timestamp_, decoded->latest_timestamp);
+  bases_.merge(decoded->bases);
+  if (applied_.covers(decoded->context)) return done{};
+  for (auto& [location, reset] : decoded->reset_log_size) reset_log_.add(std::move(location), reset, stable_);
+  std::vector<std::string> local_only_keys;
+  for (auto slot = decoded->begin_slot; slot < decoded->end_slot;) {
     scan_budget budget;
-    const auto next = living_.scan(slot, budget, [&](std::string_view key, const auto&) {
-      if (state::slot_of(key) < read->end && !read->all.contains(key)) only_here.emplace_back(key);
+    const auto incoming = siblings_.scan(slot, budget, [&](std::string_view key, const auto&) {
+      if (state::slot_of(key) < decoded->end_slot && !decoded->cells_by_key.contains(key)) local_only_keys.emplace_back(key);
     });
-    slot = next == 0 ? state::slots : next;
+    slot = incoming == 0 ? state::slots : incoming;
   }
-  for (const auto& key : only_here) {
-    cells none;
-    merge_record(key, none, read->seen, conflicts);
+  for (const auto& key : local_only_keys) {
+    cell_map none;
+    merge_record(key, none, decoded->context, conflicts);
   }
-  for (auto& [key, remote] : read->all) merge_record(key, remote, read->seen, conflicts);
-  advance(*read);
+  for (auto& [key, remote] : decoded->cells_by_key) merge_record(key, remote, decoded->context, conflicts);
+  advance_slots(*decoded);
   return done{};
 }
 
 /// Returns a conflict if a local and a remote version of a single-value record both survive the
 /// merge.
-std::optional<conflict> records::find_merge_conflict(std::string_view key, const cells& local,
-                                                     const cells& remote,
-                                                     const vector& remote_seen) const {
-  const auto* here = local.find({});
-  const auto* there = remote.find({});
-  if (here == nullptr || there == nullptr) return std::nullopt;
-  const auto own = std::ranges::find_if(here->versions, [&](const living& each) {
-    return !remote_seen.covers(living_.id(each.tag)) ||
-           std::ranges::find(there->versions, each.tag, &living::tag) != there->versions.end();
+std::optional<conflict> record_store::find_merge_conflict(std::string_view key, const cell_map& local,
+                                                     const cell_map& remote,
+                                                     const version_vector& remote_seen) const {
+  const auto* local_cell = local.find({});
+  const auto* remote_cell = remote.find({});
+  if (local_cell == nullptr || remote_cell == nullptr) return std::nullopt;
+  const auto written = std::ranges::find_if(local_cell->siblings, [&](const sibling& each) {
+    return !remote_seen.covers(siblings_.dot_of(each.tag)) ||
+           std::ranges::find(remote_cell->siblings, each.tag, &sibling::tag) != remote_cell->siblings.end();
   });
   const auto other = std::ranges::find_if(
-      there->versions, [&](const living& each) { return !has_seen(key, living_.id(each.tag)); });
-  if (own == here->versions.end() || other == there->versions.end()) return std::nullopt;
+      remote_cell->siblings, [&](const sibling& each) { return !slot_covers(key, siblings_.dot_of(each.tag)); });
+  if (written == local_cell->siblings.end() || other == remote_cell->siblings.end()) return std::nullopt;
   return conflict{conflict_kind::updated_both,
                   std::string{key},
-                  living_.id(other->tag),
-                  living_.id(own->tag),
+                  siblings_.dot_of(other->tag),
+                  siblings_.dot_of(written->tag),
                   {}};
 }
 
-void records::merge_record(std::string_view key, cells& remote, const vector& remote_seen,
+void record_store::merge_record(std::string_view key, cell_map& remote, const version_vector& remote_seen,
                            std::vector<conflict>* conflicts) {
-  auto local = living_.read_cells(key);
-  auto met =
+  auto local = siblings_.read_cells(key);
+  auto concurrent =
       conflicts == nullptr ? std::nullopt : find_merge_conflict(key, local, remote, remote_seen);
-  const auto id = ids();
-  taken_.each_of(state::slot_of(key), key,
-                 [&](const taken_shares::place& of, const taken_shares::share& what) {
+  const auto dot_of = tag_resolver();
+  reset_log_.for_each_of_key(state::slot_of(key), key,
+                 [&](const reset_log::location& location, const reset_log::counter_reset& reset) {
                    for (auto* side : {&local, &remote})
-                     take_share(side->at(of.cell), {of.origin, what.until}, what.sum, id);
+                     reset_contribution(side->get_or_insert(location.cell), {location.origin, reset.until}, reset.total, dot_of);
                  });
-  for (const auto& each : remote.all()) (void)local.at(each.id);
-  for (auto& each : local.all()) {
-    const auto* other = remote.find(each.id);
-    merge_cell(key, each, other == nullptr ? cell{each.id} : *other, remote_seen);
+  for (const auto& each : remote.items()) (void)local.get_or_insert(each.id);
+  for (auto& each : local.items()) {
+    const auto* remote_cell = remote.find(each.id);
+    merge_cell(key, each, remote_cell == nullptr ? cell{each.id} : *remote_cell, remote_seen);
   }
-  living_.write(key, local);
-  if (!met) return;
-  met->shown = get(key).id;
-  conflicts->push_back(std::move(*met));
+  siblings_.write(key, local);
+  if (!concurrent) return;
+  concurrent->winner_id = get(key).id;
+  conflicts->push_back(std::move(*concurrent));
 }
 
 /// Merges one cell. A version that only one side holds survives unless the other side has seen, and
 /// therefore replaced, that version.
-void records::merge_cell(std::string_view key, cell& local, const cell& remote,
-                         const vector& remote_seen) const {
-  std::erase_if(local.versions, [&](const living& each) {
-    return remote_seen.covers(living_.id(each.tag)) &&
-           std::ranges::find(remote.versions, each.tag, &living::tag) == remote.versions.end();
+void record_store::merge_cell(std::string_view key, cell& local, const cell& remote,
+                         const version_vector& remote_seen) const {
+  std::erase_if(local.siblings, [&](const sibling& each) {
+    return remote_seen.covers(siblings_.dot_of(each.tag)) &&
+           std::ranges::find(remote.siblings, each.tag, &sibling::tag) == remote.siblings.end();
   });
-  for (const auto& each : remote.versions)
-    if (!has_seen(key, living_.id(each.tag))) local.versions.push_back(each);
-  const auto origin = [this](const share& of) { return living_.id(of.tag).origin; };
-  std::erase_if(local.shares, [&](const share& each) {
-    return remote_seen.covers(living_.id(each.tag)) &&
-           std::ranges::find(remote.shares, origin(each), origin) == remote.shares.end();
+  for (const auto& each : remote.siblings)
+    if (!slot_covers(key, siblings_.dot_of(each.tag))) local.siblings.push_back(each);
+  const auto origin = [this](const contribution& contributed) { return siblings_.dot_of(contributed.tag).origin; };
+  std::erase_if(local.contributions, [&](const contribution& each) {
+    return remote_seen.covers(siblings_.dot_of(each.tag)) &&
+           std::ranges::find(remote.contributions, origin(each), origin) == remote.contributions.end();
   });
-  for (const auto& each : remote.shares) {
-    const auto own = std::ranges::find(local.shares, origin(each), origin);
-    if (own == local.shares.end()) {
-      if (!has_seen(key, living_.id(each.tag))) local.shares.push_back(each);
+  for (const auto& each : remote.contributions) {
+    const auto written = std::ranges::find(local.contributions, origin(each), origin);
+    if (written == local.contributions.end()) {
+      if (!slot_covers(key, siblings_.dot_of(each.tag))) local.contributions.push_back(each);
       continue;
     }
     // Both the sum and the reset amount cover a prefix of the origin's entries, so the longer
     // prefix wins.
-    const auto taken = own->taken_until < each.taken_until ? each : *own;
-    if (own->tag < each.tag) *own = each;
-    own->taken_until = taken.taken_until;
-    own->taken = taken.taken;
+    const auto reset_log_size = written->reset_until < each.reset_until ? each : *written;
+    if (written->tag < each.tag) *written = each;
+    written->reset_until = reset_log_size.reset_until;
+    written->reset_total = reset_log_size.reset_total;
   }
 }
 
-bool records::has_seen(std::string_view key, const dot& of) const {
-  if (applied_.covers(of)) return true;
-  const auto* beyond = settled() ? nullptr : ahead_[state::slot_of(key)].get();
-  return beyond != nullptr && beyond->covers(of);
+bool record_store::slot_covers(std::string_view key, const dot& id) const {
+  if (applied_.covers(id)) return true;
+  const auto* slot_context = is_consistent() ? nullptr : slot_contexts_[state::slot_of(key)].get();
+  return slot_context != nullptr && slot_context->covers(id);
 }
 
 /// Adds the chunk's version vector to each slot of the chunk. Then advances applied_ to the entries
 /// that every slot has seen.
-void records::advance(const decoded_chunk& merged) {
-  if (mutant(bug::chunk_covers_all_slots)) return applied_.merge(merged.seen);
-  if (settled()) ahead_.resize(state::slots);
-  ahead_union_.merge(merged.seen);
-  std::shared_ptr<const vector> before;
-  std::shared_ptr<const vector> after = std::make_shared<vector>(merged.seen);
-  for (auto slot = merged.begin; slot < merged.end; ++slot) {
-    if (ahead_[slot] != before) {
-      before = ahead_[slot];
-      auto sum = merged.seen;
-      if (before != nullptr) sum.merge(*before);
-      after = std::make_shared<vector>(std::move(sum));
+void record_store::advance_slots(const decoded_chunk& merged) {
+  if (mutant(bug::chunk_covers_all_slots)) return applied_.merge(merged.context);
+  if (is_consistent()) slot_contexts_.resize(state::slots);
+  ahead_union_.merge(merged.context);
+  std::shared_ptr<const version_vector> before;
+  std::shared_ptr<const version_vector> after = std::make_shared<version_vector>(merged.context);
+  for (auto slot = merged.begin_slot; slot < merged.end_slot; ++slot) {
+    if (slot_contexts_[slot] != before) {
+      before = slot_contexts_[slot];
+      auto combined = merged.context;
+      if (before != nullptr) combined.merge(*before);
+      after = std::make_shared<version_vector>(std::move(combined));
     }
-    ahead_[slot] = after;
+    slot_contexts_[slot] = after;
   }
-  auto common = ahead_union_;
+  auto intersection = ahead_union_;
   before = nullptr;
-  for (const auto& each : ahead_) {
+  for (const auto& each : slot_contexts_) {
     if (each == nullptr) return;
-    if (each != before) common.meet(*each);
+    if (each != before) intersection.intersect(*each);
     before = each;
   }
-  applied_.merge(common);
-  applied_.rebase(landmarks_.best());
-  settle();
+  applied_.merge(intersection);
+  applied_.rebase(bases_.preferred());
+  finish_merge_if_complete();
 }
 
-void records::settle() {
+void record_store::finish_merge_if_complete() {
   if (!applied_.covers(ahead_union_)) return;
-  ahead_.clear();
+  slot_contexts_.clear();
   ahead_union_ = {};
 }
 

@@ -1,45 +1,45 @@
 #include "runtime/versions/request_view.hpp"
 
-#include "runtime/versions/adding.hpp"
-#include "runtime/versions/merged_fields.hpp"
+#include "runtime/versions/counter_record.hpp"
+#include "runtime/versions/crdt_codec.hpp"
 
 #include <algorithm>
 #include <limits>
 #include <stdexcept>
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
-std::uint64_t mixed(std::uint64_t sum, std::uint64_t with) {
-  sum = (sum ^ with) * 0x9e3779b97f4a7c15u;
-  return sum ^ (sum >> 32);
+std::uint64_t hash_combine(std::uint64_t hash, std::uint64_t value) {
+  hash = (hash ^ value) * 0x9e3779b97f4a7c15u;
+  return hash ^ (hash >> 32);
 }
-std::uint64_t mixed(std::uint64_t sum, const dot& with) {
-  return mixed(mixed(sum, with.origin.value), with.number);
+std::uint64_t hash_combine(std::uint64_t hash, const dot& value) {
+  return hash_combine(hash_combine(hash, value.origin.value), value.number);
 }
 
 /// Bytes that are made for the handler: aligned, as those of the state are.
-record_bytes held(const std::string& bytes) {
-  auto own = std::make_unique<char[]>(std::max<std::size_t>(bytes.size(), 1));
-  std::ranges::copy(bytes, own.get());
-  return {std::move(own), bytes.size()};
+record_bytes aligned_copy(const std::string& bytes) {
+  auto buffer = std::make_unique<char[]>(std::max<std::size_t>(bytes.size(), 1));
+  std::ranges::copy(bytes, buffer.get());
+  return {std::move(buffer), bytes.size()};
 }
 
-bool expired(const merge_plan& plan, std::string_view bytes, std::int64_t now_ms) {
-  if (!plan.expires) return false;
-  const auto aligned = held(std::string{bytes});
+bool is_expired(const merge_plan& plan, std::string_view bytes, std::int64_t now_ms) {
+  if (!plan.expiry_field) return false;
+  const auto aligned = aligned_copy(std::string{bytes});
   record_message message{*aligned};
-  const auto until = message.as(plan.type).get(*plan.expires).as<std::int64_t>();
-  return until != 0 && until <= now_ms;
+  const auto expires_at_ms = message.as(plan.type).get(*plan.expiry_field).as<std::int64_t>();
+  return expires_at_ms != 0 && expires_at_ms <= now_ms;
 }
 
 /// What replaces all cells of a record by one value, or by nothing.
-std::string cut_whole(std::string_view value, bool puts, const cells& seen,
-                      const cells::id_of& id) {
-  auto taken = seen.taken(id);
-  if (puts) taken.cells.insert(taken.cells.begin(), cell_change{{}, true, {}, value});
+std::string encode_overwrite_delta(std::string_view value, bool is_put, const cell_map& current,
+                      const cell_map::tag_resolver& dot_of) {
+  auto resets = current.make_reset_delta(dot_of);
+  if (is_put) resets.changes.insert(resets.changes.begin(), cell_change{{}, true, {}, value});
   std::string bytes;
-  taken.encode(bytes);
+  resets.encode(bytes);
   return bytes;
 }
 
@@ -52,184 +52,184 @@ const merge_plans& request_view::no_plans() {
 
 void request_view::reset() {
   next_request();
-  made_.reset();
-  if (!shown_.empty()) shown_.clear();
-  owned_.clear();
+  write_set_.reset();
+  if (!read_bases_.empty()) read_bases_.clear();
+  retained_.clear();
 }
 
-request_view::view_of request_view::look(std::string_view key, records::shown found) const {
-  if (found.form == record_form::one) return {std::move(found.value), {found.id}};
+request_view::resolved_record request_view::resolve(std::string_view key, record_store::winner found) const {
+  if (found.form == record_form::single) return {std::move(found.value), {found.id}};
   if (found.form == record_form::cells) return resolve_cells(key);
-  return look_at_several(key, std::move(found));
+  return resolve_siblings(key, std::move(found));
 }
 
-request_view::view_of request_view::resolve_cells(std::string_view key) const {
+request_view::resolved_record request_view::resolve_cells(std::string_view key) const {
   const auto* plan = plans_.find(key);
-  if (plan == nullptr || (!plan->uses_cells && !plan->adds))
+  if (plan == nullptr || (!plan->uses_cells && !plan->is_counter_record))
     throw std::runtime_error{
         "a record was written with fields that merge, and this program's schema declares none: "
         "put their annotations back"};
-  const auto record_cells = on_.cells_of(key);
-  if (plan->uses_cells) return {held(join(*plan, record_cells)), {{}, true}};
-  const living* shown = nullptr;
-  if (const auto* whole = record_cells.find({}); whole != nullptr && !whole->versions.empty()) {
-    const auto lives = [&](const living& each) { return !expired(*plan, each.value, now_ms()); };
-    const auto newest = std::ranges::find_if(whole->versions, lives);
-    shown = newest == whole->versions.end() ? &whole->versions.front() : &*newest;
+  const auto record_cells = records_.cells_of(key);
+  if (plan->uses_cells) return {aligned_copy(materialize(*plan, record_cells)), {{}, true}};
+  const sibling* winner = nullptr;
+  if (const auto* record_cell = record_cells.find({}); record_cell != nullptr && !record_cell->siblings.empty()) {
+    const auto is_live = [&](const sibling& each) { return !is_expired(*plan, each.value, now_ms()); };
+    const auto newest = std::ranges::find_if(record_cell->siblings, is_live);
+    winner = newest == record_cell->siblings.end() ? &record_cell->siblings.front() : &*newest;
   }
-  if (shown == nullptr) return {held(with_added(*plan, std::nullopt, record_cells)), {}};
-  const auto aligned = held(std::string{shown->value});
-  return {held(with_added(*plan, *aligned, record_cells)), {on_.ids()(shown->tag)}};
+  if (winner == nullptr) return {aligned_copy(apply_contributions(*plan, std::nullopt, record_cells)), {}};
+  const auto aligned = aligned_copy(std::string{winner->value});
+  return {aligned_copy(apply_contributions(*plan, *aligned, record_cells)), {records_.tag_resolver()(winner->tag)}};
 }
 
-request_view::view_of request_view::look_at_several(std::string_view key,
-                                                    records::shown found) const {
+request_view::resolved_record request_view::resolve_siblings(std::string_view key,
+                                                    record_store::winner found) const {
   const auto* plan = plans_.find(key);
-  if (plan == nullptr || (!plan->function && !plan->expires))
+  if (plan == nullptr || (!plan->custom_merge && !plan->expiry_field))
     return {std::move(found.value), {found.id}};
-  const auto all = on_.all(key);
-  if (plan->function) {
+  const auto siblings = records_.siblings_of(key);
+  if (plan->custom_merge) {
     std::vector<record_bytes> aligned;
     std::vector<std::string_view> values;
-    for (const auto& each : all) values.push_back(*aligned.emplace_back(held(each.value)));
-    return {held(plan->function(values)), {found.id, true}};
+    for (const auto& each : siblings) values.push_back(*aligned.emplace_back(aligned_copy(each.value)));
+    return {aligned_copy(plan->custom_merge(values)), {found.id, true}};
   }
-  for (const auto& each : all)
-    if (!expired(*plan, each.value, now_ms())) return {held(each.value), {each.id}};
+  for (const auto& each : siblings)
+    if (!is_expired(*plan, each.value, now_ms())) return {aligned_copy(each.value), {each.id}};
   return {std::move(found.value), {found.id}};
 }
 
 record_bytes request_view::get(std::string_view key) {
-  if (const auto* own = made_.find(key)) {
-    if (own->kind != us::change_kind::put) return std::nullopt;
-    return std::string_view{own->value};
+  if (const auto* buffered = write_set_.find(key)) {
+    if (buffered->kind != us::change_kind::put) return std::nullopt;
+    return std::string_view{buffered->value};
   }
-  if (made_.cleared()) return std::nullopt;
-  auto found = on_.get(key);
-  if (found.form == record_form::one) return std::move(found.value);
-  auto seen = look(key, std::move(found));
-  shown_.try_emplace(std::string{key}, seen.from);
-  return std::move(seen.value);
+  if (write_set_.cleared()) return std::nullopt;
+  auto found = records_.get(key);
+  if (found.form == record_form::single) return std::move(found.value);
+  auto resolved = resolve(key, std::move(found));
+  read_bases_.try_emplace(std::string{key}, resolved.base);
+  return std::move(resolved.value);
 }
 
 std::vector<record_bytes> request_view::versions(std::string_view key) {
-  const bool several = plans_.siblings() && made_.find(key) == nullptr && !made_.cleared() &&
-                       on_.get(key).form == record_form::several;
-  if (!several) return record_view::versions(key);
-  const auto found = on_.all(key);
-  shown_.insert_or_assign(std::string{key}, base{found.front().id, true});
-  std::vector<record_bytes> all;
-  for (const auto& each : found) all.push_back(held(each.value));
-  return all;
+  const bool has_siblings = plans_.exposes_siblings() && write_set_.find(key) == nullptr && !write_set_.cleared() &&
+                       records_.get(key).form == record_form::siblings;
+  if (!has_siblings) return record_view::versions(key);
+  const auto found = records_.siblings_of(key);
+  read_bases_.insert_or_assign(std::string{key}, read_base{found.front().id, true});
+  std::vector<record_bytes> siblings;
+  for (const auto& each : found) siblings.push_back(aligned_copy(each.value));
+  return siblings;
 }
 
 void request_view::erase(std::string_view key) {
-  const auto* own = made_.find(key);
-  if (own != nullptr ? own->kind == us::change_kind::put : !made_.cleared() && on_.has(key))
-    made_.erase(key);
+  const auto* buffered = write_set_.find(key);
+  if (buffered != nullptr ? buffered->kind == us::change_kind::put : !write_set_.cleared() && records_.contains(key))
+    write_set_.erase(key);
 }
 
 std::uint64_t request_view::size() {
-  auto count = made_.cleared() ? 0 : on_.size();
-  made_.each_newest([&](const request_changes::one& each) {
-    const bool was = !made_.cleared() && on_.has(each.key);
-    const bool is = each.kind == us::change_kind::put;
-    count += static_cast<std::uint64_t>(is) - static_cast<std::uint64_t>(was);
+  auto count = write_set_.cleared() ? 0 : records_.size();
+  write_set_.each_newest([&](const request_changes::one& each) {
+    const bool existed = !write_set_.cleared() && records_.contains(each.key);
+    const bool exists = each.kind == us::change_kind::put;
+    count += static_cast<std::uint64_t>(exists) - static_cast<std::uint64_t>(existed);
   });
   return count;
 }
 
-std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget, const show_record& f) {
+std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget, const show_record& visit) {
   std::uint32_t next = 0;
-  if (!made_.cleared())
-    next = on_.scan(from, budget, [&](std::string_view key, records::shown found) {
-      if (made_.find(key) == nullptr) f(key, *look(key, std::move(found)).value);
+  if (!write_set_.cleared())
+    next = records_.scan(first_slot, budget, [&](std::string_view key, record_store::winner found) {
+      if (write_set_.find(key) == nullptr) visit(key, *resolve(key, std::move(found)).value);
     });
-  made_.each_newest([&](const request_changes::one& each) {
+  write_set_.each_newest([&](const request_changes::one& each) {
     const auto slot = state::slot_of(each.key);
-    if (each.kind == us::change_kind::put && slot >= from && (next == 0 || slot < next))
-      f(each.key, each.value);
+    if (each.kind == us::change_kind::put && slot >= first_slot && (next == 0 || slot < next))
+      visit(each.key, each.value);
   });
   return next;
 }
 
-std::uint64_t request_view::mark(std::string_view key) {
-  if (made_.cleared() || made_.find(key) != nullptr) return 0;
-  const auto found = on_.get(key);
+std::uint64_t request_view::revision(std::string_view key) {
+  if (write_set_.cleared() || write_set_.find(key) != nullptr) return 0;
+  const auto found = records_.get(key);
   if (found.form == record_form::cells) {
-    std::uint64_t sum = 0;  // whatever their order
-    auto record_cells = on_.cells_of(key);
-    record_cells.each_tag([&, id = on_.ids()](std::uint64_t tag) { sum += mixed(3, id(tag)); });
-    return sum | 1;
+    std::uint64_t hash = 0;  // whatever their order
+    auto record_cells = records_.cells_of(key);
+    record_cells.for_each_tag([&, id = records_.tag_resolver()](std::uint64_t tag) { hash += hash_combine(3, id(tag)); });
+    return hash | 1;
   }
-  if (!found.id.none()) return mixed(1, found.id) | 1;
-  std::uint64_t sum = 2;  // that there is none is certain to last only while nothing is applied
-  for (const auto& each : on_.applied().dots()) sum = mixed(sum, each);
-  return sum | 1;
+  if (!found.id.none()) return hash_combine(1, found.id) | 1;
+  std::uint64_t hash = 2;  // that there is none is certain to last only while nothing is applied
+  for (const auto& each : records_.applied().dots()) hash = hash_combine(hash, each);
+  return hash | 1;
 }
 
 std::size_t request_view::bytes() const {
-  auto sum = made_.bytes();
-  if (!made_.cleared()) return sum;
-  std::vector<change> taken;
-  add_taken(taken);
-  for (const auto& each : taken) sum += each.key.size() + each.value.size();
-  return sum;
+  auto total = write_set_.bytes();
+  if (!write_set_.cleared()) return total;
+  std::vector<change> resets;
+  append_counter_resets(resets);
+  for (const auto& each : resets) total += each.key.size() + each.value.size();
+  return total;
 }
 
-std::vector<change> request_view::changes(const dot& of, std::vector<change> used) const {
-  auto all = std::move(used);
-  all.clear();
-  if (made_.cleared()) {
-    add_taken(all);
-    all.push_back({change_kind::clear, {}, {}, {}});
+std::vector<change> request_view::changes(const dot& entry_id, std::vector<change> reusable) const {
+  auto result = std::move(reusable);
+  result.clear();
+  if (write_set_.cleared()) {
+    append_counter_resets(result);
+    result.push_back({change_kind::clear, {}, {}, {}});
   }
-  for (const auto& each : made_.all())
-    if (made_.stands(each)) all.push_back(change_of(each, of));
-  return all;
+  for (const auto& each : write_set_.all())
+    if (write_set_.stands(each)) result.push_back(make_change(each, entry_id));
+  return result;
 }
 
 /// What clearing takes of counters has to be said of each.
-void request_view::add_taken(std::vector<change>& to) const {
-  scan_budget whole{std::numeric_limits<std::size_t>::max()};
-  on_.scan(0, whole, [&](std::string_view key, const records::shown& found) {
+void request_view::append_counter_resets(std::vector<change>& out) const {
+  scan_budget unlimited{std::numeric_limits<std::size_t>::max()};
+  records_.scan(0, unlimited, [&](std::string_view key, const record_store::winner& found) {
     if (found.form != record_form::cells) return;
-    const auto taken = on_.cells_of(key).taken(on_.ids());
-    if (taken.cells.empty()) return;
+    const auto resets = records_.cells_of(key).make_reset_delta(records_.tag_resolver());
+    if (resets.changes.empty()) return;
     std::string bytes;
-    taken.encode(bytes);
-    to.push_back({change_kind::merge, owned(std::string{key}), owned(std::move(bytes)), {}});
+    resets.encode(bytes);
+    out.push_back({change_kind::merge, retain(std::string{key}), retain(std::move(bytes)), {}});
   });
 }
 
 /// Throws nothing that the handler has not met: only what it was shown is looked at again.
-change request_view::change_of(const request_changes::one& made, const dot& of) const {
-  if (auto merge = merge_of(made, of))
-    return {change_kind::merge, made.key, owned(std::move(*merge)), {}};
-  const bool puts = made.kind == us::change_kind::put;
-  const auto found = on_.get(made.key);
-  const auto seen = shown_.find(made.key);
-  const auto from = seen == shown_.end() ? base{found.id} : seen->second;
+change request_view::make_change(const request_changes::one& buffered, const dot& entry_id) const {
+  if (auto merge = make_delta(buffered, entry_id))
+    return {change_kind::merge, buffered.key, retain(std::move(*merge)), {}};
+  const bool is_put = buffered.kind == us::change_kind::put;
+  const auto found = records_.get(buffered.key);
+  const auto recorded_base = read_bases_.find(buffered.key);
+  const auto origin_base = recorded_base == read_bases_.end() ? read_base{found.id} : recorded_base->second;
   if (found.form != record_form::cells)
-    return {puts ? change_kind::put : change_kind::erase, made.key, made.value, from.id, from.all};
-  auto whole = cut_whole(made.value, puts, on_.cells_of(made.key), on_.ids());
-  return {change_kind::merge, made.key, owned(std::move(whole)), from.id, from.all};
+    return {is_put ? change_kind::put : change_kind::erase, buffered.key, buffered.value, origin_base.id, origin_base.saw_all_siblings};
+  auto delta = encode_overwrite_delta(buffered.value, is_put, records_.cells_of(buffered.key), records_.tag_resolver());
+  return {change_kind::merge, buffered.key, retain(std::move(delta)), origin_base.id, origin_base.saw_all_siblings};
 }
 
 /// nullopt: the record is written or erased as one value.
-std::optional<std::string> request_view::merge_of(const request_changes::one& made,
-                                                  const dot& of) const {
-  const auto* plan = plans_.find(made.key);
-  const bool puts = made.kind == us::change_kind::put;
-  const bool changes = puts && !made.overwrites;
-  if (plan == nullptr || (!plan->uses_cells && !(plan->adds && changes))) return std::nullopt;
-  const auto before = changes ? look(made.key) : view_of{std::nullopt, {}};
-  record_write write{of.origin, std::nullopt, std::nullopt, made.overwrites};
+std::optional<std::string> request_view::make_delta(const request_changes::one& buffered,
+                                                  const dot& entry_id) const {
+  const auto* plan = plans_.find(buffered.key);
+  const bool is_put = buffered.kind == us::change_kind::put;
+  const bool is_update = is_put && !buffered.overwrites;
+  if (plan == nullptr || (!plan->uses_cells && !(plan->is_counter_record && is_update))) return std::nullopt;
+  const auto before = is_update ? resolve(buffered.key) : resolved_record{std::nullopt, {}};
+  record_write write{entry_id.origin, std::nullopt, std::nullopt, buffered.overwrites};
   if (before.value) write.before = *before.value;
-  if (puts) write.after = made.value;
-  const auto record_cells = on_.cells_of(made.key);
-  if (plan->adds) return addition(*plan, write, record_cells, on_.ids());
-  return cut(*plan, write, record_cells, on_.ids());
+  if (is_put) write.after = buffered.value;
+  const auto record_cells = records_.cells_of(buffered.key);
+  if (plan->is_counter_record) return encode_increments(*plan, write, record_cells, records_.tag_resolver());
+  return encode_delta(*plan, write, record_cells, records_.tag_resolver());
 }
 
 }  // namespace us::versions

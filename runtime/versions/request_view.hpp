@@ -16,64 +16,64 @@
 #include <list>
 #include <map>
 
-namespace us::versions {
+namespace us::crdt {
 
 class request_view : public request_records {
  public:
   /// `on` stays as it is while this is used.
-  request_view(const records& on, std::int64_t now_ms, const partition_id& partition = {},
+  request_view(const record_store& store, std::int64_t now_ms, const partition_id& partition = {},
                const merge_plans& plans = no_plans())
-      : request_records(now_ms, partition), on_(on), plans_(plans) {}
+      : request_records(now_ms, partition), records_(store), plans_(plans) {}
 
   record_bytes get(std::string_view key) override;
   std::vector<record_bytes> versions(std::string_view key) override;
-  void put(std::string_view key, std::string value) override { made_.put(key, std::move(value)); }
+  void put(std::string_view key, std::string value) override { write_set_.put(key, std::move(value)); }
   void overwrite(std::string_view key, std::string value) override {
-    made_.put(key, std::move(value), true);
+    write_set_.put(key, std::move(value), true);
   }
   void erase(std::string_view key) override;
-  void clear() override { made_.clear(); }
+  void clear() override { write_set_.clear(); }
   std::uint64_t size() override;
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) override;
+  std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, const show_record& visit) override;
   /// Of a record that is there: the same at every replica that shows the same version.
-  std::uint64_t mark(std::string_view key) override;
+  std::uint64_t revision(std::string_view key) override;
 
   /// Forgets what a handler saw and changed, for the next request. The records may have changed.
   void reset();
 
   /// For the entry `of`: at most one for each record. Views of this. The memory of `used` is
   /// used again.
-  std::vector<change> changes(const dot& of, std::vector<change> used = {}) const;
-  bool changed() const { return !made_.empty(); }
-  bool only_erases() const { return made_.only_erases(); }
+  std::vector<change> changes(const dot& entry_id, std::vector<change> reusable = {}) const;
+  bool has_changes() const { return !write_set_.empty(); }
+  bool only_erases() const { return write_set_.only_erases(); }
   std::size_t bytes() const;  ///< of what it changes
 
  private:
   static const merge_plans& no_plans();
   /// What the handler was shown: that version, or all.
-  struct base {
+  struct read_base {
     dot id;
-    bool all = false;
+    bool saw_all_siblings = false;
   };
-  struct view_of {
+  struct resolved_record {
     record_bytes value;
-    base from;
+    read_base base;
   };
   /// Of a record that this request has not changed. Throws what merge functions throw.
-  view_of look(std::string_view key, records::shown found) const;
-  view_of look(std::string_view key) const { return look(key, on_.get(key)); }
-  view_of resolve_cells(std::string_view key) const;
-  view_of look_at_several(std::string_view key, records::shown found) const;
-  change change_of(const request_changes::one& made, const dot& of) const;
-  std::optional<std::string> merge_of(const request_changes::one& made, const dot& of) const;
-  void add_taken(std::vector<change>& to) const;
-  std::string_view owned(std::string bytes) const { return owned_.emplace_back(std::move(bytes)); }
+  resolved_record resolve(std::string_view key, record_store::winner found) const;
+  resolved_record resolve(std::string_view key) const { return resolve(key, records_.get(key)); }
+  resolved_record resolve_cells(std::string_view key) const;
+  resolved_record resolve_siblings(std::string_view key, record_store::winner found) const;
+  change make_change(const request_changes::one& buffered, const dot& entry_id) const;
+  std::optional<std::string> make_delta(const request_changes::one& buffered, const dot& entry_id) const;
+  void append_counter_resets(std::vector<change>& out) const;
+  std::string_view retain(std::string bytes) const { return retained_.emplace_back(std::move(bytes)); }
 
-  const records& on_;
+  const record_store& records_;
   const merge_plans& plans_;
-  request_changes made_;
-  std::map<std::string, base, std::less<>> shown_;  ///< of records that were no single version
-  mutable std::list<std::string> owned_;            ///< what changes() gave views of
+  request_changes write_set_;
+  std::map<std::string, read_base, std::less<>> read_bases_;  ///< of records that were no single version
+  mutable std::list<std::string> retained_;            ///< what changes() gave views of
 };
 
 }  // namespace us::versions

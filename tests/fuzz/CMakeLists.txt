@@ -78,7 +78,7 @@ fuzz_target(resp
             LIBRARIES -lcapnp -lkj)
 fuzz_target(versions
             SOURCES tests/fuzz/versions_fuzz.cpp LINK us_versions
-            PRODUCT runtime/versions/cells.cpp runtime/versions/entry.cpp runtime/versions/living.cpp
-                    runtime/versions/records.cpp runtime/versions/vector.cpp
+            PRODUCT runtime/versions/cells.cpp runtime/versions/entry.cpp runtime/versions/sibling_store.cpp
+                    runtime/versions/records.cpp runtime/versions/version_vector.cpp
                     runtime/state/memory_state.cpp runtime/state/slot_table.cpp
             LIBRARIES -lxxhash)

@@ -8,14 +8,14 @@
 
 namespace {
 
-using namespace us::versions;
+using namespace us::crdt;
 
 const origin_id own{1};
 
 /// A record of one version, one with parts, and one that was written by two.
-records some_records() {
-  records all;
-  cells_change made{false, {{"c", false, {}, std::nullopt, cell_change::addition{5, 5}}}};
+record_store some_records() {
+  record_store all;
+  cell_delta made{false, {{"c", false, {}, std::nullopt, cell_change::counter_increment{5, 5}}}};
   std::string parts;
   made.encode(parts);
   const entry first{{own, 1},
@@ -31,22 +31,22 @@ records some_records() {
   return all;
 }
 
-void expect_a_copy_holds_the_same(records& all) {
-  if (!all.settled()) return;
-  records copy;
+void expect_a_copy_holds_the_same(record_store& all) {
+  if (!all.is_consistent()) return;
+  record_store copy;
   std::uint32_t next = 0;
   do {
     std::string piece;
     us::scan_budget budget;
-    next = all.copy(next, 1 << 20, budget, piece);
-    if (!copy.merge(piece)) std::abort();
+    next = all.write_chunk(next, 1 << 20, budget, piece);
+    if (!copy.merge_chunk(piece)) std::abort();
   } while (next != 0);
   if (copy.size() != all.size() || copy.applied() != all.applied()) std::abort();
 }
 
 void take_bundle(std::string_view bytes) {
   auto all = some_records();
-  bundle_reader from{bytes};
+  entry_batch_reader from{bytes};
   entry read;
   for (auto more = from.next(read); more && *more; more = from.next(read)) (void)all.apply(read);
   expect_a_copy_holds_the_same(all);
@@ -54,7 +54,7 @@ void take_bundle(std::string_view bytes) {
 
 void take_piece(std::string_view bytes) {
   auto all = some_records();
-  if (all.merge(bytes)) expect_a_copy_holds_the_same(all);
+  if (all.merge_chunk(bytes)) expect_a_copy_holds_the_same(all);
 }
 
 }  // namespace

@@ -7,17 +7,17 @@
 
 namespace {
 
-using namespace us::versions;
+using namespace us::crdt;
 
 std::string bundle() {
   const dot seen{{1}, 1};
-  vector saw;
-  saw.cover(seen);
-  cells_change made{true, {{"c", true, {{{1}, 5}}, "set", cell_change::addition{2, 2}}}};
+  version_vector saw;
+  saw.advance_to(seen);
+  cell_delta made{true, {{"c", true, {{{1}, 5}}, "set", cell_change::counter_increment{2, 2}}}};
   std::string parts;
   made.encode(parts);
   std::string bytes;
-  bundle_writer to{bytes};
+  entry_batch_writer to{bytes};
   to.add({{{3}, 1},
           {3},
           "c",
@@ -36,15 +36,15 @@ std::string bundle() {
 }
 
 std::string piece(const std::string& of) {
-  records all;
+  record_store all;
   const entry first{{{1}, 1}, {1}, "a", {}, {{change_kind::put, "x", "1", {}}}, {}};
   (void)all.apply(first);
-  bundle_reader from{of};
+  entry_batch_reader from{of};
   entry read;
   for (auto more = from.next(read); more && *more; more = from.next(read)) (void)all.apply(read);
   std::string bytes;
   us::scan_budget budget;
-  (void)all.copy(0, 1 << 20, budget, bytes);
+  (void)all.write_chunk(0, 1 << 20, budget, bytes);
   return bytes;
 }
 

@@ -26,7 +26,7 @@ class map_view final : public us::record_view {
   }
   std::int64_t now_ms() const override { return now; }
   us::partition_id partition() const override { return part; }
-  std::uint64_t mark(std::string_view key) override {
+  std::uint64_t revision(std::string_view key) override {
     return marks_.revision(key, state_->get(key).has_value());
   }
 

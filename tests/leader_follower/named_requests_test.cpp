@@ -81,7 +81,7 @@ TEST(SessionTable, NamesLeaveTheSessionsOfClientsAlone) {
 }
 
 TEST_F(Execution, AMarkHoldsUntilItsRecordIsChanged) {
-  const auto mark = [this] { return request_view{*ahead, 0}.mark("x"); };
+  const auto mark = [this] { return request_view{*ahead, 0}.revision("x"); };
   auto session = open();
   const auto absent = mark();
   EXPECT_NE(absent, 0u);
@@ -100,7 +100,7 @@ TEST_F(Execution, AMarkHoldsUntilItsRecordIsChanged) {
 }
 
 TEST_F(Execution, ClearingChangesTheRecordsThatThereAre) {
-  const auto mark = [this](const char* key) { return request_view{*ahead, 0}.mark(key); };
+  const auto mark = [this](const char* key) { return request_view{*ahead, 0}.revision(key); };
   write(open(), 1, 5);
   const auto there = mark("x");
   const auto absent = mark("y");
@@ -112,16 +112,16 @@ TEST_F(Execution, ClearingChangesTheRecordsThatThereAre) {
 }
 
 TEST_F(Execution, AMarkOfAnotherLeaderDoesNotHold) {
-  const auto before = request_view{*ahead, 0}.mark("x");
+  const auto before = request_view{*ahead, 0}.revision("x");
   store.log->store_vote({store.epoch().next(), {}}, [] {});
   uncommitted_state next_leader{store};
-  EXPECT_NE(request_view(next_leader, 0).mark("x"), before);
+  EXPECT_NE(request_view(next_leader, 0).revision("x"), before);
 }
 
 TEST_F(Execution, ARequestSeesNoMarkOfWhatItChangedItself) {
   request_view t{*ahead, 0};
   t.put("x", "1");
-  EXPECT_EQ(t.mark("x"), 0u);
+  EXPECT_EQ(t.revision("x"), 0u);
 }
 
 TEST(RecordMarks, AreBoundedAndLiveForAtLeastSoManyOthers) {

@@ -27,9 +27,9 @@ class Copies : public testing::Test {
   void executed(std::uint64_t sequence) {
     multi_writer::request_notes made{session, {sequence}};
     made.reply = multi_writer::request_notes::reply_info{};
-    versions::entry entry;
+    crdt::entry entry;
     entry.id = {{5}, sequence};
-    entry.stamp = {sequence};
+    entry.timestamp = {sequence};
     ASSERT_TRUE(known_.note(entry, made));
     executed_.push_back({session, {sequence}});
   }

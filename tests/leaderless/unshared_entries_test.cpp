@@ -5,11 +5,11 @@
 namespace us::leaderless {
 namespace {
 
-constexpr versions::origin_id own{1}, other{2};
+constexpr crdt::origin_id own{1}, other{2};
 
-versions::vector having(std::initializer_list<versions::dot> entries) {
-  versions::vector made;
-  for (const auto& each : entries) made.cover(each);
+crdt::version_vector having(std::initializer_list<crdt::dot> entries) {
+  crdt::version_vector made;
+  for (const auto& each : entries) made.advance_to(each);
   return made;
 }
 
@@ -23,7 +23,7 @@ class Tail : public testing::Test {
     log_.push({other, 1, 1});
     log_.push({own, 5, 5});
   }
-  log_index cut(const std::vector<versions::vector>& others, log_index told_before = {}) const {
+  log_index cut(const std::vector<crdt::version_vector>& others, log_index told_before = {}) const {
     return first_unshared(log_, {{4}, told_before}, others);
   }
 

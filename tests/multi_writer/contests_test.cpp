@@ -12,15 +12,15 @@
 namespace us::multi_writer {
 namespace {
 
-using versions::change_kind;
+using crdt::change_kind;
 
-constexpr versions::origin_id a{1}, b{2}, c{3};
+constexpr crdt::origin_id a{1}, b{2}, c{3};
 
 /// "number" of an origin, at a time, built on one, having seen those.
-contender write(versions::dot id, std::uint64_t at, versions::dot base,
-                std::initializer_list<versions::dot> saw, change_kind kind = change_kind::put) {
+contender write(crdt::dot id, std::uint64_t at, crdt::dot base,
+                std::initializer_list<crdt::dot> saw, change_kind kind = change_kind::put) {
   contender made{id, {at}, "n", base, {}, kind};
-  for (const auto& each : saw) made.seen.cover(each);
+  for (const auto& each : saw) made.seen.advance_to(each);
   return made;
 }
 
@@ -89,17 +89,17 @@ TEST(Contests, NothingIsDecidedWhileAWriteMayComeThatHasNotSeenIt) {
   const std::vector all{write({a, 1}, 1, {}, {}), write({b, 1}, 2, {}, {}),
                         write({a, 2}, 3, {b, 1}, {{a, 1}, {b, 1}}),
                         write({b, 2}, 4, {b, 1}, {{b, 1}})};
-  versions::vector everywhere;
-  everywhere.cover({a, 1});
+  crdt::version_vector everywhere;
+  everywhere.advance_to({a, 1});
   EXPECT_EQ(decided(all, everywhere), 0u) << "b1 has not seen a1";
-  everywhere.cover({b, 1});
+  everywhere.advance_to({b, 1});
   EXPECT_EQ(decided(all, everywhere), 0u) << "b2 has not seen a1 and may be shown";
-  everywhere.cover({a, 2});
+  everywhere.advance_to({a, 2});
   EXPECT_EQ(decided(all, everywhere), 0u);
-  everywhere.cover({b, 2});
+  everywhere.advance_to({b, 2});
   EXPECT_EQ(decided(all, everywhere), 4u);
   everywhere = {};
-  everywhere.cover({a, 1});
+  everywhere.advance_to({a, 1});
   EXPECT_EQ(decided({all[0], write({b, 1}, 2, {a, 1}, {{a, 1}})}, everywhere), 1u);
 }
 
@@ -138,7 +138,7 @@ class by_the_rule {
  public:
   explicit by_the_rule(const std::vector<contender>& all) : all_(all) {}
 
-  std::size_t decided(const versions::vector& everywhere) const {
+  std::size_t decided(const crdt::version_vector& everywhere) const {
     for (auto count = all_.size();; --count)
       if (is_decided(count, everywhere)) return count;
   }
@@ -165,12 +165,12 @@ class by_the_rule {
     return lost;
   }
   /// What a handler is shown that has seen those.
-  versions::dot base_for(const versions::vector& seen) const {
+  crdt::dot base_for(const crdt::version_vector& seen) const {
     std::optional<std::size_t> best;
     for (const auto each :
          living_among([&](const contender& other) { return seen.covers(other.id); }))
       if (all_[each].shows() && (!best || newer(all_[each], all_[*best]))) best = each;
-    return best ? all_[*best].id : versions::dot{};
+    return best ? all_[*best].id : crdt::dot{};
   }
 
  private:
@@ -185,7 +185,7 @@ class by_the_rule {
     }
     return living;
   }
-  bool is_decided(std::size_t count, const versions::vector& everywhere) const {
+  bool is_decided(std::size_t count, const crdt::version_vector& everywhere) const {
     for (std::size_t i = 0; i < count; ++i) {
       if (!everywhere.covers(all_[i].id)) return false;
       for (auto j = count; j < all_.size(); ++j)
@@ -211,18 +211,18 @@ class by_the_rule {
 /// Writes of three leaders, each of which has seen some of the others'.
 std::vector<contender> random_writes(std::mt19937_64& random) {
   std::vector<contender> all;
-  std::map<versions::origin_id, versions::vector> seen;
+  std::map<crdt::origin_id, crdt::version_vector> seen;
   const auto one_of_three = [&] { return std::array{a, b, c}[random() % 3]; };
   for (std::uint64_t i = 1 + random() % 12; i > 0; --i) {
     const auto by = one_of_three();
     if (random() % 3 == 0) seen[by].merge(seen[one_of_three()]);
-    const versions::dot id{by, seen[by][by] + 1};
+    const crdt::dot id{by, seen[by][by] + 1};
     contender made{id, {all.size() + 1}, std::to_string(by.value), {}, seen[by]};
     made.base = by_the_rule{all}.base_for(made.seen);
     const auto dice = random() % 10;
     made.kind = dice < 7 ? change_kind::put : dice < 9 ? change_kind::erase : change_kind::clear;
     made.settles = random() % 8 == 0;
-    seen[by].cover(id);
+    seen[by].advance_to(id);
     all.push_back(std::move(made));
   }
   return all;
@@ -237,9 +237,9 @@ TEST(Contests, AreDecidedAsTheRuleSays) {
     const auto outcome = decide(all, all.size());
     EXPECT_EQ(outcome.shown, rule.shown());
     EXPECT_EQ(outcome.lost, rule.lost());
-    versions::vector everywhere;
+    crdt::version_vector everywhere;
     for (const auto& each : all)
-      if (random() % 2 == 0) everywhere.cover(each.id);
+      if (random() % 2 == 0) everywhere.advance_to(each.id);
     EXPECT_EQ(decided(all, everywhere), rule.decided(everywhere));
   }
 }

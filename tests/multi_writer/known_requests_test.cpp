@@ -13,7 +13,7 @@ namespace {
 using standing = known_requests::standing;
 
 constexpr session_id here{11}, there{12};
-constexpr versions::stamp now{1000};
+constexpr crdt::hlc_timestamp now{1000};
 
 struct executed {
   session_id session;
@@ -24,10 +24,10 @@ struct executed {
   std::uint64_t mark = 0;
 };
 
-void note(known_requests& all, const executed& what, versions::stamp at = now) {
+void note(known_requests& all, const executed& what, crdt::hlc_timestamp at = now) {
   static std::uint64_t number = 0;
   all.note(
-      {.id = {{1}, ++number}, .stamp = at, .node = "a", .seen = {}, .changes = {}, .notes = {}},
+      {.id = {{1}, ++number}, .timestamp = at, .node = "a", .context = {}, .changes = {}, .metadata = {}},
       {what.session, what.sequence, 7, "body",
        request_notes::reply_info{what.first_open, what.reply, false, what.name, what.mark}});
 }
@@ -63,15 +63,15 @@ TEST(RequestNotes, LeaveOutWhatTheRecordHas) {
   const std::string body = "SET k " + value;
   const std::string record = "expires " + value;
   const auto notes = encode({here, {3}, 7, body, request_notes::reply_info{{1}, "OK"}});
-  const std::vector<versions::change> made{{versions::change_kind::put, "k", record, {}}};
+  const std::vector<crdt::change> made{{crdt::change_kind::put, "k", record, {}}};
   std::string memory;
-  versions::entry entry;
+  crdt::entry entry;
   entry.changes = made;
   encode({here, {3}, 7, body, request_notes::reply_info{{1}, "OK"}}, made, memory);
-  entry.notes = memory;
-  EXPECT_LT(entry.notes.size(), notes.size() - 70);
+  entry.metadata = memory;
+  EXPECT_LT(entry.metadata.size(), notes.size() - 70);
   EXPECT_EQ(whole_notes(entry), notes);
-  const auto read = read_notes(entry.notes);
+  const auto read = read_notes(entry.metadata);
   ASSERT_TRUE(read && read->reply);
   EXPECT_EQ(read->reply->reply, "OK");
   EXPECT_EQ(read->type, 0u);

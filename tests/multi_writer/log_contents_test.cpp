@@ -5,11 +5,11 @@
 namespace us::multi_writer {
 namespace {
 
-constexpr versions::origin_id from_a{1}, from_b{2};
+constexpr crdt::origin_id from_a{1}, from_b{2};
 
-versions::vector having(std::initializer_list<versions::dot> entries) {
-  versions::vector made;
-  for (const auto& each : entries) made.cover(each);
+crdt::version_vector having(std::initializer_list<crdt::dot> entries) {
+  crdt::version_vector made;
+  for (const auto& each : entries) made.advance_to(each);
   return made;
 }
 

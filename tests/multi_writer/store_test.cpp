@@ -50,7 +50,7 @@ class node {
                 {[] {}, [this](const failure& why) { failures.push_back(why.text); }});
   }
   void put(const std::string& key) {
-    versions::request_view view{own->records(), clock->wall_ms()};
+    crdt::request_view view{own->records(), clock->wall_ms()};
     view.put(key, std::string(200, '.'));
     (void)own->write(view, {});
     (void)own->flush_batch();
@@ -76,7 +76,7 @@ class node {
   }
   /// All that its log has, in its order.
   void give(node& other) {
-    std::vector<versions::conflict> met;
+    std::vector<crdt::conflict> met;
     for (auto next = own->log().first_index(); next <= own->log().last_index();) {
       const auto some = read(next, 1 << 20);
       ASSERT_FALSE(some.empty());
@@ -105,30 +105,30 @@ class node {
 // A bundle may go to the disk before all of it is applied. A log that had an entry which cannot be
 // applied would count as damaged at the next start.
 TEST(Store, LogsOfABundleOnlyWhatCanBeApplied) {
-  using versions::entry;
+  using crdt::entry;
   const std::vector<std::pair<std::function<void(entry&)>, std::uint64_t>> last_entries{
       {[](entry&) {}, 3},
       {[](entry& early) {
-         early.seen.cover({{8}, 1});
+         early.context.advance_to({{8}, 1});
        },
        2},
       {[](entry& after_gap) {
-         after_gap.seen.cover({{7}, after_gap.id.number++});
+         after_gap.context.advance_to({{7}, after_gap.id.number++});
        },
        2},
-      {[](entry& malformed) { malformed.changes[0].kind = versions::change_kind::merge; }, 2}};
+      {[](entry& malformed) { malformed.changes[0].kind = crdt::change_kind::merge; }, 2}};
   for (const auto& [alter, applied] : last_entries) {
     auto bundle = std::make_shared<std::string>();
-    versions::bundle_writer writer{*bundle};
-    entry next{{{7}, 0}, {1}, "b", {}, {{versions::change_kind::put, "k", "\xff", {}}}, {}};
+    crdt::entry_batch_writer writer{*bundle};
+    entry next{{{7}, 0}, {1}, "b", {}, {{crdt::change_kind::put, "k", "\xff", {}}}, {}};
     for (int i = 1; i <= 3; ++i) {
-      next.seen.cover(next.id);
+      next.context.advance_to(next.id);
       ++next.id.number;
       if (i == 3) alter(next);
       writer.add(next);
     }
     node a{"a"};
-    std::vector<versions::conflict> met;
+    std::vector<crdt::conflict> met;
     (void)a.own->take(bundle, met);
     EXPECT_EQ(a.own->changed_at("k"), a.own->log().last_index());
     a.jobs->run_all();
@@ -196,13 +196,13 @@ TEST(Store, EntriesStaySmallOverThousandsOfRestarts) {
   EXPECT_LT(last[0].bytes->size(), 200 + 64 * 12 + 100u);
   const auto applied = a.own->records().applied();
   EXPECT_EQ(applied.dots().size(), 3000u);
-  EXPECT_LE(applied.loose(), 65u);
-  const auto content = a.own->records().content("x");
+  EXPECT_LE(applied.delta_size(), 65u);
+  const auto content = a.own->records().fingerprint("x");
   a.open();
   EXPECT_EQ(a.own->records().applied(), applied);
   a.copy_all();
   a.open();
-  EXPECT_EQ(a.own->records().content("x"), content);
+  EXPECT_EQ(a.own->records().fingerprint("x"), content);
   EXPECT_TRUE(a.own->records().applied().covers(applied));
 }
 
@@ -224,10 +224,10 @@ TEST(Store, AnOldCopyOfADiskFitsInAfterAThousandRestarts) {
   a.give(b);
   EXPECT_EQ(a.own->records().applied(), b.own->records().applied());
   for (const auto* key : {"x", "only b"}) {
-    EXPECT_EQ(a.own->records().content(key), b.own->records().content(key)) << key;
-    EXPECT_TRUE(a.own->records().has(key));
+    EXPECT_EQ(a.own->records().fingerprint(key), b.own->records().fingerprint(key)) << key;
+    EXPECT_TRUE(a.own->records().contains(key));
   }
-  EXPECT_EQ(a.own->records().all("x").size(), 2u) << "neither had seen the other's";
+  EXPECT_EQ(a.own->records().siblings_of("x").size(), 2u) << "neither had seen the other's";
 }
 
 }  // namespace

@@ -13,7 +13,7 @@ namespace us::test::vectors {
 namespace {
 
 using nlohmann::json;
-namespace versions = us::versions;
+namespace versions = us::crdt;
 
 /// Gives names numbers, which last for one case.
 class origins {
@@ -21,13 +21,13 @@ class origins {
   versions::origin_id of(const std::string& name) {
     return {numbers_.try_emplace(name, numbers_.size() + 1).first->second};
   }
-  versions::vector vector(const json& numbers) {
-    versions::vector made;
+  versions::version_vector vector(const json& numbers) {
+    versions::version_vector made;
     for (const auto& [name, number] : numbers.items())
-      made.cover({of(name), number.get<std::uint64_t>()});
+      made.advance_to({of(name), number.get<std::uint64_t>()});
     return made;
   }
-  json numbers(const versions::vector& of) const {
+  json numbers(const versions::version_vector& of) const {
     json made = json::object();
     for (const auto& [name, origin] : numbers_)
       if (const auto last = of[{origin}]; last > 0) made[name] = last;
@@ -93,12 +93,12 @@ class story {
   void write(const versions::change& made, const std::string& through, const names& copied_to,
              const json& knows) {
     auto& first = at(through);
-    versions::vector seen;
+    versions::version_vector seen;
     if (knows == "all")
       seen = first.records().applied();
     else if (knows != "none")
-      for (const auto& each : first.records().all(key))
-        if (std::ranges::count(knows, json(each.value)) > 0) seen.cover(each.id);
+      for (const auto& each : first.records().siblings_of(key))
+        if (std::ranges::count(knows, json(each.value)) > 0) seen.advance_to(each.id);
     first.write_for(new_origin(), seen, made, ++now_ms_);
     for (const auto& each : copied_to) at(each).hear(first);
   }
@@ -107,7 +107,7 @@ class story {
     replica all{"reader", new_origin()};
     for (const auto& each : asked) all.hear(at(each));
     std::set<std::string> values;
-    for (const auto& each : all.records().all(key)) values.insert(each.value);
+    for (const auto& each : all.records().siblings_of(key)) values.insert(each.value);
     read_.push_back(values);
     if (writes_back)
       for (const auto& each : asked) at(each).hear(all);

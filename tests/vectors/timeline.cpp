@@ -13,7 +13,7 @@
 namespace us::test::vectors {
 namespace {
 
-namespace versions = us::versions;
+namespace versions = us::crdt;
 
 /// A time, in whatever unit.
 std::optional<std::int64_t> time_in(const std::string& text) {
@@ -122,7 +122,7 @@ class timeline_run {
     if (words.size() < 2) return cannot(words.empty() ? "nothing" : words[0] + " of nothing");
     versions::request_view view{at.has.records(), at.waited_ms, {}, type_.plans};
     if (!type_.write(view, words)) return cannot(words[0] + " of " + words[1]);
-    if (view.changed()) at.has.write(view, at.waited_ms + time);
+    if (view.has_changes()) at.has.write(view, at.waited_ms + time);
     return {};
   }
 

@@ -284,16 +284,16 @@ std::string show_expiring(us::record_view& view, const std::string& key) {
 }
 
 template <class T>
-us::versions::merge_plans plans_of() {
+us::crdt::merge_plans plans_of() {
   us::service s{"timeline"};
   s.kind<T>("");
-  auto made = us::versions::merge_plans::of(s, us::conflict_policy::newest);
+  auto made = us::crdt::merge_plans::from_service(s, us::conflict_policy::newest);
   if (!made) throw std::logic_error{made.error().text};
   return *made;
 }
 
-us::versions::merge_plans all_versions() {
-  return *us::versions::merge_plans::of(us::service{"timeline"}, us::conflict_policy::siblings);
+us::crdt::merge_plans all_versions() {
+  return *us::crdt::merge_plans::from_service(us::service{"timeline"}, us::conflict_policy::siblings);
 }
 
 }  // namespace

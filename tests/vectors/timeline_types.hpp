@@ -17,7 +17,7 @@ struct timeline_type {
   std::function<bool(us::record_view& view, const std::vector<std::string>& words)> write;
   /// As the files write it; "nil": there is no record.
   std::function<std::string(us::record_view& view, const std::string& key)> show;
-  us::versions::merge_plans plans = {};
+  us::crdt::merge_plans plans = {};
 };
 
 /// For one timeline. nullopt: there are no records of that type.

@@ -7,14 +7,14 @@
 
 #include "tests/versions/merges.capnp.h"
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
 const merge_plans& amount_plans() {
   static const merge_plans plans = [] {
     service s{"amounts"};
     s.kind<merges::Amount>("");
-    return *merge_plans::of(s, conflict_policy::newest);
+    return *merge_plans::from_service(s, conflict_policy::newest);
   }();
   return plans;
 }
@@ -26,7 +26,7 @@ struct amount_operation {
   std::optional<std::string> sets = {};
 };
 
-std::string amount_in(const versions::records& all, record_form* form = nullptr) {
+std::string amount_in(const crdt::record_store& all, record_form* form = nullptr) {
   request_view view{all, 0, {}, amount_plans()};
   record<merges::Amount> found{view, "k"};
   if (form != nullptr) *form = all.get("k").form;
@@ -39,7 +39,7 @@ class amounts : public random_replicas {
   std::size_t added = 0;
 
  private:
-  std::string naive(const vector& applied) const {
+  std::string naive(const version_vector& applied) const {
     const amount_operation* newest = nullptr;
     std::optional<std::int64_t> sum;
     for (const auto& [id, each] : operations_) {
@@ -75,7 +75,7 @@ class amounts : public random_replicas {
       target.erase();
     }
     target.store();
-    if (!view.changed()) return;
+    if (!view.has_changes()) return;
     const auto id = next_id(at);
     operations_.emplace(id, std::move(made));
     commit(at, {id, stamp, at.name, at.records.applied(), view.changes(id), {}});
@@ -103,7 +103,7 @@ TEST(AddingConvergence, WhatIsThereFollowsFromTheSetOfOperations) {
 }
 
 TEST(AddingConvergence, ASetValueIsAPlainRecord) {
-  records all;
+  record_store all;
   const auto run = [&](auto&& change) {
     request_view view{all, 0, {}, amount_plans()};
     record<merges::Amount> target{view, "k"};
@@ -115,13 +115,13 @@ TEST(AddingConvergence, ASetValueIsAPlainRecord) {
   record_form form{};
   run([](auto& value) { value.reset().setValue("5"); });
   EXPECT_EQ(amount_in(all, &form), "5");
-  EXPECT_EQ(form, record_form::one);
+  EXPECT_EQ(form, record_form::single);
   run([](auto& value) { value.edit().setValue("7"); });
   EXPECT_EQ(amount_in(all, &form), "7");
   EXPECT_EQ(form, record_form::cells);
   run([](auto& value) { value.edit().setExpires(9); });
   EXPECT_EQ(amount_in(all, &form), "7");
-  EXPECT_EQ(form, record_form::one);
+  EXPECT_EQ(form, record_form::single);
 }
 
 /// A replica that takes writes, and gives others its entries in order.
@@ -148,12 +148,12 @@ class leader {
   void hear(const leader& other) {
     for (auto& next = heard_[&other]; next < other.log_.size(); ++next) {
       entry read;
-      ASSERT_TRUE(*bundle_reader{*other.log_[next]}.next(read));
-      ASSERT_EQ(*records.apply(read), verdict::applied);
+      ASSERT_TRUE(*entry_batch_reader{*other.log_[next]}.next(read));
+      ASSERT_EQ(*records.apply(read), apply_outcome::applied);
     }
   }
 
-  versions::records records;
+  crdt::record_store records;
 
  private:
   template <class F>
@@ -163,10 +163,10 @@ class leader {
     change(target);
     target.store();
     const dot id{origin_, records.applied()[origin_] + 1};
-    const entry made{id, {records.latest().value + 1}, name_, records.applied(), view.changes(id),
+    const entry made{id, {records.latest_timestamp().value + 1}, name_, records.applied(), view.changes(id),
                      {}};
     log_.push_back(std::make_unique<std::string>());
-    bundle_writer{*log_.back()}.add(made);
+    entry_batch_writer{*log_.back()}.add(made);
     ASSERT_TRUE(records.apply(made));
   }
 
@@ -194,15 +194,15 @@ TEST(AddingConvergence, AnAbsentReplicaCostsOneSumForEachCounterThatItHadAddedTo
     b.set(shared(i), std::to_string(i));
     b.erase(own);
     a.hear(b);
-    most = std::max({most, a.records.taken(), b.records.taken()});
+    most = std::max({most, a.records.reset_log_size(), b.records.reset_log_size()});
   }
   EXPECT_GE(most, 10u);
   EXPECT_LE(most, 20u);
   c.add(shared(0), 3);
   std::string all;
   scan_budget budget{1 << 20};
-  ASSERT_EQ(a.records.copy(0, 1 << 20, budget, all), 0u);
-  ASSERT_TRUE(c.records.merge(all));
+  ASSERT_EQ(a.records.write_chunk(0, 1 << 20, budget, all), 0u);
+  ASSERT_TRUE(c.records.merge_chunk(all));
   a.hear(c);
   for (const auto* each : {&a, &c}) {
     EXPECT_EQ(each->value(shared(0)), "993") << "990 was set, and 3 added by who did not know it";

@@ -4,7 +4,7 @@
 
 #include <random>
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
 const origin_id cells_a{7};
@@ -18,37 +18,37 @@ std::uint64_t cells_tag(const dot& id) {
   return id.origin.value << 32 | id.number;
 }
 
-entry cells_entry(dot id, vector seen = {}) {
-  seen.cover({id.origin, id.number - 1});
+entry cells_entry(dot id, version_vector seen = {}) {
+  seen.advance_to({id.origin, id.number - 1});
   return {id, {id.number}, "n", std::move(seen), {}, {}};
 }
 
-cells_change some_change() {
+cell_delta some_change() {
   return {true,
           {{"a", true, {{cells_a, -5}, {cells_b, 1'000'000}}},
            {"b", true, {}, "value"},
-           {"c", false, {}, std::nullopt, cell_change::addition{-1, 41}}}};
+           {"c", false, {}, std::nullopt, cell_change::counter_increment{-1, 41}}}};
 }
 
 TEST(Cells, AdditionsStayUnlessTheyWereSeen) {
-  cells all;
+  cell_map all;
   const auto add = [&](dot id, std::int64_t amount, std::int64_t sum) {
-    cells_change made{false, {{"n", false, {}, std::nullopt, cell_change::addition{amount, sum}}}};
+    cell_delta made{false, {{"n", false, {}, std::nullopt, cell_change::counter_increment{amount, sum}}}};
     all.apply(made, cells_entry(id), cells_tag(id), cells_id);
   };
   add({cells_a, 1}, 10, 10);
   add({cells_b, 1}, 3, 3);
   const auto seen = all;  // where it is reset
-  const auto taken = seen.taken(cells_id);
+  const auto taken = seen.make_reset_delta(cells_id);
   add({cells_a, 2}, 5, 15);
-  vector saw;
-  saw.cover({cells_a, 1});
-  saw.cover({cells_b, 1});
+  version_vector saw;
+  saw.advance_to({cells_a, 1});
+  saw.advance_to({cells_b, 1});
   const dot reset{{11}, 1};
   all.apply(taken, cells_entry(reset, saw), cells_tag(reset), cells_id);
-  ASSERT_EQ(all.all().size(), 1u);
-  ASSERT_EQ(all.find("n")->shares.size(), 1u);
-  EXPECT_EQ(all.find("n")->shares[0].counts(), 5);
+  ASSERT_EQ(all.items().size(), 1u);
+  ASSERT_EQ(all.find("n")->contributions.size(), 1u);
+  EXPECT_EQ(all.find("n")->contributions[0].net_value(), 5);
 }
 
 /// Decodes copies of just their size, so that a sanitizer sees who reads beyond them.
@@ -77,12 +77,12 @@ void expect_no_harm(const std::string& bytes) {
 TEST(Cells, AreReadBackAndRefusedWhenMalformed) {
   std::string change;
   some_change().encode(change);
-  expect_no_harm<cells_change>(change);
-  cells all;
+  expect_no_harm<cell_delta>(change);
+  cell_map all;
   all.apply(some_change(), cells_entry({cells_a, 3}), cells_tag({cells_a, 3}), cells_id);
   std::string bytes;
   all.encode(bytes);
-  expect_no_harm<cells>(bytes);
+  expect_no_harm<cell_map>(bytes);
 }
 
 }  // namespace

@@ -2,7 +2,7 @@
 // that its vector covers, told by a second, naive implementation.
 #include "tests/versions/random_replicas.hpp"
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
 using model_value = std::pair<std::uint64_t, std::string>;        // stamp, value
@@ -30,7 +30,7 @@ class plain_records : public random_replicas {
 
   void write(replica& one) override {
     entry made{next_id(one), next_stamp(one), one.name, one.records.applied(), {}, {}};
-    known_entry known{made.stamp.value, seen_by(one)};
+    known_entry known{made.timestamp.value, seen_by(one)};
     std::vector<std::string> values;
     values.reserve(3);
     for (auto changes = 1 + below(3); changes > 0; --changes) {
@@ -56,7 +56,7 @@ class plain_records : public random_replicas {
   }
 
   /// What must be there: the versions that no other write had seen.
-  model follows_from(const vector& applied) const {
+  model follows_from(const version_vector& applied) const {
     model living;
     for (const auto& [id, one] : entries_) {
       if (!applied.covers(id)) continue;
@@ -76,15 +76,15 @@ class plain_records : public random_replicas {
     model is;
     std::size_t count = 0;
     scan_budget budget{1 << 20};
-    one.records.scan(0, budget, [&](std::string_view key, const records::shown& shown) {
+    one.records.scan(0, budget, [&](std::string_view key, const record_store::winner& shown) {
       ++count;
-      const auto versions = one.records.all(key);
+      const auto versions = one.records.siblings_of(key);
       EXPECT_EQ(versions.front().value, *shown.value);
       for (const auto& each : versions)
-        is[std::string{key}][each.id] = {each.stamp.value, each.value};
+        is[std::string{key}][each.id] = {each.timestamp.value, each.value};
       for (std::size_t i = 1; i < versions.size(); ++i)
-        EXPECT_GE(std::tie(versions[i - 1].stamp, versions[i - 1].node),
-                  std::tie(versions[i].stamp, versions[i].node));
+        EXPECT_GE(std::tie(versions[i - 1].timestamp, versions[i - 1].node),
+                  std::tie(versions[i].timestamp, versions[i].node));
     });
     EXPECT_EQ(is, follows_from(one.records.applied())) << one.name;
     EXPECT_EQ(count, one.records.size());

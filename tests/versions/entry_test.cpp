@@ -4,11 +4,11 @@
 
 #include <random>
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
-entry entry_of(dot id, vector seen, std::vector<change> changes) {
-  seen.cover({id.origin, id.number - 1});
+entry entry_of(dot id, version_vector seen, std::vector<change> changes) {
+  seen.advance_to({id.origin, id.number - 1});
   return {id,
           {id.number * 1000},
           id.origin.value == 1 ? "a" : "b",
@@ -20,11 +20,11 @@ entry entry_of(dot id, vector seen, std::vector<change> changes) {
 std::vector<entry> some_entries() {
   const dot a5{{1}, 5};
   const dot b1{{2}, 1};
-  vector seen_b;
-  seen_b.cover(b1);
-  vector seen_a;
-  seen_a.cover(a5);
-  seen_a.cover({{3}, 70});
+  version_vector seen_b;
+  seen_b.advance_to(b1);
+  version_vector seen_a;
+  seen_a.advance_to(a5);
+  seen_a.advance_to({{3}, 70});
   return {
       entry_of(b1, {}, {{change_kind::put, "k", "v", {}}}),
       entry_of(a5, seen_b, {{change_kind::put, "k", "w", b1}, {change_kind::clear, {}, {}, {}}}),
@@ -35,17 +35,17 @@ std::vector<entry> some_entries() {
 
 std::string bundle_of(const std::vector<entry>& entries) {
   std::string bytes;
-  bundle_writer to{bytes};
+  entry_batch_writer to{bytes};
   for (const auto& each : entries) to.add(each);
   return bytes;
 }
 
 void expect_same(const entry& read, const entry& written) {
   EXPECT_EQ(read.id, written.id);
-  EXPECT_EQ(read.stamp, written.stamp);
+  EXPECT_EQ(read.timestamp, written.timestamp);
   EXPECT_EQ(read.node, written.node);
-  EXPECT_EQ(read.seen, written.seen);
-  EXPECT_EQ(read.notes, written.notes);
+  EXPECT_EQ(read.context, written.context);
+  EXPECT_EQ(read.metadata, written.metadata);
   ASSERT_EQ(read.changes.size(), written.changes.size());
   for (std::size_t i = 0; i < read.changes.size(); ++i) {
     EXPECT_EQ(read.changes[i].kind, written.changes[i].kind);
@@ -57,7 +57,7 @@ void expect_same(const entry& read, const entry& written) {
 
 void expect_back(const std::vector<entry>& entries) {
   const auto bytes = bundle_of(entries);
-  bundle_reader from{bytes};
+  entry_batch_reader from{bytes};
   entry read;
   for (const auto& each : entries) {
     const auto found = from.next(read);
@@ -79,11 +79,11 @@ TEST(Bundle, GivesBackNotesOfAnyLengthByTheirDifferences) {
   for (std::uint64_t number = 1; number < 5000; ++number) {
     text[random() % text.size()] = static_cast<char>(random());
     entries.push_back(entry_of({{1}, number}, {}, {}));
-    entries.back().notes = text.substr(0, random() % text.size());
+    entries.back().metadata = text.substr(0, random() % text.size());
   }
   expect_back(entries);
   std::size_t notes_bytes = 0;
-  for (const auto& each : entries) notes_bytes += each.notes.size();
+  for (const auto& each : entries) notes_bytes += each.metadata.size();
   EXPECT_LT(bundle_of(entries).size(), notes_bytes / 2);
 }
 
@@ -92,9 +92,9 @@ TEST(Bundle, SaysInAFewBytesWhatGoesOn) {
   const auto before = bundle_of(entries).size();
   auto next = entries.back();
   next.id.number = 7;
-  next.seen.cover({{1}, 6});
-  next.stamp.value += 1;
-  next.notes = {};
+  next.context.advance_to({{1}, 6});
+  next.timestamp.value += 1;
+  next.metadata = {};
   next.changes = {{change_kind::put, "key", "value", {{1}, 6}}};
   entries.push_back(next);
   EXPECT_LE(bundle_of(entries).size() - before, 12u + 8);
@@ -102,11 +102,11 @@ TEST(Bundle, SaysInAFewBytesWhatGoesOn) {
 
 /// Reads all that can be read, and uses it.
 std::size_t read_all(std::string_view bytes) {
-  bundle_reader from{bytes};
+  entry_batch_reader from{bytes};
   entry read;
   std::size_t sum = 0;
   for (auto more = from.next(read); more && *more; more = from.next(read)) {
-    EXPECT_EQ(read.seen[read.id.origin], read.id.number - 1);
+    EXPECT_EQ(read.context[read.id.origin], read.id.number - 1);
     for (const auto& each : read.changes) sum += each.key.size() + each.value.size();
   }
   return sum;
@@ -133,10 +133,10 @@ TEST(Bundle, RefusesWhatIsMalformed) {
 
 TEST(Bundle, OfANewerFormatSaysSo) {
   entry read;
-  const auto found = bundle_reader{"\x02"}.next(read);
+  const auto found = entry_batch_reader{"\x02"}.next(read);
   ASSERT_FALSE(found);
   EXPECT_EQ(found.error().code, errc::newer_format);
-  EXPECT_EQ(bundle_reader{""}.next(read).error().code, errc::corrupted);
+  EXPECT_EQ(entry_batch_reader{""}.next(read).error().code, errc::corrupted);
 }
 
 }  // namespace

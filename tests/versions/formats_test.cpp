@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
 std::string hex(std::string_view bytes) {
@@ -39,19 +39,19 @@ std::string bundle_of_all_kinds() {
   const dot a1{{0xa}, 1};
   const dot a2{{0xa}, 2};
   const dot b1{{0xb}, 1};
-  const auto merge = [](cells_change made) {
+  const auto merge = [](cell_delta made) {
     std::string bytes;
     made.encode(bytes);
     return bytes;
   };
-  const auto adds = merge({false, {{"n", false, {}, std::nullopt, cell_change::addition{5, 5}}}});
+  const auto adds = merge({false, {{"n", false, {}, std::nullopt, cell_change::counter_increment{5, 5}}}});
   const auto adds_more =
-      merge({false, {{"n", false, {}, std::nullopt, cell_change::addition{2, 7}}}});
+      merge({false, {{"n", false, {}, std::nullopt, cell_change::counter_increment{2, 7}}}});
   const auto takes = merge({true, {{"n", true, {{{0xa}, 5}}, "8 bytes."}}});
-  vector saw_a1;
-  saw_a1.cover(a1);
+  version_vector saw_a1;
+  saw_a1.advance_to(a1);
   std::string bytes;
-  bundle_writer to{bytes};
+  entry_batch_writer to{bytes};
   to.add({a1,
           {1000},
           "a",
@@ -77,33 +77,33 @@ std::string bundle_of_all_kinds() {
   return bytes;
 }
 
-records records_of(std::string_view bundle) {
-  records all;
-  bundle_reader from{bundle};
+record_store records_of(std::string_view bundle) {
+  record_store all;
+  entry_batch_reader from{bundle};
   entry read;
   for (auto more = from.next(read); more && *more; more = from.next(read)) {
     const auto applied = all.apply(read);
-    EXPECT_TRUE(applied && *applied == verdict::applied);
+    EXPECT_TRUE(applied && *applied == apply_outcome::applied);
   }
   return all;
 }
 
-std::string piece_of(records&& all) {
+std::string piece_of(record_store&& all) {
   std::string piece;
   scan_budget budget{1 << 20};
-  EXPECT_EQ(all.copy(0, 1 << 20, budget, piece), 0u);
+  EXPECT_EQ(all.write_chunk(0, 1 << 20, budget, piece), 0u);
   return piece;
 }
 
-void expect_them(const records& all) {
+void expect_them(const record_store& all) {
   EXPECT_EQ(all.size(), 2u);
-  const auto x = all.all("x");
+  const auto x = all.siblings_of("x");
   ASSERT_EQ(x.size(), 2u);
   EXPECT_EQ(x[0].value + x[1].value, "34");
   const auto n = all.cells_of("n");
-  ASSERT_EQ(n.all().size(), 1u);
-  EXPECT_EQ(n.all()[0].versions.at(0).value, "8 bytes.");
-  EXPECT_EQ(n.all()[0].shares.at(0).counts(), 2);
+  ASSERT_EQ(n.items().size(), 1u);
+  EXPECT_EQ(n.items()[0].siblings.at(0).value, "8 bytes.");
+  EXPECT_EQ(n.items()[0].contributions.at(0).net_value(), 2);
 }
 
 TEST(Formats, ABundleMatchesItsGoldenSample) {
@@ -113,9 +113,9 @@ TEST(Formats, ABundleMatchesItsGoldenSample) {
 
 TEST(Formats, APieceOfASnapshotMatchesItsGoldenSample) {
   EXPECT_EQ(hex(piece_of(records_of(unhex(plain_bundle)))), plain_piece);
-  records fresh;
-  ASSERT_TRUE(fresh.merge(unhex(plain_piece)));
-  ASSERT_TRUE(fresh.settled());
+  record_store fresh;
+  ASSERT_TRUE(fresh.merge_chunk(unhex(plain_piece)));
+  ASSERT_TRUE(fresh.is_consistent());
   expect_them(fresh);
 }
 
@@ -127,24 +127,24 @@ constexpr std::string_view landmark_piece =
     "0000000000000e010a0178020101ea0300000000000001330002e903000000000000013401016e0b0000000000"
     "000001016e0a00000000000000010a010b000000000000000201020a00000000000000020b0000000000000002";
 
-entry after(const records& all, std::uint64_t number, change made) {
+entry after(const record_store& all, std::uint64_t number, change made) {
   return {{{0xb}, number}, {1000 + number}, "b", all.applied(), {made}, {}};
 }
 
-records with_landmark() {
+record_store with_landmark() {
   auto all = records_of(unhex(plain_bundle));
-  EXPECT_TRUE(all.apply(after(all, 2, {change_kind::landmark, {}, {}, {}})));
+  EXPECT_TRUE(all.apply(after(all, 2, {change_kind::base_vector, {}, {}, {}})));
   return all;
 }
 
 TEST(Formats, NotesAsDifferencesMatchTheirGoldenSample) {
   std::string bundle;
-  bundle_writer to{bundle};
+  entry_batch_writer to{bundle};
   entry next{{{0xa}, 1}, {1}, "a", {}, {}, "the same1"};
   to.add(next);
-  next.seen.cover(next.id);
+  next.context.advance_to(next.id);
   next.id.number = 2;
-  next.notes = "the same2";
+  next.metadata = "the same2";
   to.add(next);
   EXPECT_EQ(hex(bundle),
             "01000a000000000000000161000002000009037468652073616d653100000000000000"
@@ -155,19 +155,19 @@ TEST(Formats, EntriesThatGoByALandmarkMatchTheirGoldenSample) {
   auto all = with_landmark();
   const auto next = after(all, 3, {change_kind::erase, "y", {}, {}});
   std::string bundle;
-  bundle_writer{bundle}.add(next);
+  entry_batch_writer{bundle}.add(next);
   EXPECT_EQ(hex(bundle), landmark_bundle);
   EXPECT_EQ(hex(piece_of(with_landmark())), landmark_piece);
-  records fresh;
-  ASSERT_TRUE(fresh.merge(unhex(landmark_piece)));
+  record_store fresh;
+  ASSERT_TRUE(fresh.merge_chunk(unhex(landmark_piece)));
   expect_them(fresh);
   const auto bytes = unhex(landmark_bundle);
   entry read;
-  ASSERT_TRUE(*bundle_reader{bytes}.next(read));
-  EXPECT_EQ(*records{}.apply(read), verdict::early) << "its landmark is not known";
-  ASSERT_TRUE((*bundle_reader{bytes, fresh.landmarks()}.next(read)));
-  EXPECT_EQ(read.seen, all.applied());
-  EXPECT_EQ(*fresh.apply(read), verdict::applied);
+  ASSERT_TRUE(*entry_batch_reader{bytes}.next(read));
+  EXPECT_EQ(*record_store{}.apply(read), apply_outcome::missing_dependencies) << "its landmark is not known";
+  ASSERT_TRUE((*entry_batch_reader{bytes, fresh.bases()}.next(read)));
+  EXPECT_EQ(read.context, all.applied());
+  EXPECT_EQ(*fresh.apply(read), apply_outcome::applied);
 }
 
 }  // namespace

@@ -7,14 +7,14 @@
 
 #include "tests/versions/merges.capnp.h"
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
 const merge_plans& article_plans() {
   static const merge_plans plans = [] {
     service s{"articles"};
     s.kind<merges::Article>("");
-    return *merge_plans::of(s, conflict_policy::newest);
+    return *merge_plans::from_service(s, conflict_policy::newest);
   }();
   return plans;
 }
@@ -73,7 +73,7 @@ class articles : public random_replicas {
  private:
   using applied_operations = std::vector<std::pair<dot, const operation*>>;
 
-  article naive(const vector& applied, const std::string& key) const {
+  article naive(const version_vector& applied, const std::string& key) const {
     applied_operations all;
     for (const auto& [id, each] : operations_)
       if (applied.covers(id) && each.key == key) all.emplace_back(id, &each);
@@ -124,7 +124,7 @@ class articles : public random_replicas {
     made.author = before.exists ? before.author : aged{"", stamp.value};
     change_one(target, before, stamp.value, made);
     target.store();
-    if (!view.changed()) return;
+    if (!view.has_changes()) return;
     const auto id = next_id(at);
     operations_.emplace(id, std::move(made));
     commit(at, {id, stamp, at.name, at.records.applied(), view.changes(id), {}});

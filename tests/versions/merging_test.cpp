@@ -10,7 +10,7 @@
 
 #include "tests/versions/merges.capnp.h"
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
 using testing::ElementsAre;
@@ -20,7 +20,7 @@ using testing::HasSubstr;
 class two_leaders {
  public:
   explicit two_leaders(const service& s, conflict_policy conflicts = conflict_policy::newest)
-      : plans_(*merge_plans::of(s, conflicts)) {}
+      : plans_(*merge_plans::from_service(s, conflicts)) {}
 
   /// Runs a handler at one of them: change(record).
   template <class T, class F>
@@ -30,15 +30,15 @@ class two_leaders {
     record<T> target{view, "k"};
     change(target);
     target.store();
-    if (!view.changed()) return;
+    if (!view.has_changes()) return;
     const dot id{one.origin, one.records.applied()[one.origin] + 1};
-    one.clock.heard(one.records.latest());
+    one.clock.observe(one.records.latest_timestamp());
     const entry made{id, one.clock.next(++time_), one.name, one.records.applied(), view.changes(id),
                      {}};
-    last_settles = made.changes.front().settles;
+    last_settles = made.changes.front().resolves_siblings;
     last_effects = effects_of(made.changes.front());
     bundles_.emplace_back();
-    bundle_writer{bundles_.back()}.add(made);
+    entry_batch_writer{bundles_.back()}.add(made);
     take(one, bundles_.back());
   }
   void sync() {
@@ -48,18 +48,18 @@ class two_leaders {
 
   std::int64_t now_ms = 0;
   bool last_settles = false;
-  std::vector<effect> last_effects = {};
+  std::vector<write_effect> last_effects = {};
 
  private:
   struct node {
     std::string name;
     origin_id origin;
-    versions::records records = {};
-    stamp_clock clock = {};
+    crdt::record_store records = {};
+    hybrid_clock clock = {};
   };
   static void take(node& at, const std::string& bundle) {
     entry read;
-    ASSERT_TRUE(*bundle_reader{bundle}.next(read));
+    ASSERT_TRUE(*entry_batch_reader{bundle}.next(read));
     ASSERT_TRUE(at.records.apply(read));
   }
 
@@ -126,10 +126,10 @@ TEST(Merging, AWriteTellsWhichPartsOfItsRecordItChanged) {
   const auto author = parts([](auto article) { article.setAuthor("3"); });
   const auto note = parts([](auto article) { article.initNotes(1)[0].setText("4"); });
   for (const auto* each : {&made, &title, &author, &note}) ASSERT_EQ(each->size(), 1u);
-  EXPECT_TRUE(overlap(made[0], title[0])) << "it wrote all fields";
-  EXPECT_TRUE(overlap(title[0], title[0]));
-  EXPECT_FALSE(overlap(title[0], author[0]));
-  EXPECT_FALSE(overlap(note[0], made[0]));
+  EXPECT_TRUE(paths_overlap(made[0], title[0])) << "it wrote all fields";
+  EXPECT_TRUE(paths_overlap(title[0], title[0]));
+  EXPECT_FALSE(paths_overlap(title[0], author[0]));
+  EXPECT_FALSE(paths_overlap(note[0], made[0]));
   EXPECT_TRUE(parts([](auto article) { article.setReads(7); }).empty()) << "it added";
 }
 
@@ -189,12 +189,12 @@ TEST(Merging, OnlyTheNewestIsShownUnlessSiblingsAreConfigured) {
 }
 
 TEST(Merging, WhatWasWrittenBeforeTheSchemaDeclaredMergesIsKept) {
-  records all;
+  record_store all;
   capnp::MallocMessageBuilder before;
   before.initRoot<merges::Article>().setReads(4);
   const auto bytes = to_bytes(before);
   ASSERT_TRUE(all.apply({{{1}, 1}, {1}, "a", {}, {{change_kind::put, "k", bytes, {}}}, {}}));
-  const auto plans = *merge_plans::of(keeping<merges::Article>(), conflict_policy::newest);
+  const auto plans = *merge_plans::from_service(keeping<merges::Article>(), conflict_policy::newest);
   request_view view{all, 0, {}, plans};
   record<merges::Article> article{view, "k"};
   EXPECT_EQ(article.read().getReads(), 4);
@@ -209,7 +209,7 @@ TEST(Merging, WhatWasWrittenBeforeTheSchemaDeclaredMergesIsKept) {
 
 TEST(Merging, AsksForWhatThereIs) {
   const auto wrong = [](const service& s) {
-    const auto made = merge_plans::of(s, conflict_policy::newest);
+    const auto made = merge_plans::from_service(s, conflict_policy::newest);
     return made ? "" : made.error().text;
   };
   EXPECT_EQ(wrong(keeping<merges::Article>()), "");

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-namespace us::versions {
+namespace us::crdt {
 
 /// Told apart from runtime/versions/vector: the naive implementations share no code with it.
 using seen_numbers = std::map<origin_id, std::uint64_t>;
@@ -48,9 +48,9 @@ class random_replicas {
           if (&from != &to) catch_up(from, to);
     tell_what_all_have();
     for (auto& each : replicas_) {
-      ASSERT_TRUE(each.records.settled());
+      ASSERT_TRUE(each.records.is_consistent());
       EXPECT_EQ(each.records.applied(), replicas_[0].records.applied());
-      EXPECT_EQ(each.records.taken(), 0u) << "nobody lacks anything";
+      EXPECT_EQ(each.records.reset_log_size(), 0u) << "nobody lacks anything";
       check(each);
     }
   }
@@ -63,14 +63,14 @@ class random_replicas {
   struct replica {
     std::string name;
     origin_id origin;
-    versions::records records;
-    stamp_clock clock;
+    crdt::record_store records;
+    hybrid_clock clock;
     std::vector<const std::pair<const dot, std::string>*> log;  ///< of bundles
     std::uint32_t next_slot = 0;  ///< of a snapshot that it is receiving
     replica* sender = nullptr;
-    vector copied = {};  ///< what is in the copy of its disk
+    version_vector copied = {};  ///< what is in the copy of its disk
     std::vector<const std::pair<const dot, std::string>*> copied_log = {};
-    vector brought = {};  ///< by the copy that was put back last
+    version_vector brought = {};  ///< by the copy that was put back last
   };
 
   /// Makes a request's changes at that replica, by commit().
@@ -80,8 +80,8 @@ class random_replicas {
 
   std::uint64_t below(std::uint64_t end) { return random_() % end; }
   static dot next_id(const replica& at) { return {at.origin, at.records.applied()[at.origin] + 1}; }
-  stamp next_stamp(replica& at) {
-    at.clock.heard(at.records.latest());
+  hlc_timestamp next_stamp(replica& at) {
+    at.clock.observe(at.records.latest_timestamp());
     return at.clock.next(static_cast<std::int64_t>(below(50)));
   }
   static seen_numbers seen_by(const replica& at) {
@@ -91,7 +91,7 @@ class random_replicas {
   }
   void commit(replica& at, const entry& made) {
     std::string bundle;
-    bundle_writer{bundle}.add(made);
+    entry_batch_writer{bundle}.add(made);
     std::vector<conflict> met;
     take(at, *bundles_.emplace(made.id, std::move(bundle)).first, &met);
     EXPECT_THAT(met, testing::IsEmpty());
@@ -101,14 +101,14 @@ class random_replicas {
   replica& any() { return replicas_[below(replicas_.size())]; }
   void restart(replica& one) { one.origin = {random_() | 1}; }
   void check(const replica& one) {
-    if (one.records.settled()) expect_right(one);
+    if (one.records.is_consistent()) expect_right(one);
   }
 
   void step() {
     auto& one = any();
     auto& other = any();
     const auto dice = below(100);
-    if (dice < 50 && one.records.settled())
+    if (dice < 50 && one.records.is_consistent())
       write(one);
     else if (dice < 90 && &one != &other)
       send(one, other, 1 + below(5));
@@ -116,9 +116,9 @@ class random_replicas {
       restart(one);
     else if (dice < 96)
       tell_what_all_have();
-    else if (dice < 97 && one.records.settled())
+    else if (dice < 97 && one.records.is_consistent())
       set_landmark(one);
-    else if (dice < 98 && one.records.settled())
+    else if (dice < 98 && one.records.is_consistent())
       copy_disk(one);
     else if (dice < 99 && !one.copied.empty() && nobody_takes_records())
       go_back(one);
@@ -132,7 +132,7 @@ class random_replicas {
                 next_stamp(at),
                 at.name,
                 at.records.applied(),
-                {{change_kind::landmark, {}, {}, {}}},
+                {{change_kind::base_vector, {}, {}, {}}},
                 {}});
   }
 
@@ -143,7 +143,7 @@ class random_replicas {
 
   /// Real ones take all pieces at once: none is left with a part of what nobody has any more.
   bool nobody_takes_records() const {
-    return std::ranges::all_of(replicas_, [](const auto& each) { return each.records.settled(); });
+    return std::ranges::all_of(replicas_, [](const auto& each) { return each.records.is_consistent(); });
   }
 
   void go_back(replica& one) {
@@ -160,22 +160,22 @@ class random_replicas {
 
   static entry read(const std::pair<const dot, std::string>& known, const replica& by) {
     entry made;
-    const auto more = bundle_reader{known.second, by.records.landmarks()}.next(made);
+    const auto more = entry_batch_reader{known.second, by.records.bases()}.next(made);
     EXPECT_TRUE(more && *more);
     return made;
   }
 
   void tell_what_all_have() {
     auto everywhere = replicas_[0].records.applied();
-    for (const auto& each : replicas_) everywhere.meet(each.records.applied());
-    for (auto& each : replicas_) each.records.have_all(everywhere);
+    for (const auto& each : replicas_) everywhere.intersect(each.records.applied());
+    for (auto& each : replicas_) each.records.set_stable_vector(everywhere);
   }
 
   void take(replica& one, const std::pair<const dot, std::string>& known,
             std::vector<conflict>* met) {
     const auto done = one.records.apply(read(known, one), met);
     ASSERT_TRUE(done);
-    ASSERT_EQ(*done, verdict::applied);
+    ASSERT_EQ(*done, apply_outcome::applied);
     one.log.push_back(&known);
   }
 
@@ -206,16 +206,16 @@ class random_replicas {
   }
 
   void send_piece(replica& from, replica& to) {
-    if (!from.records.settled()) return;
+    if (!from.records.is_consistent()) return;
     if (to.sender != &from) to.next_slot = 0;
     to.sender = &from;
     std::string piece;
     scan_budget budget;
-    to.next_slot = from.records.copy(to.next_slot, 1, budget, piece);
-    ASSERT_TRUE(to.records.merge(piece));
+    to.next_slot = from.records.write_chunk(to.next_slot, 1, budget, piece);
+    ASSERT_TRUE(to.records.merge_chunk(piece));
     const bool twice = below(4) == 0;
     if (twice) {
-      ASSERT_TRUE(to.records.merge(piece));
+      ASSERT_TRUE(to.records.merge_chunk(piece));
     }
     if (to.next_slot == 0) ++snapshots;
   }

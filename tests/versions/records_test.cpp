@@ -3,30 +3,30 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
 /// A replica that writes: a start of a node.
 struct writing_node {
   std::string name;
   origin_id origin;
-  versions::records records = {};
-  stamp_clock clock = {};
+  crdt::record_store records = {};
+  hybrid_clock clock = {};
   std::vector<conflict> conflicts = {};
   std::vector<std::unique_ptr<std::string>> log = {};  ///< bundles of one entry each
 
   void write(std::int64_t now_ms, std::vector<change> changes) {
     entry made{{origin, records.applied()[origin] + 1}, {}, name, records.applied(), {}, {}};
-    clock.heard(records.latest());
-    made.stamp = clock.next(now_ms);
+    clock.observe(records.latest_timestamp());
+    made.timestamp = clock.next(now_ms);
     for (auto each : changes) {
       if (each.kind != change_kind::clear) each.base = records.get(each.key).id;
       made.changes.push_back(each);
     }
     log.push_back(std::make_unique<std::string>());
-    bundle_writer{*log.back()}.add(made);
+    entry_batch_writer{*log.back()}.add(made);
     const auto done = records.apply(made, &conflicts);
-    ASSERT_TRUE(done && *done == verdict::applied);
+    ASSERT_TRUE(done && *done == apply_outcome::applied);
     EXPECT_THAT(conflicts, testing::IsEmpty());
   }
   void put(std::int64_t now_ms, std::string_view key, std::string_view value) {
@@ -35,11 +35,11 @@ struct writing_node {
   void erase(std::int64_t now_ms, std::string_view key) {
     write(now_ms, {{change_kind::erase, key, {}, {}}});
   }
-  std::vector<verdict> hear(const writing_node& other) {
-    std::vector<verdict> said;
+  std::vector<apply_outcome> hear(const writing_node& other) {
+    std::vector<apply_outcome> said;
     for (const auto& bundle : other.log) {
       entry read;
-      EXPECT_TRUE(*bundle_reader{*bundle}.next(read));
+      EXPECT_TRUE(*entry_batch_reader{*bundle}.next(read));
       const auto done = records.apply(read, &conflicts);
       EXPECT_TRUE(done);
       said.push_back(*done);
@@ -68,11 +68,11 @@ TEST(Records, ShowTheNewestOfConcurrentVersions) {
   b.hear(a);
   EXPECT_EQ(a.shown("k"), "of a");
   EXPECT_EQ(b.shown("k"), "of a");
-  EXPECT_EQ(a.records.all("k").size(), 2u);
+  EXPECT_EQ(a.records.siblings_of("k").size(), 2u);
   ASSERT_EQ(b.conflicts.size(), 1u);
   EXPECT_EQ(b.conflicts[0].kind, conflict_kind::created_both);
-  EXPECT_EQ(b.conflicts[0].met, (dot{{2}, 1}));
-  EXPECT_EQ(b.conflicts[0].shown, (dot{{1}, 1}));
+  EXPECT_EQ(b.conflicts[0].existing, (dot{{2}, 1}));
+  EXPECT_EQ(b.conflicts[0].winner_id, (dot{{1}, 1}));
 }
 
 TEST(Records, OfEqualStampsShowTheHigherNode) {
@@ -92,7 +92,7 @@ TEST(Records, ReplaceWhatAWriteHadSeenWhateverTheClocks) {
   b.put(1, "k", "second");
   a.hear(b);
   EXPECT_EQ(a.shown("k"), "second");
-  EXPECT_EQ(a.records.all("k").size(), 1u);
+  EXPECT_EQ(a.records.siblings_of("k").size(), 1u);
   EXPECT_THAT(a.conflicts, testing::IsEmpty());
 }
 
@@ -112,7 +112,7 @@ TEST(Records, KeepWhatAnEraseHadNotSeen) {
   EXPECT_EQ(a.conflicts[0].kind, conflict_kind::erased_updated);
   ASSERT_EQ(b.conflicts.size(), 1u);
   EXPECT_EQ(b.conflicts[0].kind, conflict_kind::erased_updated);
-  EXPECT_TRUE(b.conflicts[0].met.none());
+  EXPECT_TRUE(b.conflicts[0].existing.none());
 }
 
 TEST(Records, ErasedTwiceIsNoConflict) {
@@ -168,11 +168,11 @@ TEST(Records, TakeEntriesOfAnOriginInOrderAndOnce) {
   a.put(1, "k", "1");
   b.hear(a);
   b.put(2, "k", "2");
-  EXPECT_THAT(c.hear(b), testing::ElementsAre(verdict::early));
+  EXPECT_THAT(c.hear(b), testing::ElementsAre(apply_outcome::missing_dependencies));
   EXPECT_EQ(c.shown("k"), "nil");
-  EXPECT_THAT(c.hear(a), testing::ElementsAre(verdict::applied));
-  EXPECT_THAT(c.hear(b), testing::ElementsAre(verdict::applied));
-  EXPECT_THAT(c.hear(b), testing::ElementsAre(verdict::known));
+  EXPECT_THAT(c.hear(a), testing::ElementsAre(apply_outcome::applied));
+  EXPECT_THAT(c.hear(b), testing::ElementsAre(apply_outcome::applied));
+  EXPECT_THAT(c.hear(b), testing::ElementsAre(apply_outcome::duplicate));
   EXPECT_EQ(c.shown("k"), "2");
 }
 
@@ -196,26 +196,26 @@ TEST(Records, TellOfWhatMetInAPiece) {
   a.put(4, "only here", "1");
   scan_budget budget;
   std::string piece;
-  EXPECT_EQ(b.records.copy(0, 1 << 20, budget, piece), 0u);
+  EXPECT_EQ(b.records.write_chunk(0, 1 << 20, budget, piece), 0u);
   std::vector<conflict> met;
-  ASSERT_TRUE(a.records.merge(piece, &met));
+  ASSERT_TRUE(a.records.merge_chunk(piece, &met));
   EXPECT_EQ(a.shown("k"), "of b");
   ASSERT_EQ(met.size(), 1u);
   EXPECT_EQ(met[0].key, "k");
-  EXPECT_EQ(met[0].met, (dot{{1}, 3}));
-  EXPECT_EQ(met[0].shown, (dot{{2}, 1}));
-  ASSERT_TRUE(a.records.merge(piece, &met));
+  EXPECT_EQ(met[0].existing, (dot{{1}, 3}));
+  EXPECT_EQ(met[0].winner_id, (dot{{2}, 1}));
+  ASSERT_TRUE(a.records.merge_chunk(piece, &met));
   EXPECT_EQ(met.size(), 1u);
 }
 
 // Each start of a node that writes is an origin. A state has places for 65,520 of them; those of
 // which nothing lives any more are used again once all records were copied.
 TEST(Records, OutliveMoreOriginsThanTheyHavePlacesFor) {
-  records all;
+  record_store all;
   const auto copy = [&] {
     std::string piece;
     scan_budget budget;
-    EXPECT_EQ(all.copy(0, 1 << 20, budget, piece), 0u);
+    EXPECT_EQ(all.write_chunk(0, 1 << 20, budget, piece), 0u);
   };
   const auto write = [&](std::uint64_t origin, const change& made) {
     return static_cast<bool>(all.apply({{{origin}, 1}, {origin}, "a", {}, {made}, {}}));
@@ -226,7 +226,7 @@ TEST(Records, OutliveMoreOriginsThanTheyHavePlacesFor) {
     if (i % 30'000 == 0) copy();
   }
   EXPECT_EQ(all.get("kept").id, (dot{{1}, 1}));
-  records full;
+  record_store full;
   std::uint64_t i = 1;
   while (full.apply({{{i}, 1}, {i}, "a", {}, {{change_kind::erase, "x", {}, {}}}, {}})) ++i;
   EXPECT_GT(i, 65'000u);
@@ -237,16 +237,16 @@ TEST(Records, RefuseAMalformedPiece) {
   for (int i = 0; i < 20; ++i) a.put(i, std::to_string(i), "some value");
   scan_budget budget;
   std::string piece;
-  EXPECT_EQ(a.records.copy(0, 1 << 20, budget, piece), 0u);
+  EXPECT_EQ(a.records.write_chunk(0, 1 << 20, budget, piece), 0u);
   for (std::size_t size = 0; size < piece.size(); ++size) {
-    records fresh;
+    record_store fresh;
     const std::vector<char> part{piece.begin(), piece.begin() + static_cast<std::ptrdiff_t>(size)};
-    EXPECT_FALSE(fresh.merge({part.data(), part.size()})) << size;
+    EXPECT_FALSE(fresh.merge_chunk({part.data(), part.size()})) << size;
     EXPECT_EQ(fresh.size(), 0u);
     EXPECT_TRUE(fresh.applied().empty());
   }
-  records fresh;
-  EXPECT_TRUE(fresh.merge(piece));
+  record_store fresh;
+  EXPECT_TRUE(fresh.merge_chunk(piece));
   EXPECT_EQ(fresh.size(), 20u);
   EXPECT_EQ(fresh.applied(), a.records.applied());
 }

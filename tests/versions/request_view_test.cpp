@@ -5,15 +5,15 @@
 
 #include <map>
 
-namespace us::versions {
+namespace us::crdt {
 namespace {
 
 const dot view_first{{1}, 1};
 const dot view_second{{1}, 2};
 
 /// x and y, written by one entry.
-records two_records() {
-  records made;
+record_store two_records() {
+  record_store made;
   const entry first{view_first,
                     {1},
                     "a",
@@ -42,7 +42,7 @@ using shown_records = std::map<std::string, std::string>;
 TEST(RequestView, ShowsWhatItsRequestChangedAndLeavesTheRecords) {
   const auto all = two_records();
   request_view view{all, 7};
-  EXPECT_FALSE(view.changed());
+  EXPECT_FALSE(view.has_changes());
   view.put("x", "changed");
   view.put("z", "new");
   view.erase("y");
@@ -80,7 +80,7 @@ TEST(RequestView, NamesOnceForEachRecordWhatItsChangeWasBuiltOn) {
 
 TEST(RequestView, MarksChangeWithTheRecords) {
   auto all = two_records();
-  const auto mark = [&](std::string_view key) { return request_view{all, 7}.mark(key); };
+  const auto mark = [&](std::string_view key) { return request_view{all, 7}.revision(key); };
   const auto x = mark("x");
   const auto y = mark("y");
   const auto none = mark("none");

@@ -54,7 +54,7 @@ class watched_records final : public record_view {
   }
   std::int64_t now_ms() const override { return all_.now_ms(); }
   void only_reads() override { all_.only_reads(); }
-  std::uint64_t mark(std::string_view key) override { return all_.mark(key); }
+  std::uint64_t revision(std::string_view key) override { return all_.revision(key); }
   partition_id partition() const override { return all_.partition(); }
 
  private:
@@ -88,7 +88,7 @@ void execute(const us::service& inner, record_view& all, message::Marked::Reader
 /// Whether of two writes that had not seen each other both have an effect.
 bool merges(const us::service& inner) {
   return std::ranges::any_of(inner.kinds().all(), [](const record_kinds::kind& each) {
-    const auto plan = versions::merge_plan::of(each.type);
+    const auto plan = crdt::merge_plan::from_schema(each.type);
     return each.merge || (plan && !(*plan).merged_fields.empty());
   });
 }

@@ -193,7 +193,7 @@ record_bytes request_view::get(std::string_view key) {
   return std::move(found.bytes);
 }
 
-std::uint64_t request_view::mark(std::string_view key) {
+std::uint64_t request_view::revision(std::string_view key) {
   if (changes_.cleared() || changes_.find(key) != nullptr) return 0;
   const auto found = base_.lookup(key);
   required_commit_ = std::max(required_commit_, found.written_by);

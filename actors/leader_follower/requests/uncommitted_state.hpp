@@ -124,7 +124,7 @@ class request_view final : public request_records {
   std::uint64_t size() override;
   bool empty() override;
   std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& visit) override;
-  std::uint64_t mark(std::string_view key) override;
+  std::uint64_t revision(std::string_view key) override;
 
   std::vector<change> take_changes() { return changes_.take(); }
   bool has_changes() const { return !changes_.empty(); }

@@ -19,54 +19,54 @@
 #include <string>
 #include <string_view>
 
-namespace us::versions {
+namespace us::crdt {
 
-class taken_shares {
+class reset_log {
  public:
-  struct place {
+  struct location {
     std::uint32_t slot = 0;  ///< of the key, as state::slot_of()
     std::string key = {};
     std::string cell = {};
     origin_id origin = {};  ///< that had added
 
-    friend auto operator<=>(const place&, const place&) = default;
+    friend auto operator<=>(const location&, const location&) = default;
   };
-  struct share {
-    dot by;                   ///< the write that took it
+  struct counter_reset {
+    dot reset_by;                   ///< the write that took it
     std::uint64_t until = 0;  ///< the origin's last entry that the write had seen
-    std::int64_t sum = 0;     ///< of all that the origin had added by then
+    std::int64_t total = 0;     ///< of all that the origin had added by then
   };
-  using all_shares = std::map<place, share>;
+  using reset_map = std::map<location, counter_reset>;
 
   /// `everywhere`: what every replica is known to have applied.
-  void note(place where, const share& what, const vector& everywhere);
+  void add(location key, const counter_reset& reset, const version_vector& stable_vector);
   /// An entry was applied here.
-  void heard(const entry& of);
+  void on_entry_applied(const entry& applied);
   /// Forgets what is needless, some at a time.
-  void forget(const vector& everywhere);
+  void collect_garbage(const version_vector& stable_vector);
 
   /// f(place, share), of one key.
   template <class F>
-  void each_of(std::uint32_t slot, std::string_view key, F&& f) const {
-    if (all_.empty()) return;
-    for (auto at = all_.lower_bound({slot, std::string{key}});
-         at != all_.end() && at->first.key == key; ++at)
-      f(at->first, at->second);
+  void for_each_of_key(std::uint32_t slot, std::string_view key, F&& visit) const {
+    if (resets_.empty()) return;
+    for (auto it = resets_.lower_bound({slot, std::string{key}});
+         it != resets_.end() && it->first.key == key; ++it)
+      visit(it->first, it->second);
   }
   /// The same, of all keys in the slots from `begin` until `end`.
   template <class F>
-  void each_in(std::uint32_t begin, std::uint32_t end, F&& f) const {
-    for (auto at = all_.lower_bound({begin}); at != all_.end() && at->first.slot < end; ++at)
-      f(at->first, at->second);
+  void for_each_in_slots(std::uint32_t begin, std::uint32_t end, F&& visit) const {
+    for (auto it = resets_.lower_bound({begin}); it != resets_.end() && it->first.slot < end; ++it)
+      visit(it->first, it->second);
   }
-  std::size_t size() const { return all_.size(); }
+  std::size_t size() const { return resets_.size(); }
 
  private:
-  void look_at(std::size_t count, const vector& everywhere);
+  void evict_obsolete(std::size_t count, const version_vector& stable_vector);
 
-  all_shares all_;
-  std::map<origin_id, vector> seen_by_;  ///< by the newest entry of each origin that has a share
-  place next_;                           ///< to be looked at
+  reset_map resets_;
+  std::map<origin_id, version_vector> origin_contexts_;  ///< by the newest entry of each origin that has a share
+  location gc_cursor_;                           ///< to be looked at
 };
 
 }  // namespace us::versions

@@ -21,7 +21,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::versions {
+namespace us::crdt {
 
 /// 64 random bits, never 0. One that two starts share makes their entries one: draw it anew at the
 /// first write after a start, and after every doubt about the disk.
@@ -42,108 +42,108 @@ struct dot {
 };
 
 /// Larger numbers do not occur: a record keeps them in 48 bits.
-constexpr std::uint64_t number_max = (std::uint64_t{1} << 48) - 1;
+constexpr std::uint64_t dot_number_max = (std::uint64_t{1} << 48) - 1;
 
 /// An entry by which others say what they had seen: all that its writer had applied, and itself.
-struct landmark {
-  dot at;
-  std::vector<dot> last;  ///< of each origin, by origin
+struct base_vector {
+  dot id;
+  std::vector<dot> dots;  ///< of each origin, by origin
 };
-using landmark_ptr = std::shared_ptr<const landmark>;
+using base_vector_ptr = std::shared_ptr<const base_vector>;
 
-class vector {
+class version_vector {
  public:
-  vector() = default;
+  version_vector() = default;
   /// All that the landmark covers.
-  explicit vector(landmark_ptr base) : base_(std::move(base)) {}
+  explicit version_vector(base_vector_ptr base) : base_(std::move(base)) {}
 
   /// The number of the last entry of an origin; 0: none.
   std::uint64_t operator[](origin_id origin) const {
-    const auto at = find_in(last_, origin);
-    return at != last_.end() ? at->number : base_ == nullptr ? 0 : number_in(base_->last, origin);
+    const auto it = find_origin(delta_, origin);
+    return it != delta_.end() ? it->number : base_ == nullptr ? 0 : number_of(base_->dots, origin);
   }
   bool covers(const dot& entry) const { return (*this)[entry.origin] >= entry.number; }
-  bool covers(const vector& other) const;
+  bool covers(const version_vector& other) const;
   /// Adds an entry with all of its origin before it.
-  void cover(const dot& entry) {
-    const auto at = find_in(last_, entry.origin);
-    if (at == last_.end()) return add(entry);
-    at->number = std::max(at->number, entry.number);
+  void advance_to(const dot& entry) {
+    const auto it = find_origin(delta_, entry.origin);
+    if (it == delta_.end()) return insert_origin(entry);
+    it->number = std::max(it->number, entry.number);
   }
   /// Adds what the other covers.
-  void merge(const vector& other);
+  void merge(const version_vector& other);
   /// Leaves what the other covers, too.
-  void meet(const vector& other);
+  void intersect(const version_vector& other);
   /// The origins of which this has more than the other, with the numbers here. Merged into the
   /// other it makes that cover this one.
-  vector beyond(const vector& other) const;
+  version_vector difference(const version_vector& other) const;
 
   /// Null: it holds all by itself.
-  const landmark_ptr& base() const { return base_; }
+  const base_vector_ptr& base() const { return base_; }
   /// How many origins it holds beyond its base.
-  std::size_t loose() const { return last_.size(); }
+  std::size_t delta_size() const { return delta_.size(); }
   /// Says the same by what is beyond that. No effect unless this covers all of it.
-  void rebase(const landmark_ptr& base);
+  void rebase(const base_vector_ptr& base);
 
-  bool empty() const { return last_.empty() && base_ == nullptr; }
+  bool empty() const { return delta_.empty() && base_ == nullptr; }
   /// The last entry of each origin, by origin.
   std::vector<dot> dots() const;
-  friend bool operator==(const vector& one, const vector& other) {
-    return one.base_ == other.base_ ? one.last_ == other.last_ : one.dots() == other.dots();
+  friend bool operator==(const version_vector& left, const version_vector& other) {
+    return left.base_ == other.base_ ? left.delta_ == other.delta_ : left.dots() == other.dots();
   }
 
   /// Without landmarks: about 10 bytes an origin.
-  void encode(std::string& to) const;
+  void encode(std::string& out) const;
   /// Takes what encode() wrote off the front of `from`. nullopt: malformed. Needs no more memory
   /// than twice the bytes that are there, whatever these say.
-  static std::optional<vector> decode(std::string_view& from);
+  static std::optional<version_vector> decode(std::string_view& input);
   /// Whether two encoded vectors name the same origins, and `later` covers `earlier`. Allocates
   /// nothing. False if one is malformed.
-  static bool continues(std::string_view earlier, std::string_view later);
+  static bool is_successor(std::string_view earlier, std::string_view later);
 
  private:
   /// The place of an origin in `all`, or its end. Most vectors have a few origins, and each entry
   /// asks a dozen times.
   template <class Dots>
-  static auto find_in(Dots& all, origin_id origin) -> decltype(all.begin()) {
-    constexpr std::size_t few = 8;
-    auto at = all.begin();
-    if (all.size() > few) at += below(all, origin);
-    while (at != all.end() && at->origin.value < origin.value) ++at;
-    return at != all.end() && at->origin == origin ? at : all.end();
+  static auto find_origin(Dots& sorted_dots, origin_id origin) -> decltype(sorted_dots.begin()) {
+    constexpr std::size_t linear_search_max = 8;
+    auto it = sorted_dots.begin();
+    if (sorted_dots.size() > linear_search_max) it += lower_bound_index(sorted_dots, origin);
+    while (it != sorted_dots.end() && it->origin.value < origin.value) ++it;
+    return it != sorted_dots.end() && it->origin == origin ? it : sorted_dots.end();
   }
   /// How many origins of `all` are lower.
-  static std::ptrdiff_t below(const std::vector<dot>& all, origin_id origin);
+  static std::ptrdiff_t lower_bound_index(const std::vector<dot>& sorted_dots, origin_id origin);
   /// 0: none.
-  static std::uint64_t number_in(const std::vector<dot>& all, origin_id origin);
+  static std::uint64_t number_of(const std::vector<dot>& sorted_dots, origin_id origin);
   /// As cover(), for an origin that is not in last_.
-  void add(const dot& entry);
+  void insert_origin(const dot& entry);
 
-  landmark_ptr base_;
-  std::vector<dot> last_;  ///< beyond base_, by origin; no number is 0
+  base_vector_ptr base_;
+  std::vector<dot> delta_;  ///< beyond base_, by origin; no number is 0
 };
 
 /// The landmarks that a replica has applied. Forgets the oldest: entries that go by them are on all
 /// disks then, unless a node was away for thousands of restarts.
-class landmarks {
+class base_vector_set {
  public:
-  static constexpr std::size_t most = 64;
+  static constexpr std::size_t size_max = 64;
 
-  void add(landmark_ptr next);
+  void add(base_vector_ptr next);
   /// Null: it was not applied, or is forgotten.
-  landmark_ptr find(const dot& at) const;
+  base_vector_ptr find(const dot& id) const;
   /// The one that new entries go by, the same at all who have applied the same; null: none.
-  landmark_ptr best() const;
+  base_vector_ptr preferred() const;
 
-  bool empty() const { return all_.empty(); }
-  void encode(std::string& to) const;
+  bool empty() const { return vectors_.empty(); }
+  void encode(std::string& out) const;
   /// Takes what encode() wrote off the front of `from`. nullopt: malformed.
-  static std::optional<landmarks> decode(std::string_view& from);
+  static std::optional<base_vector_set> decode(std::string_view& input);
   /// Adds what the others are beside these.
-  void merge(const landmarks& others);
+  void merge(const base_vector_set& others);
 
  private:
-  std::deque<landmark_ptr> all_;  ///< in the order in which they were applied
+  std::deque<base_vector_ptr> vectors_;  ///< in the order in which they were applied
 };
 
 }  // namespace us::versions

@@ -8,32 +8,32 @@
 #include <compare>
 #include <cstdint>
 
-namespace us::versions {
+namespace us::crdt {
 
 /// Milliseconds since 1970 in the upper 48 bits, a counter in the lower 16.
-struct stamp {
+struct hlc_timestamp {
   std::uint64_t value = 0;
 
   constexpr std::int64_t ms() const { return static_cast<std::int64_t>(value >> 16); }
-  friend constexpr auto operator<=>(const stamp&, const stamp&) = default;
+  friend constexpr auto operator<=>(const hlc_timestamp&, const hlc_timestamp&) = default;
 };
 
-class stamp_clock {
+class hybrid_clock {
  public:
   /// No stamp is made beyond the middle of the range (the year 6429): one wrong clock, whose stamps
   /// all others go on from, could else bring everybody to the end, where none is larger.
-  static constexpr stamp last_possible{std::uint64_t{1} << 63};
+  static constexpr hlc_timestamp timestamp_max{std::uint64_t{1} << 63};
 
   /// For an entry that is being made. Larger than any before; the same again only at
   /// last_possible. `now_ms`: wall time, in milliseconds since 1970; it may jump.
-  stamp next(std::int64_t now_ms);
+  hlc_timestamp next(std::int64_t now_ms);
   /// Of an entry that came, or that is read back from the log after a start.
-  void heard(stamp of);
+  void observe(hlc_timestamp timestamp);
   /// The largest that was made or heard of.
-  stamp last() const { return last_; }
+  hlc_timestamp last() const { return last_; }
 
  private:
-  stamp last_;
+  hlc_timestamp last_;
 };
 
 }  // namespace us::versions

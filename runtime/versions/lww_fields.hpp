@@ -1,6 +1,6 @@
 #pragma once
 /// The fields of a record that declare nothing of how they merge, as the value of one cell: the
-/// record without its merged fields, and how old the value of each field is. For merged_fields.cpp,
+/// record without its merged fields, and how old the value of each field is. For crdt_codec.cpp,
 /// and for whoever asks what a write did.
 
 #include "runtime/versions/cells.hpp"
@@ -15,10 +15,10 @@
 #include <string_view>
 #include <vector>
 
-namespace us::versions {
+namespace us::crdt {
 
 /// A struct's content, in Cap'n Proto's canonical form: of equal content the same bytes.
-std::string canonical_bytes(capnp::DynamicStruct::Reader of);
+std::string canonical_bytes(capnp::DynamicStruct::Reader record);
 
 /// Reads those, wherever they lie.
 class canonical_message {
@@ -38,27 +38,27 @@ class canonical_message {
 
 /// When the value of each field was last changed. Fields that this program's schema does not know
 /// keep theirs.
-struct field_ages {
-  stamp fallback;                             ///< of all that are not listed
-  std::map<std::uint64_t, stamp> listed;  ///< by the field's number
+struct field_timestamps {
+  hlc_timestamp fallback;                             ///< of all that are not listed
+  std::map<std::uint64_t, hlc_timestamp> by_field;  ///< by the field's number
 
-  stamp of(std::uint64_t number) const {
-    const auto at = listed.find(number);
-    return at == listed.end() ? fallback : at->second;
+  hlc_timestamp get(std::uint64_t number) const {
+    const auto it = by_field.find(number);
+    return it == by_field.end() ? fallback : it->second;
   }
 };
 
 /// Makes the message's root what is shown of these versions, the newest first. No versions: the
 /// type's defaults.
-field_ages join_plain(const merge_plan& plan, const std::vector<living>& versions,
-                      capnp::MessageBuilder& into);
+field_timestamps merge_lww_fields(const merge_plan& plan, const std::vector<sibling>& siblings,
+                      capnp::MessageBuilder& out);
 
 /// The record without its merged fields.
-std::string plain_bytes(const merge_plan& plan, capnp::DynamicStruct::Reader of);
+std::string lww_bytes(const merge_plan& plan, capnp::DynamicStruct::Reader record);
 
 /// The cell's value. `before`: what the handler was shown; `ages`: of that; nullopt: it does not
 /// count, and all fields are new.
-std::string plain_value(const merge_plan& plan, capnp::DynamicStruct::Reader before,
-                        std::optional<field_ages> ages, capnp::DynamicStruct::Reader after);
+std::string encode_lww_cell(const merge_plan& plan, capnp::DynamicStruct::Reader before,
+                        std::optional<field_timestamps> timestamps, capnp::DynamicStruct::Reader after);
 
 }  // namespace us::versions

@@ -5,21 +5,21 @@
 /// handler adds to it lies beside it, as shares of cells (cells.hpp), until somebody writes it
 /// whole again. A counter may be an Int64, or a Text or Data that holds a decimal number.
 
-#include "runtime/versions/merged_fields.hpp"
+#include "runtime/versions/crdt_codec.hpp"
 
 #include <optional>
 #include <string>
 #include <string_view>
 
-namespace us::versions {
+namespace us::crdt {
 
 /// The change of a handler that did nothing but add to counters, as a cells_change's bytes.
 /// nullopt: it did something else, and writes the record whole.
-std::optional<std::string> addition(const merge_plan& plan, const record_write& made,
-                                    const cells& seen, const cells::id_of& id);
+std::optional<std::string> encode_increments(const merge_plan& plan, const record_write& write,
+                                    const cell_map& current, const cell_map::tag_resolver& dot_of);
 
 /// The record with what was added to it. `whole`: as it was written last; nullopt: nobody did.
-std::string with_added(const merge_plan& plan, std::optional<std::string_view> whole,
-                       const cells& all);
+std::string apply_contributions(const merge_plan& plan, std::optional<std::string_view> base_record,
+                       const cell_map& record_cells);
 
 }  // namespace us::versions

@@ -1,6 +1,6 @@
 #pragma once
 /// Cuts records into cells and puts them together again, as their type's merge_plan says. Which of
-/// two writes replaces the other is told by records.hpp; which is shown, by living.hpp.
+/// two writes replaces the other is told by records.hpp; which is shown, by sibling_store.hpp.
 ///
 /// What a handler did to a record is told by comparing what it was shown with what it left: a
 /// counter that it raised from 5 to 7 is an addition of 2, elements of a set have come or gone.
@@ -19,10 +19,10 @@
 #include <string>
 #include <string_view>
 
-namespace us::versions {
+namespace us::crdt {
 
 struct record_write {
-  origin_id by;
+  origin_id origin;
   std::optional<std::string_view> before;  ///< what its handler was shown; nullopt: no record
   std::optional<std::string_view> after;   ///< what it left; nullopt: it erased it
   bool replaces_record = false;                       ///< `after` was written from nothing
@@ -45,10 +45,10 @@ class record_message {
 
 /// What a write does to the cells of a record, as a cells_change's bytes. `seen`: the cells that
 /// are there. Records are Cap'n Proto stream messages, 8-byte aligned.
-std::string cut(const merge_plan& plan, const record_write& made, const cells& seen,
-                const cells::id_of& id);
+std::string encode_delta(const merge_plan& plan, const record_write& update, const cell_map& current,
+                const cell_map::tag_resolver& dot_of);
 
 /// The record as handlers are shown it. The versions of each cell are in order, the newest first.
-std::string join(const merge_plan& plan, const cells& all);
+std::string materialize(const merge_plan& plan, const cell_map& record_cells);
 
 }  // namespace us::versions

@@ -10,9 +10,9 @@ namespace {
 status claim_placement(const cluster_config& config, const service_config& service, disk& data) {
   std::vector<std::string> nodes;
   for (const auto& each : config.nodes) nodes.push_back(each.name);
-  return leaderless::claim_table(
+  return leaderless::store_or_verify_placement(
       data, traits_of(service.replication).directory(service.name),
-      leaderless::make_table(std::move(nodes), service.replicas, service.partitions));
+      leaderless::make_placement(std::move(nodes), service.replicas, service.partitions));
 }
 
 /// The records of one pattern are none of another's. With replication "none" the service would look

@@ -122,7 +122,7 @@ multi_writer::group group_of(const plan& plan, const service& of, const partitio
                      .retain = limits.retention,
                      .snapshot_bytes = limits.snapshot_bytes,
                      .snapshot_rate = limits.snapshot_rate,
-                     .losses_bytes = limits.loss_journal_bytes,
+                     .loss_journal_bytes = limits.loss_journal_bytes,
                      .frame_bytes = limits.frame_bytes},
           .words = traits_of(plan.replication(of.name())).words,
           .acknowledge = plan.acknowledge(of.name()).mode,

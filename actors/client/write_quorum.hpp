@@ -4,7 +4,7 @@
 ///
 /// Two owners that did not hear each other may have executed one request: only answers that name
 /// the same entry add up. What an owner has told ends with its absence: started anew, it may take
-/// back an entry that nobody else had (actors/leaderless/unshared_entries.hpp).
+/// back an entry that nobody else had (actors/leaderless/divergent_tail.hpp).
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"

@@ -41,7 +41,7 @@ struct follower_state {
   bool witness_flag_pending = false;   ///< its directory is being marked as that of a witness, or of none
   bool witness_mismatch_reported = false;  ///< which it is not, and that was reported
   bool rollback_pending = false;  ///< its disk lacks what it has had, which is being noted
-  bool diverged = false;  ///< the leader lacks what is committed here, see losing.hpp
+  bool diverged = false;  ///< the leader lacks what is committed here, see lost_write_tracker.hpp
   bool journaling = false;     ///< a tail is on its way into the loss journal
   std::vector<std::function<void(bool journaled)>> journal_waiters;
 };

@@ -6,38 +6,38 @@
 
 namespace us::leader_leader {
 
-caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group of) {
-  for (const auto& each : node->nodes) of.replicas.push_back(each.id);
-  return system.spawn<leader>(node, std::move(of));
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group replica_group) {
+  for (const auto& each : node->nodes) replica_group.replicas.push_back(each.id);
+  return system.spawn<leader>(node, std::move(replica_group));
 }
 
 /// Clients ask again for what comes before this node may lead.
-void leader::take_request(const frame& f, const us::sender& from) {
-  if (!takes_requests()) return;
-  if (f.type() != capnp::typeId<message::SubmitBatch>()) return execute(f, from);
-  if (!holding_)
-    holding_ = std::make_unique<holding>(
-        *this, of(), own(), others(),
-        [this](const frame& request, const us::sender& who, const std::optional<rejection>& instead) {
-          if (takes_requests()) execute(request, who, {.instead = instead});
+void leader::handle_request(const frame& request_frame, const us::sender& from) {
+  if (!is_serving()) return;
+  if (request_frame.type() != capnp::typeId<message::SubmitBatch>()) return execute(request_frame, from);
+  if (!session_barrier_)
+    session_barrier_ = std::make_unique<session_barrier>(
+        *this, group_config(), local_store(), replication(),
+        [this](const frame& request, const us::sender& client, const std::optional<rejection>& rejection_reason) {
+          if (is_serving()) execute(request, client, {.reject_with = rejection_reason});
         });
-  holding_->take(f, from);
+  session_barrier_->submit(request_frame, from);
 }
 
-void leader::heard() {
-  if (holding_) holding_->look();
+void leader::on_peer_progress() {
+  if (session_barrier_) session_barrier_->release_ready();
 }
 
-void leader::beaten() {
+void leader::on_tick() {
   check_for_foreign_nodes();
-  heard();
+  on_peer_progress();
 }
 
 /// Until it has met a node of its own cluster, one that refuses it is reason enough not to begin.
 /// While it takes requests, a majority has to: a single one may itself be wrong.
 void leader::check_for_foreign_nodes() {
-  const auto unmet = others().unmet();
-  if (unmet.size() + 1 < of().replicas.size()) return apart_.clear();
+  const auto unmet = replication().uncontacted_peers();
+  if (unmet.size() + 1 < group_config().replicas.size()) return foreign_cluster_reason_.clear();
   std::size_t foreign_nodes = 0;
   std::string reason;
   for (const auto each : unmet) {
@@ -46,27 +46,27 @@ void leader::check_for_foreign_nodes() {
     ++foreign_nodes;
     reason = std::move(one);
   }
-  if (foreign_nodes == 0) return apart_.clear();
-  if (!apart_.empty() || foreign_nodes < (takes_requests() ? of().majority() : 1)) return;
-  apart_ = std::move(reason);
-  if (takes_requests()) step_back();
+  if (foreign_nodes == 0) return foreign_cluster_reason_.clear();
+  if (!foreign_cluster_reason_.empty() || foreign_nodes < (is_serving() ? group_config().majority() : 1)) return;
+  foreign_cluster_reason_ = std::move(reason);
+  if (is_serving()) stop_serving();
 }
 
 void leader::on_exit() {
-  holding_.reset();
+  session_barrier_.reset();
   multi_writer::replica_base::on_exit();
 }
 
-node_id leader::leader() const {
-  return takes_requests() ? node().id : node_id{};
+node_id leader::current_leader() const {
+  return is_serving() ? node().id : node_id{};
 }
 
-bool leader::may_begin(const multi_writer::exchange::standing& others, duration waited) const {
-  return apart_.empty() && (waited >= begin_max || (others.caught_up && others.every));
+bool leader::can_start_serving(const multi_writer::anti_entropy::peer_summary& peers, duration waited) const {
+  return foreign_cluster_reason_.empty() && (waited >= catch_up_timeout || (peers.caught_up && peers.all_contacted));
 }
 
-bool leader::keeps_up() const {
-  return others().first_of_heard();
+bool leader::runs_periodic_tasks() const {
+  return replication().is_first_reachable();
 }
 
 }  // namespace us::leader_leader

@@ -5,7 +5,7 @@
 /// After a start it first gets what the leaders that it hears had then, for begin_max at most. One
 /// that finds only nodes of another cluster takes no requests: its data directory may be theirs.
 
-#include "actors/leader_leader/holding.hpp"
+#include "actors/leader_leader/session_barrier.hpp"
 #include "actors/multi_writer/replica_base.hpp"
 
 #include <memory>
@@ -13,11 +13,11 @@
 
 namespace us::leader_leader {
 
-caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group of);
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group replica_group);
 
 class leader final : public multi_writer::replica_base {
  public:
-  static constexpr duration begin_max = std::chrono::seconds{1};
+  static constexpr duration catch_up_timeout = std::chrono::seconds{1};
 
   using multi_writer::replica_base::replica_base;
 
@@ -25,17 +25,17 @@ class leader final : public multi_writer::replica_base {
   void on_exit() override;
 
  private:
-  void take_request(const frame& f, const us::sender& from) override;
-  node_id leader() const override;
-  bool may_begin(const multi_writer::exchange::standing& others, duration waited) const override;
-  bool keeps_up() const override;
-  std::string not_serving_reason() const override { return apart_; }
-  void heard() override;
-  void beaten() override;
+  void handle_request(const frame& request_frame, const us::sender& from) override;
+  node_id current_leader() const override;
+  bool can_start_serving(const multi_writer::anti_entropy::peer_summary& peers, duration waited) const override;
+  bool runs_periodic_tasks() const override;
+  std::string not_serving_reason() const override { return foreign_cluster_reason_; }
+  void on_peer_progress() override;
+  void on_tick() override;
   void check_for_foreign_nodes();
 
-  std::unique_ptr<holding> holding_;
-  std::string apart_;  ///< why this node seems to be one of another cluster
+  std::unique_ptr<session_barrier> session_barrier_;
+  std::string foreign_cluster_reason_;  ///< why this node seems to be one of another cluster
 };
 
 }  // namespace us::leader_leader

@@ -21,70 +21,70 @@ namespace us::leaderless {
 
 class replica_tracker {
  public:
-  using ability = message::ReplicaAvailability::Ability;
+  using readiness = message::ReplicaAvailability::Readiness;
 
   static constexpr duration startup_timeout = std::chrono::milliseconds{300};
 
   /// `table`: stands for the table of owners that this node goes by. `changed`: executor() or
   /// answering() is another one.
-  replica_tracker(node_actor& self, const std::vector<node_id>& replicas, std::uint64_t table,
-               std::function<void()> changed);
+  replica_tracker(node_actor& self, const std::vector<node_id>& replicas, std::uint64_t placement_hash,
+               std::function<void()> on_changed);
 
   node_id executor() const { return executor_; }
   /// Every owner that answers requests, if only why it executes none; the first choice first.
-  std::vector<node_id> answering() const;
+  std::vector<node_id> responsive_replicas() const;
   /// Whether the one before it lives: it was silent, cut off, or said that it cannot.
-  bool former_lives() const { return former_lives_; }
+  bool previous_executor_alive() const { return previous_executor_alive_; }
   /// Every owner that lives has said what it can do.
-  bool complete() const;
+  bool all_reported() const;
 
   /// A majority of all nodes, owners or not, goes by this table. Otherwise a node with a wrong file
   /// might be the only owner by its own table, and found a second store.
-  bool table_agreed() const;
+  bool has_placement_quorum() const;
   /// A node that has said that it goes by another one; none: no node has.
-  node_id of_another_table() const;
+  node_id find_placement_mismatch() const;
   /// Asks the nodes that have not agreed, a few times a second.
-  void seek_agreement();
+  void query_placement();
 
   // -- what the seat hears
-  void heard(const node_status_changed& change);
-  void heard(message::ReplicaAvailability::Reader state, const sender& from);
+  void on_update(const node_status_changed& change);
+  void on_update(message::ReplicaAvailability::Reader state, const sender& from);
   /// A request came.
-  void used() { used_ = true; }
+  void on_request() { had_requests_ = true; }
   /// Asks those that have not answered for a second; all, if a request came meanwhile.
   void tick();
 
   // -- of this node, if it is an owner
-  ability own() const { return own_; }
+  readiness local_readiness() const { return local_readiness_; }
   /// Tells all nodes when it is another.
-  void become(ability now);
-  void tell(const us::address& asker) const { say(asker, false, true); }
+  void set_readiness(readiness new_readiness);
+  void reply_to_watch(const us::address& watcher) const { send_state(watcher, false, true); }
   /// Its seat ends: tells all nodes.
-  void leave();
+  void announce_stop();
 
  private:
-  void say(const us::address& to, bool ended, bool is_reply = false) const;
-  void say_to_all(bool ended) const;
+  void send_state(const us::address& to, bool stopped, bool is_reply = false) const;
+  void broadcast_state(bool stopped) const;
   replica_status* find(node_id node);
 
-  void learn(replica_status& of, ability now, bool died = false);
-  node_id choose();
-  void ask(replica_status& of, bool leaves = false);
+  void update_readiness(replica_status& peer, readiness new_readiness, bool died = false);
+  node_id choose_executor();
+  void send_watch(replica_status& peer, bool switched_away = false);
 
   node_actor& self_;
   std::vector<replica_status> replicas_;
-  std::uint64_t table_;
-  std::function<void()> changed_;
+  std::uint64_t placement_hash_;
+  std::function<void()> on_changed_;
 
-  ability own_ = ability::NONE;
+  readiness local_readiness_ = readiness::UNAVAILABLE;
   node_id executor_;
-  bool former_lives_ = true;
-  time_point asked_{};
-  std::map<node_id, bool> agrees_;  ///< with the table, as each other node has said last
-  time_point sought_{};
-  bool waits_ = false;  ///< start_patience has begun
-  bool used_ = false;
-  bool other_table_told_ = false;
+  bool previous_executor_alive_ = true;
+  time_point last_watch_at_{};
+  std::map<node_id, bool> placement_matches_;  ///< with the table, as each other node has said last
+  time_point last_placement_query_at_{};
+  bool startup_timer_armed_ = false;  ///< start_patience has begun
+  bool had_requests_ = false;
+  bool mismatch_logged_ = false;
 };
 
 }  // namespace us::leaderless

@@ -12,18 +12,18 @@
 
 namespace us::multi_writer {
 
-replica_base::replica_base(caf::actor_config& config, node_ptr node, group of)
-    : node_actor(config, std::move(node)), group_(std::move(of)), name_(group_.name()) {
+replica_base::replica_base(caf::actor_config& config, node_ptr node, group replica_group)
+    : node_actor(config, std::move(node)), group_(std::move(replica_group)), name_(group_.name()) {
   when_stopped([this] { stop(); });
 }
 
 void replica_base::on_exit() {
   node_actor::on_exit();
   hide(*this);
-  losing_.reset();
-  requests_.reset();
+  lost_writes_.reset();
+  executor_.reset();
   transfer_.reset();
-  exchange_.reset();
+  anti_entropy_.reset();
   store_.reset();
 }
 
@@ -32,34 +32,34 @@ caf::behavior replica_base::make_behavior() {
   open(&store::open);
   // What comes before the store is open, or before this node may lead, is asked for again.
   dispatch_table table{
-      {on_frame<message::SubmitBatch>([this](const frame& f, const us::sender& from) {
-         take_request(f, from);
-         wake(true);
+      {on_frame<message::SubmitBatch>([this](const frame& request_frame, const us::sender& from) {
+         handle_request(request_frame, from);
+         unquiesce(true);
        }),
        on_frame<message::OpenSession>(
-           [this](const frame& f, const us::sender& from) { take_request(f, from); }),
-       on_frame<message::EntryBundles>([this](const frame& entries, const us::sender& from) {
-         if (!exchange_) return;
-         exchange_->take(entries, from);
+           [this](const frame& request_frame, const us::sender& from) { handle_request(request_frame, from); }),
+       on_frame<message::EntryBatches>([this](const frame& entries, const us::sender& from) {
+         if (!anti_entropy_) return;
+         anti_entropy_->handle_entries(entries, from);
          schedule_flush();
-         heard();
-         begin_if_possible();
-         wake();
+         on_peer_progress();
+         try_start_serving();
+         unquiesce();
        }),
-       on<message::ReplicaHas>([this](auto has, const us::sender& from) {
-         exchange_ ? exchange_->hear(has, from) : rebuild_if_possible(has, from);
-         wake();
+       on<message::SyncStatus>([this](auto status, const us::sender& from) {
+         anti_entropy_ ? anti_entropy_->handle_status(status, from) : rebuild_if_possible(status, from);
+         unquiesce();
        }),
-       on<message::RecordsWanted>([this](auto wanted, const us::sender& from) {
+       on<message::RecordsSnapshotRequest>([this](auto snapshot_request, const us::sender& from) {
          if (!transfer_ || !node().has_node(from.node)) return;
-         transfer_->give(wanted, from);
+         transfer_->handle_request(snapshot_request, from);
          schedule_flush();
        }),
        on<message::RecordsSnapshotChunk>([this](auto chunk, const us::sender& from) {
-         if (transfer_) take_records(chunk, from);
+         if (transfer_) handle_snapshot_chunk(chunk, from);
        }),
        on<message::WatchLeader>(
-           [this](auto, const us::sender& from) { watchers_.add(from, leading()); }),
+           [this](auto, const us::sender& from) { watchers_.add(from, make_leader_notice()); }),
        on<message::TransferRequest>([this](auto request, const us::sender& from) {
          (void)send_frame<message::TransferReply>(
              from.where(), {}, [&](message::TransferReply::Builder reply) {
@@ -75,22 +75,22 @@ caf::behavior replica_base::make_behavior() {
                reply.setText(name_ + " " + std::string{group_.words.not_changed});
              });
        }),
-       on<message::StatusRequest>([this](auto, const us::sender& from) { report(from); })}};
-  for (auto& each : more_frames()) table.add(std::move(each));
-  return serve(std::move(table), more_handlers());
+       on<message::StatusRequest>([this](auto, const us::sender& from) { send_status(from); })}};
+  for (auto& each : extra_frame_handlers()) table.add(std::move(each));
+  return serve(std::move(table), extra_local_handlers());
 }
 
 // -- beginning
 
-void replica_base::open(opening how) {
+void replica_base::open(open_function open_store) {
   run_job(
       lane::log,
-      [how, ports = node().ports, name = node().name, of = group_] { return how(ports, name, of); },
-      [this](auto store) { opened(std::move(store)); });
+      [open_store, ports = node().ports, name = node().name, replica_group = group_] { return open_store(ports, name, replica_group); },
+      [this](auto store) { on_opened(std::move(store)); });
 }
 
-void replica_base::opened(result<std::unique_ptr<multi_writer::store>> store) {
-  if (phase_ == phase::ending) return quit();
+void replica_base::on_opened(result<std::unique_ptr<multi_writer::store>> store) {
+  if (phase_ == phase::stopping) return quit();
   if (!store && store.error().code == errc::corrupted) {
     phase_ = phase::damaged;
     damage_ = store.error().text;
@@ -107,33 +107,33 @@ void replica_base::opened(result<std::unique_ptr<multi_writer::store>> store) {
   }
   store_ = std::move(*store);
   store_->attach(handle(),
-                 {[this] { disks_have_more(); }, [this](const failure& reason) { fail(reason.text); }});
-  exchange_ = std::make_unique<exchange>(
+                 {[this] { on_durable(); }, [this](const failure& reason) { fail(reason.text); }});
+  anti_entropy_ = std::make_unique<anti_entropy>(
       *this, group_, *store_,
-      exchange::callbacks{[this](const crdt::conflict& met) { conflict(met); },
+      anti_entropy::callbacks{[this](const crdt::conflict& detected) { on_conflict(detected); },
                           [this] {
-                            heard();
+                            on_peer_progress();
                             send_ready_replies();
-                            begin_if_possible();
-                            may_end();
+                            try_start_serving();
+                            quit_if_drained();
                           }});
-  transfer_ = std::make_unique<records_transfer>(*this, group_, *store_, exchange_->run());
-  requests_ = std::make_unique<requests>(*this, group_, *store_, *exchange_);
-  losing_ = std::make_unique<losing>(*this, group_, *store_, *exchange_);
-  for (const auto& key : store_->take_contested()) losing_->met(key);
-  if (!group_.strict) store_->forget_requests(node().date_ms());
+  transfer_ = std::make_unique<snapshot_transfer>(*this, group_, *store_, anti_entropy_->incarnation());
+  executor_ = std::make_unique<request_executor>(*this, group_, *store_, *anti_entropy_);
+  lost_writes_ = std::make_unique<lost_write_tracker>(*this, group_, *store_, *anti_entropy_);
+  for (const auto& key : store_->drain_unresolved_keys()) lost_writes_->on_conflict(key);
+  if (!group_.strict) store_->evict_requests(node().date_ms());
   phase_ = phase::catching_up;
-  since_ = now();
-  if (group_.strict && store_->copied() && store_->begun()) count_as_new("its files are copies");
+  phase_started_at_ = now();
+  if (group_.strict && store_->is_copied() && store_->is_initialized()) mark_uninitialized("its files are copies");
   show(*this);
   tick();
 }
 
 /// Not while nobody else has the records: should all logs read wrongly at once, a person has to
 /// decide which of them is given up.
-void replica_base::rebuild_if_possible(message::ReplicaHas::Reader has, const us::sender& from) {
+void replica_base::rebuild_if_possible(message::SyncStatus::Reader status, const us::sender& from) {
   const auto& all = group_.replicas;
-  if (phase_ != phase::damaged || !has.getBegun()) return;
+  if (phase_ != phase::damaged || !status.getInitialized()) return;
   if (std::ranges::find(all, from.node) == all.end()) return;
   phase_ = phase::opening;
   damage_.clear();
@@ -146,170 +146,170 @@ void replica_base::rebuild_if_possible(message::ReplicaHas::Reader has, const us
 
 void replica_base::tick() {
   const auto number = ++tick_count_;
-  exchange_->tick();
-  if (!store_->records_on_disk()) exchange_->forget_offers();
-  if (const auto from = exchange_->offering(); from && !store_->log().full())
+  anti_entropy_->tick();
+  if (!store_->is_snapshot_durable()) anti_entropy_->clear_snapshot_offers();
+  if (const auto from = anti_entropy_->snapshot_source(); from && !store_->log().full())
     transfer_->fetch(*from);
   // A copy behind entries that are cut yet would go with them, and what it replaces is gone.
-  const bool may_copy = exchange_->gives();
-  if (may_copy && !copying_ && store_->copy_due()) copy_records();
-  if (const bool was = std::exchange(full_, store_->log().full()); was != full_)
+  const bool can_snapshot = anti_entropy_->is_sending();
+  if (can_snapshot && !snapshotting_ && store_->is_snapshot_due()) continue_snapshot();
+  if (const bool was = std::exchange(disk_full_, store_->log().full()); was != disk_full_)
     node().ports.log->write(
-        severity::event, full_ ? "the disk of " + node().name + " is full: it takes no writes of " +
+        severity::event, disk_full_ ? "the disk of " + node().name + " is full: it takes no writes of " +
                                      name_ + " but deletes"
                                : "the disk of " + node().name + " has space again");
-  losing_->tick();
-  if (now() - measured_ >= std::chrono::seconds{1}) {
-    measured_ = now();
-    measure(node(), group_, *store_, *exchange_, losing_->contested());
-    if (full_ && may_copy) store_->copy_if_small();
+  lost_writes_->tick();
+  if (now() - metrics_updated_at_ >= std::chrono::seconds{1}) {
+    metrics_updated_at_ = now();
+    update_metrics(node(), group_, *store_, *anti_entropy_, lost_writes_->unresolved_count());
+    if (disk_full_ && can_snapshot) store_->snapshot_if_fits();
   }
-  requests_->send_ready_replies();  // some clients give up
-  beaten();
-  begin_if_possible();
-  complain();
-  may_end();
-  quiescent_ = phase_ == phase::leading && exchange_->is_quiescent();
-  after(quiescent_ ? exchange_->quiescent_interval() : duration{node().timing.leader_heartbeat}, [this, number] {
+  executor_->send_ready_replies();  // some clients give up
+  on_tick();
+  try_start_serving();
+  log_waiting_reason();
+  quit_if_drained();
+  quiescent_ = phase_ == phase::serving && anti_entropy_->is_quiescent();
+  after(quiescent_ ? anti_entropy_->quiescent_interval() : duration{node().timing.leader_heartbeat}, [this, number] {
     if (number == tick_count_) tick();
   });
 }
 
 /// The next beat comes at once if it would come late, and something is new. `asked`: by a client:
 /// there is no rest soon.
-void replica_base::wake(bool asked) {
-  if (asked && exchange_) exchange_->unquiesce();
-  if (!quiescent_ || (phase_ == phase::leading && exchange_->is_quiescent())) return;
+void replica_base::unquiesce(bool client_activity) {
+  if (client_activity && anti_entropy_) anti_entropy_->unquiesce();
+  if (!quiescent_ || (phase_ == phase::serving && anti_entropy_->is_quiescent())) return;
   quiescent_ = false;
   tick();
 }
 
-void replica_base::begin_if_possible() {
-  if (phase_ != phase::catching_up || bootstrapping_ || !store_->records_on_disk()) return;
-  const auto others = exchange_->judge();
-  if (!may_begin(others, now() - since_)) return;
-  if (store_->begun()) return begin();
+void replica_base::try_start_serving() {
+  if (phase_ != phase::catching_up || bootstrapping_ || !store_->is_snapshot_durable()) return;
+  const auto peers = anti_entropy_->summarize_peers();
+  if (!can_start_serving(peers, now() - phase_started_at_)) return;
+  if (store_->is_initialized()) return start_serving();
   // All directories may have been put back from copies: then none has begun, and yet they have
   // data.
   const bool lacks_data = group_.existing && store_->log().last_index().none();
-  if (!others.caught_up || (others.begun == 0 && (lacks_data || !others.every))) return;
-  found(others);
+  if (!peers.caught_up || (peers.initialized_peers == 0 && (lacks_data || !peers.all_contacted))) return;
+  bootstrap(peers);
 }
 
 /// Its directory is new, and it has what the others have.
-void replica_base::found(const exchange::standing& others) {
-  const bool majority_new = group_.replicas.size() - others.begun >= group_.majority();
+void replica_base::bootstrap(const anti_entropy::peer_summary& peers) {
+  const bool majority_new = group_.replicas.size() - peers.initialized_peers >= group_.majority();
   if (store_->records().applied().empty()) {
     // One event for all partitions that have the same replicas.
     const auto nodes = node().nodes.size();
     const bool apart = group_.replicas.size() < nodes;
-    const bool tells =
+    const bool logs_event =
         group_.partition.index < (apart ? nodes : 1) && group_.replicas.front() == node().id;
-    node().ports.log->write(tells ? severity::event : severity::info,
+    node().ports.log->write(logs_event ? severity::event : severity::info,
                             begins_empty_text(apart ? name_ : group_.service.name()));
-  } else if (group_.strict && others.begun > 0 && majority_new) {
+  } else if (group_.strict && peers.initialized_peers > 0 && majority_new) {
     node().ports.log->write(severity::event,
                             node().name + ": a majority of the disks of " + name_ +
                                 " is new or was lost. What only these had is gone, also answered "
                                 "writes; the service goes on with what the others have");
   }
   bootstrapping_ = true;
-  store_->begin(node().id, [this] {
+  store_->mark_initialized(node().id, [this] {
     bootstrapping_ = false;
-    begin_if_possible();
+    try_start_serving();
   });
 }
 
-void replica_base::begin() {
-  phase_ = phase::leading;
-  exchange_->serve(true);
+void replica_base::start_serving() {
+  phase_ = phase::serving;
+  anti_entropy_->set_serving(true);
   node().ports.log->write(severity::event, node().name + " takes requests of " + name_);
-  if (!std::exchange(keeps_up_, true))
+  if (!std::exchange(periodic_tasks_started_, true))
     keep_up(*this, group_.service, name_,
-            [this](const service::periodic_task& work) -> std::optional<periodic_task_result> {
-              if (phase_ == phase::ending) return std::nullopt;
+            [this](const service::periodic_task& task) -> std::optional<periodic_task_result> {
+              if (phase_ == phase::stopping) return std::nullopt;
               // Every replica would do the same work on the same records.
-              const bool more = takes_requests() && keeps_up() && requests_->run_periodic_task(work);
+              const bool more = is_serving() && runs_periodic_tasks() && executor_->run_periodic_task(task);
               schedule_flush();
               return periodic_task_result{more};
             });
-  changed();
-  tell_watchers();
+  on_serving_changed();
+  notify_watchers();
 }
 
 /// One that may lack what it had confirmed would break the promise of every majority with it.
-void replica_base::count_as_new(const std::string& reason) {
+void replica_base::mark_uninitialized(const std::string& reason) {
   node().ports.log->write(
       severity::event, node().name + " may lack what its disk once had of " + name_ + ": " + reason +
                            ". It takes part again once it has what the others have");
-  store_->begin_again();
+  store_->mark_uninitialized();
 }
 
-void replica_base::doubt_disk() {
-  count_as_new("an older copy of the disk was put back, as the others remember");
-  step_back();
+void replica_base::handle_rollback() {
+  mark_uninitialized("an older copy of the disk was put back, as the others remember");
+  stop_serving();
 }
 
-void replica_base::step_back() {
-  exchange_->serve(false);
+void replica_base::stop_serving() {
+  anti_entropy_->set_serving(false);
   phase_ = phase::catching_up;
-  since_ = now();
-  changed();
-  tell_watchers();
+  phase_started_at_ = now();
+  on_serving_changed();
+  notify_watchers();
 }
 
 // -- all records
 
 /// Piece by piece, so that neither the clients nor the disk wait for all of it.
-void replica_base::copy_records() {
-  copying_ = store_->copying() || store_->copy_due();
-  if (!copying_) return;
-  if (store_->log().full()) return after(std::chrono::seconds{1}, [this] { copy_records(); });
-  requests_->flush_batch();
-  const auto bytes = store_->copy_some();
-  copying_ = store_->copying();
-  if (!copying_) return;
+void replica_base::continue_snapshot() {
+  snapshotting_ = store_->is_snapshotting() || store_->is_snapshot_due();
+  if (!snapshotting_) return;
+  if (store_->log().full()) return after(std::chrono::seconds{1}, [this] { continue_snapshot(); });
+  executor_->flush_batch();
+  const auto bytes = store_->append_snapshot_chunk();
+  snapshotting_ = store_->is_snapshotting();
+  if (!snapshotting_) return;
   const std::chrono::duration<double> pause{static_cast<double>(bytes) /
                                             static_cast<double>(group_.limits.snapshot_rate)};
-  after(std::chrono::duration_cast<duration>(pause), [this] { copy_records(); });
+  after(std::chrono::duration_cast<duration>(pause), [this] { continue_snapshot(); });
 }
 
-void replica_base::take_records(message::RecordsSnapshotChunk::Reader chunk, const us::sender& from) {
-  if (!transfer_->take(chunk, from)) return;
-  requests_->flush_batch();
+void replica_base::handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk, const us::sender& from) {
+  if (!transfer_->handle_chunk(chunk, from)) return;
+  executor_->flush_batch();
   const auto bytes = transfer_->bytes();
-  exchange_->forget_offers();
+  anti_entropy_->clear_snapshot_offers();
   // What is not written would stay in memory.
   if (!store_->log().has_room(bytes)) return (void)transfer_->release_chunks();
   const loop_work now{*node().ports.busy_heartbeat, "taking all records"};
-  const auto taken = store_->take_records(transfer_->release_chunks());
+  const auto installed = store_->install_snapshot(transfer_->release_chunks());
   node().ports.log->write(
       severity::event,
-      node().name + (taken ? " has taken all records of " + name_ + " from " +
+      node().name + (installed ? " has taken all records of " + name_ + " from " +
                                  node().name_of(from.node) + ", " + std::to_string(bytes) +
                                  " bytes: no log reaches back to what it lacked"
                            : " cannot take the records of " + name_ + " from " +
-                                 node().name_of(from.node) + ": " + taken.error().text));
-  if (taken) losing_->took_records();
-  for (const auto& key : store_->take_contested()) losing_->met(key);
-  if (taken) took_records();
+                                 node().name_of(from.node) + ": " + installed.error().text));
+  if (installed) lost_writes_->on_snapshot_installed();
+  for (const auto& key : store_->drain_unresolved_keys()) lost_writes_->on_conflict(key);
+  if (installed) on_snapshot_installed();
   schedule_flush();
-  begin_if_possible();
+  try_start_serving();
 }
 
 // -- leading
 
-void replica_base::cut_log(log_index first, const std::string& reason) {
+void replica_base::truncate_and_restart(log_index first, const std::string& reason) {
   if (!store_->log().idle()) return;
   store_->log().truncate_after(first.previous());
   fail(name_ + " begins anew on " + node().name + ": " + reason);
 }
 
-void replica_base::execute(const frame& f, const us::sender& from, const requests::terms& how) {
-  opened_frame opened{f};
-  if (f.head().type == capnp::typeId<message::OpenSession>())
-    return requests_->open_session(opened.body<message::OpenSession>(), from);
-  requests_->execute(opened.body<message::SubmitBatch>(), f.size(), from, how);
+void replica_base::execute(const frame& request_frame, const us::sender& from, const request_executor::execute_options& options) {
+  opened_frame opened{request_frame};
+  if (request_frame.head().type == capnp::typeId<message::OpenSession>())
+    return executor_->open_session(opened.body<message::OpenSession>(), from);
+  executor_->execute(opened.body<message::SubmitBatch>(), request_frame.size(), from, options);
   schedule_flush();
 }
 
@@ -317,59 +317,59 @@ void replica_base::schedule_flush() {
   if (std::exchange(flush_scheduled_, true)) return;
   defer([this] {
     flush_scheduled_ = false;
-    requests_->flush_batch();
-    requests_->send_ready_replies();
-    wake();
+    executor_->flush_batch();
+    executor_->send_ready_replies();
+    unquiesce();
   });
 }
 
 /// An open turn answers at its end, after its entries have left. So the disks work while the
 /// answers are written to the clients' sockets. A seat that ends may not see the end of its turn.
 void replica_base::send_ready_replies() {
-  if (!flush_scheduled_ || phase_ == phase::ending) requests_->send_ready_replies();
+  if (!flush_scheduled_ || phase_ == phase::stopping) executor_->send_ready_replies();
 }
 
-void replica_base::disks_have_more() {
-  exchange_->durable();
-  disk_has_more();
+void replica_base::on_durable() {
+  anti_entropy_->on_durable();
+  on_local_progress();
   send_ready_replies();
-  may_end();
+  quit_if_drained();
 }
 
-void replica_base::conflict(const crdt::conflict& met) {
-  losing_->met(met.key, met.is_late);
-  count_conflict(node(), group_, met);
+void replica_base::on_conflict(const crdt::conflict& detected) {
+  lost_writes_->on_conflict(detected.key, detected.is_late);
+  count_conflict(node(), group_, detected);
 }
 
 // -- ending
 
 void replica_base::stop() {
-  const auto before = std::exchange(phase_, phase::ending);
+  const auto before = std::exchange(phase_, phase::stopping);
   if (before == phase::damaged) return quit();
   if (before == phase::opening) return;
-  since_ = now();
-  requests_->flush_batch();
-  exchange_->serve(false);
-  changed();
-  wake();
-  may_end();
+  phase_started_at_ = now();
+  executor_->flush_batch();
+  anti_entropy_->set_serving(false);
+  on_serving_changed();
+  unquiesce();
+  quit_if_drained();
 }
 
-void replica_base::may_end() {
-  if (phase_ != phase::ending || !store_) return;
-  const auto peers = exchange_->peers();
-  const auto has = [this](const auto& each) {
-    return each.has.covers(store_->records().applied());
+void replica_base::quit_if_drained() {
+  if (phase_ != phase::stopping || !store_) return;
+  const auto peers = anti_entropy_->peers();
+  const auto has_all_entries = [this](const auto& each) {
+    return each.durable_vector.covers(store_->records().applied());
   };
-  const auto lacks_own = [this, own = store_->origin()](const auto& each) {
-    return each.heard && each.has[own] < store_->records().applied()[own];
+  const auto lacks_own = [this, local_origin = store_->origin()](const auto& each) {
+    return each.reachable && each.durable_vector[local_origin] < store_->records().applied()[local_origin];
   };
   // Leaderless: an owner that lacks some of these entries would execute their requests again.
-  const bool given = group_.strict && !mutant(bug::stops_before_all_have)
+  const bool replicated = group_.strict && !mutant(bug::stops_before_all_have)
                          ? std::ranges::none_of(peers, lacks_own)
-                         : std::ranges::any_of(peers, has);
-  const bool heard = std::ranges::any_of(peers, [](const auto& each) { return each.heard; });
-  if (now() - since_ >= drain_max || (store_->log().idle() && (given || !heard))) quit();
+                         : std::ranges::any_of(peers, has_all_entries);
+  const bool any_reachable = std::ranges::any_of(peers, [](const auto& each) { return each.reachable; });
+  if (now() - phase_started_at_ >= drain_max || (store_->log().idle() && (replicated || !any_reachable))) quit();
 }
 
 }  // namespace us::multi_writer

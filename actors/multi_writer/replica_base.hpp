@@ -12,9 +12,9 @@
 /// is on the disk and another replica has all of it (leaderless: each owner that is heard has its
 /// own entries), or after drain_max.
 
-#include "actors/multi_writer/losing.hpp"
-#include "actors/multi_writer/records_transfer.hpp"
-#include "actors/multi_writer/requests.hpp"
+#include "actors/multi_writer/lost_write_tracker.hpp"
+#include "actors/multi_writer/snapshot_transfer.hpp"
+#include "actors/multi_writer/request_executor.hpp"
 #include "actors/replica/client_messages.hpp"
 #include "runtime/node/inspection.hpp"
 
@@ -32,7 +32,7 @@ class replica_base : public node_actor, private inspected {
  public:
   static constexpr duration drain_max = std::chrono::seconds{1};
 
-  replica_base(caf::actor_config& config, node_ptr node, group of);
+  replica_base(caf::actor_config& config, node_ptr node, group replica_group);
 
   void on_exit() override;
 
@@ -41,28 +41,28 @@ class replica_base : public node_actor, private inspected {
 
   // -- what the pattern decides
   /// A client's SubmitBatch or OpenSession, from this node or passed on by another.
-  virtual void take_request(const frame& f, const us::sender& from) = 0;
+  virtual void handle_request(const frame& request_frame, const us::sender& from) = 0;
   /// Who executes the requests of this node's clients; none: nobody yet.
-  virtual node_id leader() const = 0;
+  virtual node_id current_leader() const = 0;
   /// To which nodes the clients of this one send their requests themselves; none: to this seat.
-  virtual std::vector<node_id> sent_by_clients() const { return {}; }
+  virtual std::vector<node_id> direct_targets() const { return {}; }
   /// Whether this replica may begin to take requests, `waited` after its store was opened.
-  virtual bool may_begin(const exchange::standing& others, duration waited) const = 0;
+  virtual bool can_start_serving(const anti_entropy::peer_summary& peers, duration waited) const = 0;
   /// Whether this replica does the service's upkeep, for all of them.
-  virtual bool keeps_up() const = 0;
+  virtual bool runs_periodic_tasks() const = 0;
   /// More is here, or known of the others.
-  virtual void heard() {}
+  virtual void on_peer_progress() {}
   /// More of the log is on this replica's disk.
-  virtual void disk_has_more() {}
+  virtual void on_local_progress() {}
   /// It has merged all records of another replica, and does not know which requests made them.
-  virtual void took_records() {}
+  virtual void on_snapshot_installed() {}
   /// Each leader_beat.
-  virtual void beaten() {}
+  virtual void on_tick() {}
   /// takes_requests() is another.
-  virtual void changed() {}
+  virtual void on_serving_changed() {}
   /// Of frames, and of plain messages.
-  virtual std::vector<typed_handler> more_frames() { return {}; }
-  virtual local_handlers more_handlers() { return {}; }
+  virtual std::vector<typed_handler> extra_frame_handlers() { return {}; }
+  virtual local_handlers extra_local_handlers() { return {}; }
 
   /// Why it takes no requests although it has what the others have; empty: it does.
   virtual std::string not_serving_reason() const { return {}; }
@@ -72,67 +72,67 @@ class replica_base : public node_actor, private inspected {
   std::string waiting_reason() const;
 
   // -- what it decides about
-  const group& of() const { return group_; }
-  bool takes_requests() const { return phase_ == phase::leading; }
+  const group& group_config() const { return group_; }
+  bool is_serving() const { return phase_ == phase::serving; }
   /// It takes no requests from now on, as after a start.
-  void step_back();
+  void stop_serving();
   /// Only while it takes requests.
-  void execute(const frame& f, const us::sender& from, const requests::terms& how = {});
+  void execute(const frame& request_frame, const us::sender& from, const request_executor::execute_options& options = {});
   /// The disk lacks what it once had: this replica takes no requests before it has caught up, as
   /// one whose disk was lost.
-  void doubt_disk();
+  void handle_rollback();
   /// Removes the log's entries from there on, and ends: the seat is opened anew on what is left. No
   /// effect while something is on the way to the disk.
-  void cut_log(log_index first, const std::string& reason);
-  exchange& others() { return *exchange_; }
-  const exchange& others() const { return *exchange_; }
-  const multi_writer::store& own() const { return *store_; }
-  auto take_executed() { return store_->take_executed(); }
+  void truncate_and_restart(log_index first, const std::string& reason);
+  anti_entropy& replication() { return *anti_entropy_; }
+  const anti_entropy& replication() const { return *anti_entropy_; }
+  const multi_writer::store& local_store() const { return *store_; }
+  auto drain_executed() { return store_->drain_executed(); }
   /// That one answers no more.
-  void lost(node_id node) {
-    if (exchange_) exchange_->lost(node);
+  void mark_unreachable(node_id node) {
+    if (anti_entropy_) anti_entropy_->mark_unreachable(node);
   }
   /// It may be dead.
-  void doubt(node_id node) {
-    if (exchange_) exchange_->doubt(node);
+  void suspect(node_id node) {
+    if (anti_entropy_) anti_entropy_->suspect(node);
   }
   /// It takes requests.
-  void expect(node_id node) {
-    if (exchange_) exchange_->expect(node);
+  void expect_status(node_id node) {
+    if (anti_entropy_) anti_entropy_->expect_status(node);
   }
   /// leader() may be another one. `unharmed`: see known_leader.
-  void tell_watchers(bool unharmed = false) { watchers_.tell(leading(unharmed)); }
+  void notify_watchers(bool graceful = false) { watchers_.tell(make_leader_notice(graceful)); }
 
  private:
-  known_leader leading(bool unharmed = false) const {
-    return {.leader = leader(),
+  known_leader make_leader_notice(bool graceful = false) const {
+    return {.leader = current_leader(),
             .reason = waiting_reason(),
-            .unharmed = unharmed,
-            .replicas = sent_by_clients()};
+            .unharmed = graceful,
+            .replicas = direct_targets()};
   }
 
-  enum class phase : unsigned char { opening, damaged, catching_up, leading, ending };
+  enum class phase : unsigned char { opening, damaged, catching_up, serving, stopping };
 
-  using opening = decltype(&multi_writer::store::open);
-  void open(opening how);
-  void opened(result<std::unique_ptr<multi_writer::store>> store);
-  void rebuild_if_possible(message::ReplicaHas::Reader has, const us::sender& from);
+  using open_function = decltype(&multi_writer::store::open);
+  void open(open_function open_store);
+  void on_opened(result<std::unique_ptr<multi_writer::store>> store);
+  void rebuild_if_possible(message::SyncStatus::Reader status, const us::sender& from);
   void tick();
-  void wake(bool asked = false);
-  void begin_if_possible();
-  void found(const exchange::standing& others);
-  void complain();
-  void begin();
-  void count_as_new(const std::string& reason);
-  void copy_records();
-  void take_records(message::RecordsSnapshotChunk::Reader chunk, const us::sender& from);
+  void unquiesce(bool client_activity = false);
+  void try_start_serving();
+  void bootstrap(const anti_entropy::peer_summary& peers);
+  void log_waiting_reason();
+  void start_serving();
+  void mark_uninitialized(const std::string& reason);
+  void continue_snapshot();
+  void handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk, const us::sender& from);
   void schedule_flush();
   void send_ready_replies();
-  void disks_have_more();
-  void conflict(const crdt::conflict& met);
-  void report(const us::sender& to);
+  void on_durable();
+  void on_conflict(const crdt::conflict& detected);
+  void send_status(const us::sender& to);
   void stop();
-  void may_end();
+  void quit_if_drained();
 
   // inspected
   replica_view view() const override;
@@ -146,22 +146,22 @@ class replica_base : public node_actor, private inspected {
   std::string name_;  ///< of the group
   phase phase_ = phase::opening;
   std::string damage_;  ///< of the log, while nobody is heard who has the records
-  time_point since_{};  ///< of the phase
+  time_point phase_started_at_{};  ///< of the phase
   std::unique_ptr<store> store_;
-  std::unique_ptr<exchange> exchange_;
-  std::unique_ptr<records_transfer> transfer_;
-  std::unique_ptr<requests> requests_;
-  std::unique_ptr<losing> losing_;
+  std::unique_ptr<anti_entropy> anti_entropy_;
+  std::unique_ptr<snapshot_transfer> transfer_;
+  std::unique_ptr<request_executor> executor_;
+  std::unique_ptr<lost_write_tracker> lost_writes_;
   leader_watchers watchers_{*this};
-  time_point measured_{};
+  time_point metrics_updated_at_{};
   std::uint64_t tick_count_ = 0;
   bool quiescent_ = false;  ///< its beats come late
-  std::string waits_;   ///< why_waiting(), as people were told
+  std::string logged_waiting_reason_;   ///< why_waiting(), as people were told
   bool flush_scheduled_ = false;
-  bool keeps_up_ = false;  ///< upkeep has begun
+  bool periodic_tasks_started_ = false;  ///< upkeep has begun
   bool bootstrapping_ = false;  ///< its directory is being told that it has begun
-  bool copying_ = false;   ///< all records into the log
-  bool full_ = false;      ///< its disk is, as it has said
+  bool snapshotting_ = false;   ///< all records into the log
+  bool disk_full_ = false;      ///< its disk is, as it has said
 };
 
 }  // namespace us::multi_writer

@@ -14,11 +14,11 @@ namespace us::multi_writer {
 std::string replica_base::waiting_reason() const {
   if (phase_ != phase::catching_up) return {};
   if (auto reason = not_serving_reason(); !reason.empty()) return reason;
-  if (store_->begun()) return {};
+  if (store_->is_initialized()) return {};
   const bool new_here = store_->log().last_index().none();
   std::vector<std::string> missing;
-  for (const auto each : exchange_->unmet()) missing.push_back(node().name_of(each));
-  if (exchange_->judge().begun == 0) {
+  for (const auto each : anti_entropy_->uncontacted_peers()) missing.push_back(node().name_of(each));
+  if (anti_entropy_->summarize_peers().initialized_peers == 0) {
     if (missing.empty())
       return group_.existing && new_here ? no_data_text(group_.service.name()) : std::string{};
     return new_here ? waits_text(missing)
@@ -30,27 +30,27 @@ std::string replica_base::waiting_reason() const {
 }
 
 /// Not at once: when a cluster starts, the others come in a moment.
-void replica_base::complain() {
+void replica_base::log_waiting_reason() {
   constexpr duration timeout = std::chrono::seconds{3};
   const auto reason = waiting_reason();
-  if (reason == waits_ || now() - since_ < timeout) return;
-  waits_ = reason;
+  if (reason == logged_waiting_reason_ || now() - phase_started_at_ < timeout) return;
+  logged_waiting_reason_ = reason;
   // A node's partitions find the same: one of them tells people.
   if (!reason.empty() && group_.partition.index == 0)
     node().ports.log->write(severity::event, node().name + ": " + reason);
 }
 
-void replica_base::report(const us::sender& to) {
+void replica_base::send_status(const us::sender& to) {
   (void)send_frame<message::ServiceStatus>(
       to.where(), {},
       [this](message::ServiceStatus::Builder status) {
         fill_settings(status, node(), group_);
-        const auto rejection_text = phase_ == phase::leading ? rejection_reason() : std::string{};
-        const auto executes = rejection_text.empty() ? leader() : node_id{};
+        const auto rejection_text = phase_ == phase::serving ? rejection_reason() : std::string{};
+        const auto executes = rejection_text.empty() ? current_leader() : node_id{};
         const auto& words = group_.words;
         status.setRole(phase_ == phase::opening   ? "opening"
                        : phase_ == phase::damaged ? "damaged"
-                       : phase_ != phase::leading ? "catching up"
+                       : phase_ != phase::serving ? "catching up"
                        : !rejection_text.empty()
                            ? "refusing"
                            : std::string{executes == node().id ? words.executing : words.replica});
@@ -58,8 +58,8 @@ void replica_base::report(const us::sender& to) {
         if (!reason.empty()) status.setReason(reason);
         if (!executes.none()) status.setLeader(node().name_of(executes));
         if (!store_) return;
-        fill_state(status, node(), *store_, *exchange_);
-        status.setOthersFull(group_.strict && exchange_->too_many_full());
+        fill_state(status, node(), *store_, *anti_entropy_);
+        status.setOthersFull(group_.strict && anti_entropy_->quorum_disks_full());
       },
       128);
 }
@@ -68,11 +68,11 @@ void replica_base::report(const us::sender& to) {
 
 replica_view replica_base::view() const {
   replica_view now{.service = name_,
-                   .role = phase_ == phase::leading ? "leader" : "catching up",
+                   .role = phase_ == phase::serving ? "leader" : "catching up",
                    .epoch = {1},
                    .leader = node().id,
                    .commit = {},
-                   .applied = {entries_in(store_->records().applied())},
+                   .applied = {entry_count(store_->records().applied())},
                    .last = store_->log().last_index(),
                    .members = group_.replicas,
                    .voters = group_.replicas.size()};
@@ -84,9 +84,9 @@ replica_view replica_base::view() const {
 
 void replica_base::check_invariants() const {
   const auto& applied = store_->records().applied();
-  ensure(applied.covers(store_->on_disk()));
-  ensure(store_->contents().last() == store_->log().last_index());
-  ensure(applied.covers(store_->contents().missing()));
+  ensure(applied.covers(store_->durable_vector()));
+  ensure(store_->directory().last() == store_->log().last_index());
+  ensure(applied.covers(store_->directory().compacted_vector()));
 }
 
 std::uint64_t replica_base::state_digest() const {
@@ -104,10 +104,10 @@ std::uint64_t replica_base::record_bytes() const {
   std::uint64_t sum = 0;
   scan_budget all{std::numeric_limits<std::size_t>::max()};
   const auto& records = store_->records();
-  (void)records.scan(0, all, [&](std::string_view key, const auto& shown) {
+  (void)records.scan(0, all, [&](std::string_view key, const auto& winner) {
     constexpr std::size_t head = 16;  // of a record with one version: see versions::records
-    const bool one = shown.form == crdt::record_form::single;
-    sum += key.size() + (one ? head + shown.value->size() : records.fingerprint(key).size());
+    const bool one = winner.form == crdt::record_form::single;
+    sum += key.size() + (one ? head + winner.value->size() : records.fingerprint(key).size());
   });
   return sum;
 }

@@ -12,7 +12,7 @@ std::uint64_t in_ms(duration length) {
 }
 
 /// How many entries of `all` are not in `some`.
-std::uint64_t lacking(const crdt::version_vector& some, const crdt::version_vector& all) {
+std::uint64_t count_missing(const crdt::version_vector& some, const crdt::version_vector& all) {
   std::uint64_t sum = 0;
   for (const auto& last : all.difference(some).dots()) sum += last.number - some[last.origin];
   return sum;
@@ -29,28 +29,28 @@ std::string_view name_of(crdt::conflict_kind kind) {
 }
 
 /// How long another replica may lack something while it is heard, before people are told.
-constexpr duration lag_told_after = std::chrono::seconds{10};
+constexpr duration lag_warning_threshold = std::chrono::seconds{10};
 
-void measure_lag(const node_context& node, const group& of, const store& own,
-                 const exchange::peer_view& peer) {
+void update_lag_metrics(const node_context& node, const group& replica_group, const store& local_store,
+                 const anti_entropy::peer_view& peer) {
   const auto name = node.name_of(peer.node);
-  const auto gauge = [&](const char* called, const char* help) {
-    return node.metrics->make_gauge(called, help, of.labels({{"peer", name}}));
+  const auto gauge = [&](const char* metric_name, const char* help) {
+    return node.metrics->make_gauge(metric_name, help, replica_group.labels({{"peer", name}}));
   };
-  const auto entries = lacking(peer.has, own.records().applied());
+  const auto entries = count_missing(peer.durable_vector, local_store.records().applied());
   gauge("understudy_peer_lag_entries", "How many entries of this replica another one lacks")
       .set(static_cast<double>(entries));
   gauge("understudy_peer_lag_bytes", "Their length, as far as the log here reaches back")
-      .set(static_cast<double>(own.contents().bytes_beyond(peer.has)));
+      .set(static_cast<double>(local_store.directory().bytes_not_covered_by(peer.durable_vector)));
   auto seconds = gauge("understudy_peer_lag_seconds",
                        "For how long another replica has lacked something of this one");
-  const auto told = std::chrono::duration<double>(lag_told_after).count();
+  const auto threshold = std::chrono::duration<double>(lag_warning_threshold).count();
   const auto before = seconds.value();
   const auto now = std::chrono::duration<double>(peer.lag).count();
   seconds.set(now);
-  if (!peer.heard || (before >= told) == (now >= told)) return;
-  const auto writes = " writes of " + of.name() + " that " + node.name + " has";
-  node.ports.log->write(severity::event, now >= told
+  if (!peer.reachable || (before >= threshold) == (now >= threshold)) return;
+  const auto writes = " writes of " + replica_group.name() + " that " + node.name + " has";
+  node.ports.log->write(severity::event, now >= threshold
                                              ? name + " has lacked" + writes + " for 10 s, now " +
                                                    std::to_string(entries) + " of them"
                                              : name + " has caught up: it had lacked" + writes);
@@ -58,60 +58,60 @@ void measure_lag(const node_context& node, const group& of, const store& own,
 
 }  // namespace
 
-std::uint64_t entries_in(const crdt::version_vector& applied) {
-  return lacking({}, applied);
+std::uint64_t entry_count(const crdt::version_vector& applied) {
+  return count_missing({}, applied);
 }
 
-void fill_settings(message::ServiceStatus::Builder into, const node_context& node,
-                   const group& of) {
-  us::fill_settings(into, of.service.name(), of.partition, of.acknowledge,
-                    of.limits.log.sync_interval);
-  into.setMembersCommitted(true);
-  auto members = into.initMembers(static_cast<unsigned>(of.replicas.size()));
+void fill_settings(message::ServiceStatus::Builder status, const node_context& node,
+                   const group& replica_group) {
+  us::fill_settings(status, replica_group.service.name(), replica_group.partition, replica_group.acknowledge,
+                    replica_group.limits.log.sync_interval);
+  status.setMembersCommitted(true);
+  auto members = status.initMembers(static_cast<unsigned>(replica_group.replicas.size()));
   for (unsigned i = 0; i < members.size(); ++i) {
-    members[i].setName(node.name_of(of.replicas[i]));
-    members[i].setKind(std::string{of.words.replica});
+    members[i].setName(node.name_of(replica_group.replicas[i]));
+    members[i].setKind(std::string{replica_group.words.replica});
   }
 }
 
-void fill_state(message::ServiceStatus::Builder into, const node_context& node, store& of,
-                const exchange& others) {
-  fill_disk(into, of.log(), &of.losses());
-  const auto& applied = of.records().applied();
-  into.setAppliedIndex(entries_in(applied));
-  into.setCommitIndex(entries_in(of.on_disk()));
-  into.setRecords(of.records().size());
-  const auto peers = others.peers();
-  auto list = into.initReplicas(static_cast<unsigned>(peers.size()));
+void fill_state(message::ServiceStatus::Builder status, const node_context& node, store& local_store,
+                const anti_entropy& replication) {
+  fill_disk(status, local_store.log(), &local_store.losses());
+  const auto& applied = local_store.records().applied();
+  status.setAppliedIndex(entry_count(applied));
+  status.setCommitIndex(entry_count(local_store.durable_vector()));
+  status.setRecords(local_store.records().size());
+  const auto peers = replication.peers();
+  auto list = status.initReplicas(static_cast<unsigned>(peers.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
     list[i].setNode(node.name_of(peers[i].node));
-    list[i].setInSync(peers[i].heard);
-    list[i].setLagEntries(lacking(peers[i].has, applied));
+    list[i].setInSync(peers[i].reachable);
+    list[i].setLagEntries(count_missing(peers[i].durable_vector, applied));
     list[i].setLagMillis(in_ms(peers[i].lag));
-    list[i].setMatchIndex(entries_in(peers[i].has));
+    list[i].setMatchIndex(entry_count(peers[i].durable_vector));
   }
 }
 
-void measure(const node_context& node, const group& of, store& own, const exchange& others,
-             std::size_t contested) {
+void update_metrics(const node_context& node, const group& replica_group, store& local_store, const anti_entropy& replication,
+             std::size_t unresolved) {
   auto& metrics = *node.metrics;
   metrics
       .make_gauge("understudy_contested_records",
-                  "Records of which it is not decided yet whose write has no effect", of.labels())
-      .set(static_cast<double>(contested));
-  measure_losses(metrics, of.labels(), own.losses());
-  for (const auto& peer : others.peers()) measure_lag(node, of, own, peer);
+                  "Records of which it is not decided yet whose write has no effect", replica_group.labels())
+      .set(static_cast<double>(unresolved));
+  measure_losses(metrics, replica_group.labels(), local_store.losses());
+  for (const auto& peer : replication.peers()) update_lag_metrics(node, replica_group, local_store, peer);
 }
 
-void count_conflict(const node_context& node, const group& of, const crdt::conflict& met) {
-  const std::string kind{name_of(met.kind)};
+void count_conflict(const node_context& node, const group& replica_group, const crdt::conflict& detected) {
+  const std::string kind{name_of(detected.kind)};
   node.metrics
       ->make_counter("understudy_conflicts_total",
                      "Writes of one record that had not seen each other",
-                     of.labels({{"kind", kind}}))
+                     replica_group.labels({{"kind", kind}}))
       .add();
   node.ports.log->write(severity::debug, "conflict",
-                        {{"service", of.name()}, {"kind", kind}, {"key", met.key}});
+                        {{"service", replica_group.name()}, {"kind", kind}, {"key", detected.key}});
 }
 
 }  // namespace us::multi_writer

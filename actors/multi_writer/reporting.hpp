@@ -1,7 +1,7 @@
 #pragma once
 /// What a leader says of itself and of the others: its status and its metrics.
 
-#include "actors/multi_writer/exchange.hpp"
+#include "actors/multi_writer/anti_entropy.hpp"
 
 #include <cstddef>
 
@@ -10,16 +10,16 @@
 namespace us::multi_writer {
 
 /// How many entries have been applied.
-std::uint64_t entries_in(const crdt::version_vector& applied);
+std::uint64_t entry_count(const crdt::version_vector& applied);
 
 /// Of the group's names and settings; nothing yet of what it holds.
-void fill_settings(message::ServiceStatus::Builder into, const node_context& node, const group& of);
-void fill_state(message::ServiceStatus::Builder into, const node_context& node, store& of,
-                const exchange& others);
+void fill_settings(message::ServiceStatus::Builder status, const node_context& node, const group& replica_group);
+void fill_state(message::ServiceStatus::Builder status, const node_context& node, store& local_store,
+                const anti_entropy& replication);
 
 /// `contested`: records of which it is not decided yet whose write has no effect.
-void measure(const node_context& node, const group& of, store& own, const exchange& others,
-             std::size_t contested);
-void count_conflict(const node_context& node, const group& of, const crdt::conflict& met);
+void update_metrics(const node_context& node, const group& replica_group, store& local_store, const anti_entropy& replication,
+             std::size_t unresolved);
+void count_conflict(const node_context& node, const group& replica_group, const crdt::conflict& detected);
 
 }  // namespace us::multi_writer

@@ -1,5 +1,5 @@
 // When clients are answered: once enough disks have what their requests changed and saw.
-#include "actors/multi_writer/requests.hpp"
+#include "actors/multi_writer/request_executor.hpp"
 #include "actors/replica/replies.hpp"
 #include "actors/replica/time_to_carry.hpp"
 #include "runtime/mutants.hpp"
@@ -10,75 +10,75 @@
 namespace us::multi_writer {
 
 /// A little before its client does.
-time_point requests::gives_up_at(message::SubmitBatch::Reader batch, std::size_t bytes) const {
+time_point request_executor::reply_deadline(message::SubmitBatch::Reader batch, std::size_t bytes) const {
   const std::chrono::milliseconds timeout{batch.getTimeoutMillis()};
   const auto usual = self_.node().timing.request_timeout;
   return self_.now() + (timeout.count() > 0 ? timeout : usual) * 9 / 10 + time_to_carry(bytes);
 }
 
-void requests::flush_batch() {
+void request_executor::flush_batch() {
   (void)store_.flush_batch();
   const auto wanted = std::exchange(batch_ack_level_, acknowledgement::async);
-  if (std::exchange(ended_, store_.log().last_index()) != store_.log().last_index())
-    others_.send_new(wanted);
-  if (wanted != acknowledgement::async && group_.strict) others_.pass_on_now();
+  if (std::exchange(flushed_index_, store_.log().last_index()) != store_.log().last_index())
+    anti_entropy_.replicate_new_entries(wanted);
+  if (wanted != acknowledgement::async && group_.strict) anti_entropy_.relay_now();
 }
 
-void requests::hold(held pending) {
+void request_executor::defer_reply(pending_reply pending) {
   for (const auto& each : pending.frames) pending.bytes += each.size();
-  held_bytes_ += pending.bytes;
-  const bool of_others = !pending.wrote.none() && pending.when != acknowledgement::async;
-  if (!of_others && !pending.of_majority)
-    return held_here_[pending.needs].push_back(std::move(pending));
-  batch_ack_level_ = std::max({batch_ack_level_, pending.when, acknowledgement::quorum});
-  held_for_others_.push_back(std::move(pending));
+  pending_bytes_ += pending.bytes;
+  const bool of_others = !pending.written.none() && pending.ack_level != acknowledgement::async;
+  if (!of_others && !pending.needs_majority)
+    return awaiting_local_disk_[pending.required_index].push_back(std::move(pending));
+  batch_ack_level_ = std::max({batch_ack_level_, pending.ack_level, acknowledgement::quorum});
+  awaiting_peers_.push_back(std::move(pending));
 }
 
-bool requests::enough_have(const held& what) const {
+bool request_executor::has_enough_acks(const pending_reply& pending) const {
   if (mutant(bug::replied_before_write_quorum)) return true;
-  if (what.counted) return others_.counts_here(what.wrote);
-  if (what.of_majority && what.needs > on_majority_) return false;
-  if (what.wrote.none()) return true;
-  const auto have = holders(what.wrote, what.needs);
+  if (pending.counted) return anti_entropy_.local_disk_counts(pending.written);
+  if (pending.needs_majority && pending.required_index > majority_index_) return false;
+  if (pending.written.none()) return true;
+  const auto have = ack_count(pending.written, pending.required_index);
   if (have < group_.majority()) return false;
-  if (what.when == acknowledgement::quorum) return true;
+  if (pending.ack_level == acknowledgement::quorum) return true;
   return group_.strict
              ? have == group_.replicas.size()
-             : what.needs <= store_.log().durable_index() && others_.awaited(what.wrote) == 0;
+             : pending.required_index <= store_.log().durable_index() && anti_entropy_.lagging_peer_count(pending.written) == 0;
 }
 
 /// Whoever has an entry on its disk has all that the entry had seen.
-std::size_t requests::holders(const crdt::dot& wrote, log_index needs) const {
-  return others_.holders(wrote, needs <= store_.log().durable_index());
+std::size_t request_executor::ack_count(const crdt::dot& written, log_index required_index) const {
+  return anti_entropy_.durable_copy_count(written, required_index <= store_.log().durable_index());
 }
 
-void requests::send_ready_replies() {
-  if (group_.strict) store_.on_majority(on_majority_ = others_.on_majority());
+void request_executor::send_ready_replies() {
+  if (group_.strict) store_.set_majority_index(majority_index_ = anti_entropy_.majority_index());
   const auto here = store_.log().durable_index();
-  while (!held_here_.empty() && held_here_.begin()->first <= here) {
-    for (auto& each : held_here_.begin()->second)
-      if (!each.counted || others_.counts_here(each.wrote))
+  while (!awaiting_local_disk_.empty() && awaiting_local_disk_.begin()->first <= here) {
+    for (auto& each : awaiting_local_disk_.begin()->second)
+      if (!each.counted || anti_entropy_.local_disk_counts(each.written))
         send(each);
       else
-        held_for_others_.push_back(std::move(each));
-    held_here_.erase(held_here_.begin());
+        awaiting_peers_.push_back(std::move(each));
+    awaiting_local_disk_.erase(awaiting_local_disk_.begin());
   }
   const auto now = self_.now();
-  std::erase_if(held_for_others_, [&](const held& each) {
-    const bool ready = enough_have(each);
-    if (!ready && now < each.until) return false;
-    ready ? send(each) : give_up(each);
+  std::erase_if(awaiting_peers_, [&](const pending_reply& each) {
+    const bool ready = has_enough_acks(each);
+    if (!ready && now < each.deadline) return false;
+    ready ? send(each) : time_out(each);
     return true;
   });
 }
 
 /// Too few disks have what its requests changed, and it stays where it is: the outcome is unknown.
 /// Leaderless: its client is told how many have it.
-void requests::give_up(const held& what) {
-  held_bytes_ -= what.bytes;
-  if (!group_.strict || what.wrote.none()) return;
-  const auto reason = replica_acks_text(holders(what.wrote, what.needs), group_.disks(what.when));
-  for (const auto& each : what.frames) {
+void request_executor::time_out(const pending_reply& pending) {
+  pending_bytes_ -= pending.bytes;
+  if (!group_.strict || pending.written.none()) return;
+  const auto reason = replica_acks_text(ack_count(pending.written, pending.required_index), group_.required_acks(pending.ack_level));
+  for (const auto& each : pending.frames) {
     opened_frame opened{each};
     const auto batch = opened.body<message::ReplyBatch>();
     std::vector<request_reply> open;
@@ -88,7 +88,7 @@ void requests::give_up(const held& what) {
                       .reason = message::Reason::TIMED_OUT,
                       .text = reason,
                       .body = {}});
-    const sender client{what.to.node, what.to.actor, {}};
+    const sender client{pending.to.node, pending.to.actor, {}};
     for (const auto& frame :
          encode_replies({self_.node().id, self_.key()}, client, {}, {{batch.getSession()}, {}, {}},
                         open, group_.limits.frame_bytes / 4))
@@ -96,9 +96,9 @@ void requests::give_up(const held& what) {
   }
 }
 
-void requests::send(const held& what) {
-  for (const auto& each : what.frames) (void)self_.node().send(what.to.node, each);
-  held_bytes_ -= what.bytes;
+void request_executor::send(const pending_reply& pending) {
+  for (const auto& each : pending.frames) (void)self_.node().send(pending.to.node, each);
+  pending_bytes_ -= pending.bytes;
 }
 
 }  // namespace us::multi_writer

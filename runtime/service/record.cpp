@@ -115,7 +115,7 @@ capnp::ReaderOptions record_reader_options() {
   return options;
 }
 
-std::vector<record_bytes> record_view::versions(std::string_view key) {
+std::vector<record_bytes> record_view::siblings(std::string_view key) {
   std::vector<record_bytes> all;
   if (auto only = get(key)) all.push_back(std::move(only));
   return all;
@@ -155,7 +155,7 @@ capnp::MessageReader* raw_record::reader() {
 /// Asked of the view, which has what this request stored before.
 std::vector<capnp::MessageReader*> raw_record::readers() {
   store();
-  versions_ = view_.versions(key_);
+  versions_ = view_.siblings(key_);
   version_readers_.clear();
   std::vector<capnp::MessageReader*> all;
   for (const auto& each : versions_) {

@@ -35,7 +35,7 @@ class record_view {
   virtual void overwrite(std::string_view key, std::string value) { put(key, std::move(value)); }
   /// All versions that several replicas wrote without knowing of each other, the newest first; the
   /// one that get() gives where there are no others. Valid as long as that.
-  virtual std::vector<record_bytes> versions(std::string_view key);
+  virtual std::vector<record_bytes> siblings(std::string_view key);
   virtual void erase(std::string_view key) = 0;
   virtual void clear() = 0;
   virtual std::uint64_t size() = 0;

@@ -68,8 +68,8 @@ class kind_view final : public record_view {
   void overwrite(std::string_view key, std::string value) override {
     all_.overwrite(whole(key), std::move(value));
   }
-  std::vector<record_bytes> versions(std::string_view key) override {
-    return all_.versions(whole(key));
+  std::vector<record_bytes> siblings(std::string_view key) override {
+    return all_.siblings(whole(key));
   }
   void erase(std::string_view key) override { all_.erase(whole(key)); }
   void clear() override;

@@ -112,10 +112,10 @@ record_bytes request_view::get(std::string_view key) {
   return std::move(resolved.value);
 }
 
-std::vector<record_bytes> request_view::versions(std::string_view key) {
+std::vector<record_bytes> request_view::siblings(std::string_view key) {
   const bool has_siblings = plans_.exposes_siblings() && write_set_.find(key) == nullptr && !write_set_.cleared() &&
                        records_.get(key).form == record_form::siblings;
-  if (!has_siblings) return record_view::versions(key);
+  if (!has_siblings) return record_view::siblings(key);
   const auto found = records_.siblings_of(key);
   read_bases_.insert_or_assign(std::string{key}, read_base{found.front().id, true});
   std::vector<record_bytes> siblings;

@@ -26,7 +26,7 @@ class request_view : public request_records {
       : request_records(now_ms, partition), records_(store), plans_(plans) {}
 
   record_bytes get(std::string_view key) override;
-  std::vector<record_bytes> versions(std::string_view key) override;
+  std::vector<record_bytes> siblings(std::string_view key) override;
   void put(std::string_view key, std::string value) override { write_set_.put(key, std::move(value)); }
   void overwrite(std::string_view key, std::string value) override {
     write_set_.put(key, std::move(value), true);

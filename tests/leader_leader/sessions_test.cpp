@@ -85,7 +85,7 @@ TEST(LeaderLeaderSessions, IdleLeadersHardlyTalk) {
   ASSERT_TRUE(all_lead(cluster));
   std::size_t told = 0;
   cluster.network().watch([&](const sim::frame_seen& seen) {
-    told += seen.type == capnp::typeId<message::ReplicaHas>() ? 1 : 0;
+    told += seen.type == capnp::typeId<message::SyncStatus>() ? 1 : 0;
   });
   add_now(cluster, "a", "x");
   cluster.advance(2s);

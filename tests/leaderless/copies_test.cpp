@@ -1,5 +1,5 @@
-#include "actors/leaderless/copies.hpp"
-#include "actors/multi_writer/notes.hpp"
+#include "actors/leaderless/standby_requests.hpp"
+#include "actors/multi_writer/request_metadata.hpp"
 
 #include <gtest/gtest.h>
 
@@ -25,20 +25,20 @@ class Copies : public testing::Test {
  protected:
   /// The entry of that request is applied here.
   void executed(std::uint64_t sequence) {
-    multi_writer::request_notes made{session, {sequence}};
-    made.reply = multi_writer::request_notes::reply_info{};
+    multi_writer::request_metadata made{session, {sequence}};
+    made.reply = multi_writer::request_metadata::reply_info{};
     crdt::entry entry;
     entry.id = {{5}, sequence};
     entry.timestamp = {sequence};
-    ASSERT_TRUE(known_.note(entry, made));
+    ASSERT_TRUE(known_.record_entry(entry, made));
     executed_.push_back({session, {sequence}});
   }
-  std::size_t to_tell() { return copies_.with(std::exchange(executed_, {})).size(); }
-  bool keep(const frame& f) { return copies_.keep(f, {}, start, known_); }
+  std::size_t to_tell() { return copies_.find_containing(std::exchange(executed_, {})).size(); }
+  bool keep(const frame& f) { return copies_.add(f, {}, start, known_); }
 
-  copies copies_{100'000};
-  multi_writer::known_requests known_;
-  std::vector<multi_writer::known_requests::request_id> executed_;
+  standby_requests copies_{100'000};
+  multi_writer::executed_requests known_;
+  std::vector<multi_writer::executed_requests::request_id> executed_;
 };
 
 TEST_F(Copies, AreToldOfWhenTheirEntriesAreHere) {
@@ -73,20 +73,20 @@ TEST_F(Copies, EndWithTheirClientsPatience) {
   keep(batch(2, 3));
   keep(batch(4, 4, 2));
   EXPECT_TRUE(copies_.find(session, {1}).batch.empty()) << "it has its outcome";
-  copies_.keep(batch(5, 5, 2), {}, start + duration{9}, known_);
-  copies_.forget_before(start + duration{5});
+  copies_.add(batch(5, 5, 2), {}, start + duration{9}, known_);
+  copies_.evict_before(start + duration{5});
   EXPECT_TRUE(copies_.find(session, {2}).batch.empty());
   EXPECT_FALSE(copies_.find(session, {5}).batch.empty());
 }
 
 TEST_F(Copies, HaveABound) {
-  copies few{batch(1, 1).size() + 8};
-  few.keep(batch(1, 1), {}, start, known_);
-  few.keep(batch(2, 2), {}, start, known_);
+  standby_requests few{batch(1, 1).size() + 8};
+  few.add(batch(1, 1), {}, start, known_);
+  few.add(batch(2, 2), {}, start, known_);
   EXPECT_TRUE(few.find(session, {1}).batch.empty()) << "the oldest goes";
   EXPECT_FALSE(few.find(session, {2}).batch.empty());
   executed(9);
-  EXPECT_TRUE(few.keep(batch(3, 9), {}, start, known_)) << "too large to be kept, and executed";
+  EXPECT_TRUE(few.add(batch(3, 9), {}, start, known_)) << "too large to be kept, and executed";
   EXPECT_TRUE(few.find(session, {3}).batch.empty());
 }
 

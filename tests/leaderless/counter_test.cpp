@@ -128,7 +128,7 @@ TEST(Leaderless, RestsWhileNobodyAsks) {
   EXPECT_EQ(writes(), before);
   EXPECT_GT(frames[capnp::typeId<message::Heartbeat>()], 0);
   // Each of three tells two others, three times in heartbeat_silence_max (400 ms).
-  EXPECT_LE(frames[capnp::typeId<message::ReplicaHas>()], 3 * 2 * 60 * 1000 / 133 + 6);
+  EXPECT_LE(frames[capnp::typeId<message::SyncStatus>()], 3 * 2 * 60 * 1000 / 133 + 6);
   EXPECT_EQ(frames.size(), 2u);
 }
 

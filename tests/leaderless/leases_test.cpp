@@ -1,12 +1,12 @@
 // Leases: what one owner grants another, and that no request misses what was acknowledged.
-#include "actors/multi_writer/leases.hpp"
+#include "actors/multi_writer/quorum_leases.hpp"
 #include "tests/leaderless/cluster_fixture.hpp"
 
 namespace us {
 namespace {
 
 using namespace std::chrono_literals;
-using multi_writer::leases;
+using multi_writer::quorum_leases;
 
 constexpr node_id a{1};
 constexpr node_id b{2};
@@ -15,8 +15,8 @@ constexpr time_point start{1h};
 constexpr duration length = 10ms;
 
 TEST(Leases, OneOwnerHoldsItAtATime) {
-  leases own{c, length, start};
-  EXPECT_EQ(own.holder(start), leases::somebody) << "whom a former run granted one";
+  quorum_leases own{c, length, start};
+  EXPECT_EQ(own.holder(start), quorum_leases::unknown_holder) << "whom a former run granted one";
   EXPECT_FALSE(own.grant(a, start));
   auto now = start + length;
   EXPECT_TRUE(own.holder(now).none());
@@ -30,15 +30,15 @@ TEST(Leases, OneOwnerHoldsItAtATime) {
 }
 
 TEST(Leases, ItsHolderCountsFromItsQuestionOn) {
-  leases own{a, length, start};
-  EXPECT_TRUE(own.due(start));
-  own.ask(7, start);
-  EXPECT_TRUE(own.wanted(7));
-  EXPECT_FALSE(own.due(start + 1ms));
-  EXPECT_TRUE(own.due(start + length / 2));
-  EXPECT_EQ(own.end(7, length), start + length * 9 / 10);
-  EXPECT_EQ(own.end(7, 0ms), time_point{}) << "it was not granted";
-  EXPECT_EQ(own.end(6, length), time_point{}) << "that question wanted none";
+  quorum_leases own{a, length, start};
+  EXPECT_TRUE(own.needs_renewal(start));
+  own.request(7, start);
+  EXPECT_TRUE(own.is_requested(7));
+  EXPECT_FALSE(own.needs_renewal(start + 1ms));
+  EXPECT_TRUE(own.needs_renewal(start + length / 2));
+  EXPECT_EQ(own.expiry(7, length), start + length * 9 / 10);
+  EXPECT_EQ(own.expiry(7, 0ms), time_point{}) << "it was not granted";
+  EXPECT_EQ(own.expiry(6, length), time_point{}) << "that question wanted none";
 }
 
 // a and b do not hear each other, and each executes what its own clients ask. c hears both. Now and

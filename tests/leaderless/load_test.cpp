@@ -26,7 +26,7 @@ TEST(LeaderlessLoad, TheThirdOwnerGetsEntriesEveryTwentyMilliseconds) {
   write_for(cluster, 200ms);
   std::array<int, 3> frames{};
   cluster.network().watch([&](const sim::frame_seen& seen) {
-    if (seen.type == capnp::typeId<message::EntryBundles>()) ++frames.at(seen.to);
+    if (seen.type == capnp::typeId<message::EntryBatches>()) ++frames.at(seen.to);
   });
   const auto before = value_at(cluster, "a", "x");
   write_for(cluster, 1s);

@@ -34,18 +34,18 @@ TEST(Owners, AreAllNodesWhenNothingIsSaid) {
 }
 
 TEST(Owners, TheFirstThatCanExecutes) {
-  using able = message::ReplicaAvailability::Ability;
-  EXPECT_EQ(executor({{{1}, able::EXECUTES}, {{2}, able::EXECUTES}}), node_id{1});
-  EXPECT_EQ(executor({{{1}, able::NONE}, {{2}, able::EXECUTES}}), node_id{2});
-  EXPECT_EQ(executor({{{1}, able::REJECTING}, {{2}, able::EXECUTES}}), node_id{2});
-  EXPECT_EQ(executor({{{1}, able::NONE}, {{2}, able::REJECTING}}), node_id{2}) << "it can say why";
-  EXPECT_EQ(executor({{{1}, able::NONE}, {{2}, able::NONE}}), node_id{});
+  using able = message::ReplicaAvailability::Readiness;
+  EXPECT_EQ(select_executor({{{1}, able::READY}, {{2}, able::READY}}), node_id{1});
+  EXPECT_EQ(select_executor({{{1}, able::UNAVAILABLE}, {{2}, able::READY}}), node_id{2});
+  EXPECT_EQ(select_executor({{{1}, able::REJECTING}, {{2}, able::READY}}), node_id{2});
+  EXPECT_EQ(select_executor({{{1}, able::UNAVAILABLE}, {{2}, able::REJECTING}}), node_id{2}) << "it can say why";
+  EXPECT_EQ(select_executor({{{1}, able::UNAVAILABLE}, {{2}, able::UNAVAILABLE}}), node_id{});
 }
 
 class OwnerTable : public testing::Test {
  protected:
   std::string refused(const placement& configured) {
-    const auto claimed = claim_table(*disk_, "kv/owners", configured);
+    const auto claimed = store_or_verify_placement(*disk_, "kv/owners", configured);
     return claimed ? "" : claimed.error().text;
   }
 
@@ -55,24 +55,24 @@ class OwnerTable : public testing::Test {
 
 // Copies do not move yet: requests would go to nodes that have no records.
 TEST_F(OwnerTable, IsRefusedWhenNodesOrReplicasHaveChanged) {
-  const auto first = make_table({"b", "a", "c"}, 0, 4);
+  const auto first = make_placement({"b", "a", "c"}, 0, 4);
   EXPECT_EQ(refused(first), "");
   image_.lose_unsynced();
-  EXPECT_EQ(refused(make_table({"a", "b", "c"}, 3, 4)), "") << "the same in other words";
+  EXPECT_EQ(refused(make_placement({"a", "b", "c"}, 3, 4)), "") << "the same in other words";
   EXPECT_EQ(
-      refused(make_table({"a", "b", "c", "d"}, 3, 4)),
+      refused(make_placement({"a", "b", "c", "d"}, 3, 4)),
       "the records of kv are on 3 of the nodes a, b, c, and now 3 of the nodes a, b, c, d are "
       "to have them: copies do not move. Set nodes and replicas as they were. If a wrong file "
       "made only this directory, empty only this one");
-  EXPECT_NE(refused(make_table({"a", "b", "c"}, 2, 4)), "");
-  EXPECT_NE(digest(first), digest(make_table({"a", "b", "c"}, 2, 4)));
+  EXPECT_NE(refused(make_placement({"a", "b", "c"}, 2, 4)), "");
+  EXPECT_NE(placement_hash(first), placement_hash(make_placement({"a", "b", "c"}, 2, 4)));
 }
 
 TEST_F(OwnerTable, ThatIsDamagedIsNotTakenForAnother) {
-  EXPECT_EQ(refused(make_table({"a"}, 0, 1)), "");
+  EXPECT_EQ(refused(make_placement({"a"}, 0, 1)), "");
   auto file = disk_->open("kv/owners/table", open_mode::create);
   ASSERT_TRUE(file && (*file)->truncate(20));
-  EXPECT_EQ(refused(make_table({"a"}, 0, 1)), "kv/owners/table: is damaged");
+  EXPECT_EQ(refused(make_placement({"a"}, 0, 1)), "kv/owners/table: is damaged");
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-#include "actors/leaderless/unshared_entries.hpp"
+#include "actors/leaderless/divergent_tail.hpp"
 
 #include <gtest/gtest.h>
 
@@ -17,17 +17,17 @@ class Tail : public testing::Test {
  protected:
   /// a's log: its entries 1 to 4 in two bundles, then one of b, then its entry 5.
   void SetUp() override {
-    log_.begin({1});
+    log_.start_at({1});
     log_.push({own, 1, 2});
     log_.push({own, 3, 4});
     log_.push({other, 1, 1});
     log_.push({own, 5, 5});
   }
   log_index cut(const std::vector<crdt::version_vector>& others, log_index told_before = {}) const {
-    return first_unshared(log_, {{4}, told_before}, others);
+    return first_divergent_index(log_, {{4}, told_before}, others);
   }
 
-  multi_writer::log_contents log_;
+  multi_writer::log_directory log_;
 };
 
 TEST_F(Tail, IsTakenBackWhenAllOthersHaveGoneOnWithoutIt) {

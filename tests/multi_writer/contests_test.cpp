@@ -1,4 +1,4 @@
-#include "actors/multi_writer/contests.hpp"
+#include "actors/multi_writer/conflict_resolution.hpp"
 
 #include <gtest/gtest.h>
 
@@ -17,10 +17,10 @@ using crdt::change_kind;
 constexpr crdt::origin_id a{1}, b{2}, c{3};
 
 /// "number" of an origin, at a time, built on one, having seen those.
-contender write(crdt::dot id, std::uint64_t at, crdt::dot base,
+concurrent_write write(crdt::dot id, std::uint64_t at, crdt::dot base,
                 std::initializer_list<crdt::dot> saw, change_kind kind = change_kind::put) {
-  contender made{id, {at}, "n", base, {}, kind};
-  for (const auto& each : saw) made.seen.advance_to(each);
+  concurrent_write made{id, {at}, "n", base, {}, kind};
+  for (const auto& each : saw) made.context.advance_to(each);
   return made;
 }
 
@@ -28,30 +28,30 @@ using places = std::vector<std::size_t>;
 
 TEST(Contests, TheOlderOfTwoIsLost) {
   const std::vector all{write({a, 1}, 5, {}, {}), write({b, 1}, 7, {}, {})};
-  EXPECT_EQ(decide(all, 2).shown, 1u);
-  EXPECT_EQ(decide(all, 2).lost, places{0});
+  EXPECT_EQ(resolve_conflict(all, 2).winner, 1u);
+  EXPECT_EQ(resolve_conflict(all, 2).lost, places{0});
 }
 
 // a1 beside b1, and then a builds on b1. `losses` names b: a had seen its own write.
 TEST(Contests, AWriteIsLostToOneThatHadNotSeenIt) {
   const std::vector all{write({a, 1}, 5, {}, {}), write({b, 1}, 7, {}, {}),
                         write({a, 2}, 9, {b, 1}, {{a, 1}, {b, 1}})};
-  EXPECT_EQ(decide(all, 3).lost, places{0});
-  EXPECT_EQ(decide(all, 3).by, places{1});
+  EXPECT_EQ(resolve_conflict(all, 3).lost, places{0});
+  EXPECT_EQ(resolve_conflict(all, 3).overwritten_by, places{1});
 }
 
 // a1 - a2 - a3 beside b1: all three are gone, not only the last.
 TEST(Contests, WhatTheLoserWasBuiltOnIsLostToo) {
   const std::vector all{write({a, 1}, 1, {}, {}), write({a, 2}, 2, {a, 1}, {{a, 1}}),
                         write({a, 3}, 3, {a, 2}, {{a, 2}}), write({b, 1}, 9, {}, {})};
-  EXPECT_EQ(decide(all, 4).lost, (places{0, 1, 2}));
+  EXPECT_EQ(resolve_conflict(all, 4).lost, (places{0, 1, 2}));
 }
 
 // c has seen both and was shown b's: a's has no effect on what c wrote.
 TEST(Contests, WhoSettlesAConflictKeepsWhatItWasShown) {
   const std::vector all{write({a, 1}, 5, {}, {}), write({b, 1}, 7, {}, {}),
                         write({c, 1}, 8, {b, 1}, {{a, 1}, {b, 1}})};
-  EXPECT_EQ(decide(all, 3).lost, places{0});
+  EXPECT_EQ(resolve_conflict(all, 3).lost, places{0});
 }
 
 // What was written after an erase is built on it, and so on what it erased.
@@ -59,14 +59,14 @@ TEST(Contests, WritingAnewAfterAnEraseLosesNothing) {
   const std::vector all{write({a, 1}, 1, {}, {}),
                         write({a, 2}, 2, {a, 1}, {{a, 1}}, change_kind::erase),
                         write({a, 3}, 3, {}, {{a, 2}})};
-  EXPECT_TRUE(decide(all, 3).lost.empty());
+  EXPECT_TRUE(resolve_conflict(all, 3).lost.empty());
 }
 
 TEST(Contests, AnEraseIsLostOnlyIfTheRecordIsStillThere) {
   const auto first = write({a, 1}, 1, {}, {});
   const auto erase = write({b, 1}, 9, {a, 1}, {{a, 1}}, change_kind::erase);
-  EXPECT_EQ(decide({first, erase, write({c, 1}, 2, {a, 1}, {{a, 1}})}, 3).lost, places{1});
-  EXPECT_TRUE(decide({first, erase, write({c, 1}, 2, {a, 1}, {{a, 1}}, change_kind::erase)}, 3)
+  EXPECT_EQ(resolve_conflict({first, erase, write({c, 1}, 2, {a, 1}, {{a, 1}})}, 3).lost, places{1});
+  EXPECT_TRUE(resolve_conflict({first, erase, write({c, 1}, 2, {a, 1}, {{a, 1}}, change_kind::erase)}, 3)
                   .lost.empty());
 }
 
@@ -74,15 +74,15 @@ TEST(Contests, AnEraseIsLostOnlyIfTheRecordIsStillThere) {
 TEST(Contests, WhoWasShownAllVersionsIsBuiltOnAll) {
   std::vector all{write({a, 1}, 5, {}, {}), write({b, 1}, 7, {}, {}),
                   write({c, 1}, 8, {b, 1}, {{a, 1}, {b, 1}})};
-  all.back().settles = true;
-  EXPECT_TRUE(decide(all, 3).lost.empty());
+  all.back().resolves_siblings = true;
+  EXPECT_TRUE(resolve_conflict(all, 3).lost.empty());
 }
 
 // A replay of what somebody saw and erased would bring it back.
 TEST(Contests, WhatWasSeenAndErasedIsNotLost) {
   const std::vector all{write({a, 1}, 5, {}, {}), write({b, 1}, 7, {}, {}),
                         write({c, 1}, 8, {b, 1}, {{a, 1}, {b, 1}}, change_kind::erase)};
-  EXPECT_TRUE(decide(all, 3).lost.empty());
+  EXPECT_TRUE(resolve_conflict(all, 3).lost.empty());
 }
 
 TEST(Contests, NothingIsDecidedWhileAWriteMayComeThatHasNotSeenIt) {
@@ -91,27 +91,27 @@ TEST(Contests, NothingIsDecidedWhileAWriteMayComeThatHasNotSeenIt) {
                         write({b, 2}, 4, {b, 1}, {{b, 1}})};
   crdt::version_vector everywhere;
   everywhere.advance_to({a, 1});
-  EXPECT_EQ(decided(all, everywhere), 0u) << "b1 has not seen a1";
+  EXPECT_EQ(count_stable(all, everywhere), 0u) << "b1 has not seen a1";
   everywhere.advance_to({b, 1});
-  EXPECT_EQ(decided(all, everywhere), 0u) << "b2 has not seen a1 and may be shown";
+  EXPECT_EQ(count_stable(all, everywhere), 0u) << "b2 has not seen a1 and may be shown";
   everywhere.advance_to({a, 2});
-  EXPECT_EQ(decided(all, everywhere), 0u);
+  EXPECT_EQ(count_stable(all, everywhere), 0u);
   everywhere.advance_to({b, 2});
-  EXPECT_EQ(decided(all, everywhere), 4u);
+  EXPECT_EQ(count_stable(all, everywhere), 4u);
   everywhere = {};
   everywhere.advance_to({a, 1});
-  EXPECT_EQ(decided({all[0], write({b, 1}, 2, {a, 1}, {{a, 1}})}, everywhere), 1u);
+  EXPECT_EQ(count_stable({all[0], write({b, 1}, 2, {a, 1}, {{a, 1}})}, everywhere), 1u);
 }
 
-contender of_part(contender whole, const std::string& part) {
+concurrent_write of_part(concurrent_write whole, const std::string& part) {
   whole.path = part;
-  whole.settles = true;
+  whole.resolves_siblings = true;
   return whole;
 }
 
-std::vector<std::size_t> lost_in(const std::vector<contender>& all) {
+std::vector<std::size_t> lost_in(const std::vector<concurrent_write>& all) {
   std::vector<std::size_t> lost;
-  for (const auto& each : lost_of(all, all.size())) lost.push_back(each.which);
+  for (const auto& each : find_lost_writes(all, all.size())) lost.push_back(each.index);
   return lost;
 }
 
@@ -129,23 +129,23 @@ TEST(Contests, OfARecordWithFieldsEachHasItsOwnWinner) {
 
 // -- against the rule as it reads, whatever it costs
 
-bool newer(const contender& one, const contender& other) {
-  return std::tie(one.stamp, one.node, one.id.origin) >
-         std::tie(other.stamp, other.node, other.id.origin);
+bool newer(const concurrent_write& one, const concurrent_write& other) {
+  return std::tie(one.timestamp, one.node, one.id.origin) >
+         std::tie(other.timestamp, other.node, other.id.origin);
 }
 
 class by_the_rule {
  public:
-  explicit by_the_rule(const std::vector<contender>& all) : all_(all) {}
+  explicit by_the_rule(const std::vector<concurrent_write>& all) : all_(all) {}
 
   std::size_t decided(const crdt::version_vector& everywhere) const {
     for (auto count = all_.size();; --count)
       if (is_decided(count, everywhere)) return count;
   }
   std::size_t shown() const {
-    const auto living = living_among([](const contender&) { return true; });
+    const auto living = living_among([](const concurrent_write&) { return true; });
     return *std::ranges::max_element(living, [&](std::size_t one, std::size_t other) {
-      if (all_[one].shows() != all_[other].shows()) return all_[other].shows();
+      if (all_[one].is_put() != all_[other].is_put()) return all_[other].is_put();
       return newer(all_[other], all_[one]);
     });
   }
@@ -157,9 +157,9 @@ class by_the_rule {
     for (std::size_t i = 0; i < all_.size(); ++i) {
       bool erased = false;
       for (std::size_t j = 0; j < all_.size(); ++j)
-        erased = erased || (line[j] && !all_[j].shows() && all_[j].saw(all_[i]));
+        erased = erased || (line[j] && !all_[j].is_put() && all_[j].has_seen(all_[i]));
       const bool counts =
-          all_[i].kind != change_kind::clear && (all_[i].shows() || all_[last].shows());
+          all_[i].kind != change_kind::clear && (all_[i].is_put() || all_[last].is_put());
       if (!line[i] && !erased && counts) lost.push_back(i);
     }
     return lost;
@@ -168,8 +168,8 @@ class by_the_rule {
   crdt::dot base_for(const crdt::version_vector& seen) const {
     std::optional<std::size_t> best;
     for (const auto each :
-         living_among([&](const contender& other) { return seen.covers(other.id); }))
-      if (all_[each].shows() && (!best || newer(all_[each], all_[*best]))) best = each;
+         living_among([&](const concurrent_write& other) { return seen.covers(other.id); }))
+      if (all_[each].is_put() && (!best || newer(all_[each], all_[*best]))) best = each;
     return best ? all_[*best].id : crdt::dot{};
   }
 
@@ -178,8 +178,8 @@ class by_the_rule {
   places living_among(F counts) const {
     places living;
     for (std::size_t i = 0; i < all_.size(); ++i) {
-      const auto replaces = [&](const contender& other) {
-        return counts(other) && other.saw(all_[i]);
+      const auto replaces = [&](const concurrent_write& other) {
+        return counts(other) && other.has_seen(all_[i]);
       };
       if (counts(all_[i]) && std::ranges::none_of(all_, replaces)) living.push_back(i);
     }
@@ -189,7 +189,7 @@ class by_the_rule {
     for (std::size_t i = 0; i < count; ++i) {
       if (!everywhere.covers(all_[i].id)) return false;
       for (auto j = count; j < all_.size(); ++j)
-        if (!all_[j].saw(all_[i])) return false;
+        if (!all_[j].has_seen(all_[i])) return false;
     }
     return true;
   }
@@ -198,30 +198,30 @@ class by_the_rule {
     line[one] = true;
     const auto& child = all_[one];
     std::optional<std::size_t> removed;
-    for (const auto each : living_among([&](const contender& other) { return child.saw(other); })) {
-      if (child.settles || all_[each].id == child.base) follow(each, line);
-      if (!all_[each].shows() && (!removed || newer(all_[each], all_[*removed]))) removed = each;
+    for (const auto each : living_among([&](const concurrent_write& other) { return child.has_seen(other); })) {
+      if (child.resolves_siblings || all_[each].id == child.base) follow(each, line);
+      if (!all_[each].is_put() && (!removed || newer(all_[each], all_[*removed]))) removed = each;
     }
-    if (!child.settles && child.base.none() && removed) follow(*removed, line);
+    if (!child.resolves_siblings && child.base.none() && removed) follow(*removed, line);
   }
 
-  const std::vector<contender>& all_;
+  const std::vector<concurrent_write>& all_;
 };
 
 /// Writes of three leaders, each of which has seen some of the others'.
-std::vector<contender> random_writes(std::mt19937_64& random) {
-  std::vector<contender> all;
+std::vector<concurrent_write> random_writes(std::mt19937_64& random) {
+  std::vector<concurrent_write> all;
   std::map<crdt::origin_id, crdt::version_vector> seen;
   const auto one_of_three = [&] { return std::array{a, b, c}[random() % 3]; };
   for (std::uint64_t i = 1 + random() % 12; i > 0; --i) {
     const auto by = one_of_three();
     if (random() % 3 == 0) seen[by].merge(seen[one_of_three()]);
     const crdt::dot id{by, seen[by][by] + 1};
-    contender made{id, {all.size() + 1}, std::to_string(by.value), {}, seen[by]};
-    made.base = by_the_rule{all}.base_for(made.seen);
+    concurrent_write made{id, {all.size() + 1}, std::to_string(by.value), {}, seen[by]};
+    made.base = by_the_rule{all}.base_for(made.context);
     const auto dice = random() % 10;
     made.kind = dice < 7 ? change_kind::put : dice < 9 ? change_kind::erase : change_kind::clear;
-    made.settles = random() % 8 == 0;
+    made.resolves_siblings = random() % 8 == 0;
     seen[by].advance_to(id);
     all.push_back(std::move(made));
   }
@@ -234,13 +234,13 @@ TEST(Contests, AreDecidedAsTheRuleSays) {
     SCOPED_TRACE(run);
     const auto all = random_writes(random);
     const by_the_rule rule{all};
-    const auto outcome = decide(all, all.size());
-    EXPECT_EQ(outcome.shown, rule.shown());
+    const auto outcome = resolve_conflict(all, all.size());
+    EXPECT_EQ(outcome.winner, rule.shown());
     EXPECT_EQ(outcome.lost, rule.lost());
     crdt::version_vector everywhere;
     for (const auto& each : all)
       if (random() % 2 == 0) everywhere.advance_to(each.id);
-    EXPECT_EQ(decided(all, everywhere), rule.decided(everywhere));
+    EXPECT_EQ(count_stable(all, everywhere), rule.decided(everywhere));
   }
 }
 

@@ -1,4 +1,4 @@
-#include "actors/multi_writer/log_contents.hpp"
+#include "actors/multi_writer/log_directory.hpp"
 
 #include <gtest/gtest.h>
 
@@ -14,47 +14,47 @@ crdt::version_vector having(std::initializer_list<crdt::dot> entries) {
 }
 
 TEST(LogContents, WhoHasWhatWasForgottenCanBeGivenTheRest) {
-  log_contents log;
-  log.begin({1});
+  log_directory log;
+  log.start_at({1});
   log.push({from_a, 1, 4});
   log.push({from_b, 1, 2});
   log.push({from_a, 5, 6});
-  EXPECT_TRUE(log.missing().empty()) << "an empty replica can be given all";
-  log.forget_before({2});
-  EXPECT_EQ(log.missing(), having({{from_a, 4}}));
+  EXPECT_TRUE(log.compacted_vector().empty()) << "an empty replica can be given all";
+  log.compact_before({2});
+  EXPECT_EQ(log.compacted_vector(), having({{from_a, 4}}));
   EXPECT_EQ(log.first(), log_index{2});
   EXPECT_EQ(log.at({3}).last, 6u);
-  log.forget_before({4});
-  EXPECT_EQ(log.missing(), having({{from_a, 6}, {from_b, 2}}));
+  log.compact_before({4});
+  EXPECT_EQ(log.compacted_vector(), having({{from_a, 6}, {from_b, 2}}));
 }
 
 // A log that is read after a start may begin in the middle of an origin.
 TEST(LogContents, WhatIsBeforeItsFirstEntriesIsMissing) {
-  log_contents log;
-  log.begin({7});
+  log_directory log;
+  log.start_at({7});
   log.push({from_a, 5, 6});
-  EXPECT_EQ(log.missing(), having({{from_a, 4}}));
+  EXPECT_EQ(log.compacted_vector(), having({{from_a, 4}}));
   log.push({});  // a piece of the records
   log.skip_to(having({{from_a, 6}, {from_b, 9}}));
-  EXPECT_EQ(log.missing(), having({{from_a, 4}, {from_b, 9}}));
+  EXPECT_EQ(log.compacted_vector(), having({{from_a, 4}, {from_b, 9}}));
   log.push({from_b, 10, 10});
-  EXPECT_EQ(log.missing(), having({{from_a, 4}, {from_b, 9}}))
+  EXPECT_EQ(log.compacted_vector(), having({{from_a, 4}, {from_b, 9}}))
       << "it goes on where the records were";
   EXPECT_EQ(log.last(), log_index{9});
 }
 
 TEST(LogContents, TellHowManyBytesSomebodyLacks) {
-  log_contents log;
-  log.begin({1});
+  log_directory log;
+  log.start_at({1});
   log.push({from_a, 1, 4}, 100);
   log.push({from_b, 1, 2}, 10);
   log.push({from_a, 5, 6}, 50);
-  EXPECT_EQ(log.bytes_beyond({}), 160u);
-  EXPECT_EQ(log.bytes_beyond(having({{from_a, 4}})), 60u);
-  EXPECT_EQ(log.bytes_beyond(having({{from_a, 5}, {from_b, 2}})), 50u) << "a part of a bundle";
-  log.forget_before({3});
-  EXPECT_EQ(log.bytes_beyond({}), 50u);
-  EXPECT_EQ(log.bytes_beyond(having({{from_a, 6}, {from_b, 2}})), 0u);
+  EXPECT_EQ(log.bytes_not_covered_by({}), 160u);
+  EXPECT_EQ(log.bytes_not_covered_by(having({{from_a, 4}})), 60u);
+  EXPECT_EQ(log.bytes_not_covered_by(having({{from_a, 5}, {from_b, 2}})), 50u) << "a part of a bundle";
+  log.compact_before({3});
+  EXPECT_EQ(log.bytes_not_covered_by({}), 50u);
+  EXPECT_EQ(log.bytes_not_covered_by(having({{from_a, 6}, {from_b, 2}})), 0u);
 }
 
 }  // namespace

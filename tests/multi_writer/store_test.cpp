@@ -61,8 +61,8 @@ class node {
   }
   void copy_all() {
     do {
-      (void)own->copy_some();
-    } while (own->copying());
+      (void)own->append_snapshot_chunk();
+    } while (own->is_snapshotting());
     jobs->run_all();
     put("after");  // what is forgotten then is deleted
   }
@@ -81,9 +81,9 @@ class node {
       const auto some = read(next, 1 << 20);
       ASSERT_FALSE(some.empty());
       for (const auto& each : some) {
-        if (record_type_of(*each.bytes) != log_record_type::bundle) continue;
-        const auto taken = other.own->take(each.bytes, met);
-        ASSERT_TRUE(taken.wrong.empty() && taken.early.none()) << taken.wrong;
+        if (record_type_of(*each.bytes) != log_record_type::entry_batch) continue;
+        const auto taken = other.own->apply_remote_batch(each.bytes, met);
+        ASSERT_TRUE(taken.error.empty() && taken.blocked_at.none()) << taken.error;
       }
       next = some.back().index.next();
     }
@@ -129,10 +129,10 @@ TEST(Store, LogsOfABundleOnlyWhatCanBeApplied) {
     }
     node a{"a"};
     std::vector<crdt::conflict> met;
-    (void)a.own->take(bundle, met);
+    (void)a.own->apply_remote_batch(bundle, met);
     EXPECT_EQ(a.own->changed_at("k"), a.own->log().last_index());
     a.jobs->run_all();
-    EXPECT_EQ(a.own->on_disk()[{7}], applied);
+    EXPECT_EQ(a.own->durable_vector()[{7}], applied);
     a.open();
     EXPECT_EQ(a.own->records().applied()[{7}], applied);
   }
@@ -160,7 +160,7 @@ TEST(Store, RefusesRecordsThatItDoesNotKnow) {
   a.put("x");
   const auto end = a.own->log().last_index();
   for (const std::string part : {"\x90more", ""}) {
-    const auto taken = a.own->take_records({std::make_shared<const std::string>(part)});
+    const auto taken = a.own->install_snapshot({std::make_shared<const std::string>(part)});
     ASSERT_FALSE(taken);
     EXPECT_EQ(taken.error().code, errc::newer_format);
   }
@@ -174,7 +174,7 @@ TEST(Store, KeepsItsLogForWhoIsGivenTheRecords) {
   node a{"a"};
   a.put_many(50);
   const auto from = a.own->next_index();
-  a.own->keep(from);
+  a.own->pin_log(from);
   a.put_many(100);
   a.copy_all();
   EXPECT_GT(a.own->log().first_index(), log_index{1});
@@ -188,7 +188,7 @@ TEST(Store, KeepsItsLogForWhoIsGivenTheRecords) {
 TEST(Store, EntriesStaySmallOverThousandsOfRestarts) {
   node a{"a"};
   for (int i = 0; i < 3000; ++i) {
-    a.own->doubt_origin();  // as a start does
+    a.own->reset_origin();  // as a start does
     a.put("x");
   }
   const auto last = a.read(a.own->log().last_index());
@@ -212,7 +212,7 @@ TEST(Store, AnOldCopyOfADiskFitsInAfterAThousandRestarts) {
   node a{"a"};
   node b{"b"};
   const auto restart = [](node& one) {
-    one.own->doubt_origin();
+    one.own->reset_origin();
     one.put("x");
   };
   for (int i = 0; i < 100; ++i) restart(a);

@@ -47,7 +47,7 @@ std::string show_plain(us::record_view& view, const std::string& key) {
 
 std::string show_siblings(us::record_view& view, const std::string& key) {
   std::vector<std::string> values;
-  for (const auto& each : view.versions(key)) values.emplace_back(*each);
+  for (const auto& each : view.siblings(key)) values.emplace_back(*each);
   return values.empty() ? "nil" : braced(values);
 }
 

@@ -30,7 +30,7 @@ class watched_records final : public record_view {
   bool changed() const { return changed_; }
 
   record_bytes get(std::string_view key) override { return all_.get(key); }
-  std::vector<record_bytes> versions(std::string_view key) override { return all_.versions(key); }
+  std::vector<record_bytes> siblings(std::string_view key) override { return all_.siblings(key); }
   void put(std::string_view key, std::string value) override {
     changed_ = true;
     all_.put(key, std::move(value));

@@ -1,0 +1,48 @@
+#pragma once
+/// Requests that reach an owner from another node although a different owner executes them.
+///
+/// Either that node will hear so in a moment, and send them there, or it cannot reach the other
+/// owner. So they are held for a moment, and then taken: by then this owner can learn what the
+/// other one has executed. Who goes on like that is not kept waiting again. Bounded in bytes: what
+/// is too much is dropped, and comes again.
+
+#include "runtime/node/node_actor.hpp"
+
+#include <cstddef>
+#include <deque>
+#include <map>
+#include <set>
+
+namespace us::leaderless {
+
+class forwarding_buffer {
+ public:
+  struct held_request {
+    frame request;
+    sender from;
+    time_point since;
+  };
+
+  explicit forwarding_buffer(std::size_t bytes_max) : bytes_max_(bytes_max) {}
+
+  /// False: its node has insisted, take it now.
+  bool hold(const frame& request, const sender& from, time_point now);
+  /// The next one whose time has come, or, if this owner executes them now, any; none: an empty
+  /// request.
+  held_request pop_due(time_point now, bool any);
+  /// That node has sent its requests to another owner. They are dropped here, until it asks here
+  /// again: the other owner may be slow, and then both would execute them.
+  void on_node_switched_away(node_id node);
+  void on_request_from(node_id node) { left_.erase(node); }
+  /// Another owner executes requests from now on. Who has insisted on this one before may reach it.
+  void clear_bypasses() { insist_until_.clear(); }
+
+ private:
+  std::size_t bytes_max_;
+  std::size_t bytes_ = 0;
+  std::deque<held_request> held_;
+  std::set<node_id> left_;
+  std::map<node_id, time_point> insist_until_;
+};
+
+}  // namespace us::leaderless

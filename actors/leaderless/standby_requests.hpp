@@ -1,0 +1,57 @@
+#pragma once
+/// Batches of requests that this owner has, and another one executes: with coordinator = "client"
+/// each client sends them to every owner.
+///
+/// A copy lets this owner tell the client when the entries are on its disk, too, and execute the
+/// batch without being sent it again, once the client says so. Never before: a refusal, or a
+/// request that changed nothing, makes no entry, so only the client knows that it has its outcome.
+/// Kept until the client waits for none of them any more. Bounded in bytes: what is too much is
+/// dropped, and comes again. No actor, no clock.
+
+#include "actors/multi_writer/executed_requests.hpp"
+#include "messages/handlers.hpp"
+#include "runtime/ports/clock.hpp"
+
+#include <cstddef>
+#include <map>
+#include <utility>
+#include <vector>
+
+namespace us::leaderless {
+
+class standby_requests {
+ public:
+  struct standby_batch {
+    frame batch;  ///< a SubmitBatch
+    sender from;
+  };
+
+  explicit standby_requests(std::size_t bytes_max) : bytes_max_(bytes_max) {}
+
+  /// Also forgets those of its session that have all their outcomes. True: the entry of one of its
+  /// requests is here already.
+  bool add(const frame& batch, const sender& from, time_point now,
+            const multi_writer::executed_requests& known);
+  /// The one of that session that begins with this request; an empty one: it is not here.
+  standby_batch find(session_id session, request_sequence first) const;
+  /// Those that have some of these requests, which are in order.
+  std::vector<standby_batch> find_containing(
+      const std::vector<multi_writer::executed_requests::request_id>& executed) const;
+  /// Their clients have given up.
+  void evict_before(time_point cutoff);
+
+ private:
+  struct kept {
+    standby_batch what;
+    request_sequence last;
+    time_point since;
+  };
+  using place = std::pair<session_id, request_sequence>;
+  std::map<place, kept>::iterator drop(std::map<place, kept>::iterator at);
+
+  std::size_t bytes_max_;
+  std::size_t bytes_ = 0;
+  std::map<place, kept> all_;
+};
+
+}  // namespace us::leaderless

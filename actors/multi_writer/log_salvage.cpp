@@ -1,0 +1,141 @@
+#include "actors/multi_writer/log_salvage.hpp"
+
+#include "actors/multi_writer/request_metadata.hpp"
+#include "runtime/log/damage.hpp"
+#include "runtime/ports/whole_file.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+namespace us::multi_writer {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr const char* done_marker_file = "read";   ///< a file in the directory of a log that is done with
+constexpr duration pause = 1ms;        ///< for others, after each limits::piece_bytes
+constexpr duration journal_retry_interval = 10s;  ///< the loss journal could not be written
+
+/// Of entries that are not covered: f(entry). Nothing is known of what they had seen.
+template <class F>
+void for_each_uncovered(std::string_view batch, const crdt::version_vector& known, F&& f) {
+  crdt::entry_batch_reader reader{batch};
+  crdt::entry next;
+  for (auto more = reader.next(next); more && *more; more = reader.next(next))
+    if (!known.covers(next.id)) f(next);
+}
+
+/// The bundles in a file of that log with entries that are not covered; nullopt: no such file, or
+/// the log was read before.
+result<std::optional<std::deque<entry_bytes>>> read_uncovered_batches(disk& storage, const std::string& log,
+                                                          std::size_t file,
+                                                          const crdt::version_vector& known) {
+  auto names = storage.list(log);
+  if (!names) return names.error();
+  const std::optional<std::deque<entry_bytes>> nothing;
+  if (std::ranges::find(*names, done_marker_file) != names->end()) return nothing;
+  auto read = readable_entries(storage, log, file);
+  if (!read) return read.error();
+  if (!*read) return nothing;
+  std::deque<entry_bytes> found;
+  for (auto& each : **read) {
+    bool had_segments = false;
+    if (record_type_of(*each) == log_record_type::entry_batch)
+      for_each_uncovered(*each, known, [&](const crdt::entry&) { had_segments = true; });
+    if (had_segments) found.push_back(std::move(each));
+  }
+  return std::optional{std::move(found)};
+}
+
+}  // namespace
+
+void log_salvage::tick() {
+  if (phase_ == phase::reading || phase_ == phase::finished || !store_.is_initialized()) return;
+  if (self_.now() < retry_at_) return;
+  final_pass_ = has_all_peer_entries();
+  if (phase_ == phase::waiting && !final_pass_) return;
+  phase_ = phase::reading;
+  unrecovered_count_ = 0;
+  read_segment(0);
+}
+
+/// Every leader takes requests, and this one has what they have.
+bool log_salvage::has_all_peer_entries() const {
+  const auto all = anti_entropy_.peer_vectors();
+  return all && std::ranges::all_of(*all, [&](const auto& each) {
+           return store_.records().applied().covers(each);
+         });
+}
+
+void log_salvage::read_segment(std::size_t file) {
+  self_.run_job(
+      lane::bulk,
+      [disk = self_.node().ports.disk, log = group_.directory + ".damaged", file,
+       known = store_.records().applied()] { return read_uncovered_batches(*disk, log, file, known); },
+      [this, file](result<std::optional<std::deque<entry_bytes>>> found) {
+        if (!found)
+          self_.node().ports.log->write(severity::error, "damaged_log_not_read",
+                                        {{"service", group_.name()}, {"why", found.error().text}});
+        if (!found || !*found) return finish(found && file > 0);
+        batches_ = std::move(**found);
+        resume(file);
+      });
+}
+
+void log_salvage::resume(std::size_t file) {
+  for (std::size_t bytes = 0; !batches_.empty() && bytes < group_.limits.chunk_bytes;) {
+    if (store_.log().full()) break;
+    bytes += (*batches_.front()).size();
+    salvage_batch(batches_.front());
+    batches_.pop_front();
+  }
+  if (!batches_.empty())
+    return self_.after(store_.log().full() ? 1s : pause, [this, file] { resume(file); });
+  callbacks_.journal_losses([this, file](bool done) {
+    if (done) return read_segment(file + 1);
+    phase_ = phase::unread;
+    retry_at_ = self_.now() + journal_retry_interval;
+  });
+}
+
+void log_salvage::salvage_batch(const entry_bytes& batch) {
+  const auto before = store_.records().applied();
+  if (!group_.strict) {
+    std::vector<crdt::conflict> met;
+    (void)store_.apply_remote_batch(batch, met);
+    for (const auto& each : met) callbacks_.on_conflict(each);
+  }
+  const auto& now = store_.records().applied();
+  for_each_uncovered(*batch, before, [&](const crdt::entry& each) {
+    if (now.covers(each.id)) {
+      ++recovered_count_;
+      return;
+    }
+    const auto request = decode_metadata(each.metadata);
+    if (!request || (request->reply && !request->reply->single_ack)) return;
+    ++unrecovered_count_;
+    if (final_pass_) callbacks_.on_lost(each);
+  });
+}
+
+/// `any`: there was something to read.
+void log_salvage::finish(bool had_segments) {
+  phase_ = unrecovered_count_ > 0 && !final_pass_ ? phase::waiting : phase::finished;
+  if (!had_segments || phase_ == phase::waiting) return;
+  if (recovered_count_ + unrecovered_count_ > 0)
+    self_.node().ports.log->write(
+        severity::event, self_.node().name + ": of what only the damaged log of " + group_.name() +
+                             " had, " + std::to_string(recovered_count_) + " writes are back, and " +
+                             std::to_string(unrecovered_count_) +
+                             " that could not be put back are in the loss journal");
+  self_.run_job(
+      lane::bulk,
+      [disk = self_.node().ports.disk, log = group_.directory + ".damaged"] {
+        return replace_file(*disk, log + "/" + done_marker_file, "What this log had was given back.\n");
+      },
+      [](const status&) {});  // otherwise it is read again after the next start
+}
+
+}  // namespace us::multi_writer

@@ -11,11 +11,11 @@ struct Loss {
   index @2 :UInt64;            # of the entry that was given up
   position @3 :UInt32;         # of the request in its entry
   kind @4 :LossKind;
-  from @5 :Text;               # the node that executed it
+  origin @5 :Text;               # the node that executed it
   node @6 :Text;               # the node whose journal this is
   reason @7 :Text;
-  madeMillis @8 :Int64 $Json.name("made_ms");   # wall clock of `from` when it was executed
-  lostMillis @9 :Int64 $Json.name("lost_ms");   # wall clock of `node` when it was given up
+  executedAtMillis @8 :Int64 $Json.name("made_ms");   # wall clock of `from` when it was executed
+  lostAtMillis @9 :Int64 $Json.name("lost_ms");   # wall clock of `node` when it was given up
   session @10 :UInt64;
   sequence @11 :UInt64;
   keys @12 :List(Data);        # the records that it had changed
@@ -23,7 +23,7 @@ struct Loss {
   body @14 :Data;              # the request as a Cap'n Proto stream message
   partition @15 :UInt32;       # of the service
   partitions @16 :UInt32 = 1;  # that it has
-  recordsWere @17 :UInt64 $Json.name("records_were");  # digest of the records, as the group went on with them; 0: not known
+  etag @17 :UInt64 $Json.name("records_were");  # digest of the records, as the group went on with them; 0: not known
 }
 
 enum LossKind {
@@ -42,7 +42,7 @@ enum LossState {
   withoutEffect @7;            # its client's retry was executed and changed nothing this time
 }
 
-struct LossMark {              # what became of a loss
+struct LossUpdate {              # what became of a loss
   epoch @0 :UInt64;
   index @1 :UInt64;
   position @2 :UInt32;
@@ -53,19 +53,19 @@ struct LossMark {              # what became of a loss
 struct LossEntry {             # one record of the journal's files
   union {
     loss @0 :Loss;
-    mark @1 :LossMark;
+    update @1 :LossUpdate;
   }
 }
 
 struct ConflictList {          # a file beside the journal: records that several nodes wrote at once
-  contested @0 :UInt64;        # records of which it is not decided yet whose writes are lost
+  unresolvedCount @0 :UInt64;        # records of which it is not decided yet whose writes are lost
   records @1 :List(Record);    # those with the most conflicts
-  decided @2 :Data;            # a vector (runtime/versions): of the writes up to there, all losses are in the journal
-  decidedHash @3 :UInt64;      # XXH3 of that
+  resolvedVector @2 :Data;            # a vector (runtime/versions): of the writes up to there, all losses are in the journal
+  resolvedVectorHash @3 :UInt64;      # XXH3 of that
 
   struct Record {
     key @0 :Data;
     conflicts @1 :UInt64;      # since the node was started, at least
-    contested @2 :Bool;
+    unresolved @2 :Bool;
   }
 }

@@ -26,7 +26,7 @@ frame to_frame(const kept_promise& kept, const file& where) {
     promise.setEpoch(kept.promise.epoch.value);
     promise.setHolder(kept.promise.holder.value);
     promise.setMaintenance(kept.maintenance);
-    promise.setMade(made_of(where));
+    promise.setMade(file_id_of(where));
   });
 }
 

@@ -36,13 +36,13 @@ std::vector<fault_span> spans_of(const fault_plan& plan) {
 }
 
 status add_told(disk& where, const std::string& service, clients& of, std::set<write_name>& into) {
-  const loss_visitor visit{.loss =
+  const loss_visitor visit{.on_loss =
                                [&](const loss& lost) {
                                  if (lost.type != capnp::typeId<message::Marked>()) return;
                                  capnp::FlatArrayMessageReader body{as_words(lost.body)};
                                  into.insert(of.name_of(body.getRoot<message::Marked>()));
                                },
-                           .mark = [](const loss_mark&) {}};
+                           .on_update = [](const loss_update&) {}};
   for (const auto& pattern : all_patterns()) {
     if (!pattern.files) continue;
     const auto directories = loss_directories(where, pattern.directory(service));

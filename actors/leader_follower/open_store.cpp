@@ -3,7 +3,7 @@
 #include "actors/leader_follower/disk/truncation_journal.hpp"
 #include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
-#include "runtime/log/damage.hpp"
+#include "runtime/log/corruption.hpp"
 #include "runtime/log/recovery.hpp"
 #include "runtime/log/segment_files.hpp"
 #include "runtime/mutants.hpp"
@@ -36,7 +36,7 @@ class store_loader {
     auto log = open_segmented_log(ports_.disk, ports_.executor, ports_.clock, directory_, limits_.log);
     if (!log) return log.error();
     store_->log = std::move(*log);
-    auto files = own_directory(ports_.disk, snapshot_directory(directory_));
+    auto files = acquire_directory(ports_.disk, snapshot_directory(directory_));
     if (auto created = make_log_directory(*ports_.disk, files->directory); !created) return created.error();
     auto losses = loss_journal::open(ports_, loss_directory(directory_), limits_.loss_journal_bytes);
     if (!losses) return losses.error();
@@ -61,9 +61,9 @@ class store_loader {
     store.history = std::move(snapshot.epochs);
     store.configurations.restore(std::move(snapshot.members));
     const auto& info = snapshot.info;
-    store.applied = mutant(bug::snapshot_claims_its_end) ? info.complete : info.id.index;
+    store.applied = mutant(bug::snapshot_claims_its_end) ? info.consistent_index : info.id.index;
     // What lies on the disk by itself was committed.
-    store.consistent_index = std::max(info.complete, store.state->applied().index);
+    store.consistent_index = std::max(info.consistent_index, store.state->applied().index);
     store.commit = std::max({store.commit, store.applied, store.state->applied().index});
     // That of a leader says nothing of what the log here holds after it.
     if (!info.installed) store.commit = std::max(store.commit, store.consistent_index);
@@ -71,7 +71,7 @@ class store_loader {
     if (snapshot.use != rules::snapshot_use::resets_log) return false;
     probe(rare::snapshot_without_log);
     store.commit = store.applied;
-    log.begin_after(info.id.index, info.id.epoch);
+    log.reset_after(info.id.index, info.id.epoch);
     store.resolve_losses_from_snapshot();
     return true;
   }
@@ -80,8 +80,8 @@ class store_loader {
   /// entry of the log here says it again.
   void resolve_covered_losses() {
     auto& store = *store_;
-    if (!store.losses || !store.losses->watching()) return;
-    store.losses->settle([&](const loss_key& key, session_id session, request_sequence sequence) {
+    if (!store.losses || !store.losses->has_open_losses()) return;
+    store.losses->reevaluate([&](const loss_key& key, session_id session, request_sequence sequence) {
       if (key.index > store.applied) return loss_state::LOST;
       return rules::loss_state_from_snapshot(key, session, sequence, store.applied, store.history,
                                       store.sessions);
@@ -91,12 +91,12 @@ class store_loader {
   status restore(std::optional<loaded_snapshot> snapshot) {
     auto& store = *store_;
     auto& log = *store.log;
-    store.commit = std::min(log.stored_commit(), log.last_index());
+    store.commit = std::min(log.stored_commit_index(), log.last_index());
     if (snapshot) {
       if (restore_snapshot(std::move(*snapshot))) return done{};
     } else {
       auto created =
-          engine_.make({ports_.disk, record_directory(directory_)}, ports_.random->next() | 1);
+          engine_.create({ports_.disk, record_directory(directory_)}, ports_.random->next() | 1);
       if (!created) return created.error();
       store.state = std::move(*created);
       store.applied = log.first_index().previous();
@@ -106,7 +106,7 @@ class store_loader {
     auto restored = log.replay(store.applied.next(), last, [&](const log_entry& entry) {
       store.track_metadata(entry);
       if (entry.index > store.commit) return store.unapplied.push_back(entry);
-      (void)store.state->ready(last);  // what was read is synced
+      (void)store.state->prepare_apply(last);  // what was read is synced
       store.apply(entry);
     });
     if (restored && last >= log.first_index())
@@ -139,11 +139,11 @@ class startup_recovery {
 
   result<std::unique_ptr<replica_store>> run() {
     if (auto created = make_log_directory(*ports_.disk, directory_); !created) return created.error();
-    auto recovery = believed_when_found_twice([this] { return load_recovery_state(*ports_.disk, recovery_path_); });
+    auto recovery = retry_if_corrupted([this] { return load_recovery_state(*ports_.disk, recovery_path_); });
     const auto load_error = recovery ? errc::none : recovery.error().code;
     if (load_error == errc::corrupted) return rebuild(recovery.error().text, false);
     if (load_error != errc::none && load_error != errc::not_found) return recovery.error();
-    if (recovery) limits_.log.left = unsynced_tail_of(*recovery);
+    if (recovery) limits_.log.tail_state = unsynced_tail_of(*recovery);
     if (recovery && recovery->diverged) {
       auto old_log = scan_log(*ports_.disk, directory_);
       auto rebuilt = rebuild(directory_ + ": the leader lacked what was committed here", true);
@@ -155,7 +155,7 @@ class startup_recovery {
     if (!opened && opened.error().code == errc::corrupted)
       return rebuild(opened.error().text, true);
     if (!opened) return opened;
-    auto copied = log_is_copied(*ports_.disk, directory_);
+    auto copied = is_log_copied(*ports_.disk, directory_);
     if (!copied) return copied.error();
     // No newcomer takes an entry: only an older standing says that this is one.
     const bool recovery_is_stale =
@@ -180,7 +180,7 @@ class startup_recovery {
   /// What was found is synced now; what comes is marked before any of it is told.
   result<std::unique_ptr<replica_store>> resume(std::unique_ptr<replica_store> store,
                                                us::recovery_state recovery) {
-    const bool lost_unsynced = limits_.log.left == unsynced_tail::lost && !mutant(bug::boot_ignored);
+    const bool lost_unsynced = limits_.log.tail_state == unsynced_tail::lost && !mutant(bug::boot_ignored);
     if (!lost_unsynced && !maybe_rolled_back_ && recovery.boot_id == boot_id_)
       return with_recovery_state(std::move(store), recovery);
     recovery.boot_id = boot_id_;
@@ -211,7 +211,7 @@ class startup_recovery {
   }
 
   result<std::unique_ptr<replica_store>> open() {
-    return believed_when_found_twice([this] { return try_open(); });
+    return retry_if_corrupted([this] { return try_open(); });
   }
 
   result<std::unique_ptr<replica_store>> try_open() try {
@@ -245,7 +245,7 @@ class startup_recovery {
     probe(rare::data_damaged);
     us::recovery_state next{
         .kind = recovery_kind::recovering, .disk_id = new_disk_id(), .initial_members = {}, .boot_id = boot_id_};
-    if (boot_id_ != 0) limits_.log.left = unsynced_tail::lost;
+    if (boot_id_ != 0) limits_.log.tail_state = unsynced_tail::lost;
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored) return stored.error();
     ports_.log->write(
         severity::event,
@@ -254,7 +254,7 @@ class startup_recovery {
             ": " + reason);
     if (quarantine)
       for (const auto& name : {directory_, snapshot_directory(directory_)})
-        if (auto moved = us::set_aside(*ports_.disk, name); !moved) return moved.error();
+        if (auto moved = us::quarantine_directory(*ports_.disk, name); !moved) return moved.error();
     auto opened = open();
     if (!opened) return opened;
     return with_recovery_state(std::move(*opened), std::move(next));

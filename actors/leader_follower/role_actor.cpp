@@ -150,11 +150,11 @@ void role_base::release_store() {
 void role_base::finish_when_idle() {
   if (!transition_ || store_holds_ > 0) return;
   // A full disk would make it wait for ever; what waits then is dropped by opening the log anew.
-  if (!log().idle() && !log().full()) return;
+  if (!log().is_idle() && !log().is_full()) return;
   auto ended = std::move(*transition_);
   transition_.reset();
   hide(*this);  // before the store goes: what is looked at has one
-  if (log().idle())
+  if (log().is_idle())
     ended.store = std::make_shared<std::unique_ptr<replica_store>>(std::move(store_));
   post(args_.supervisor, std::move(ended));
   quit();
@@ -163,7 +163,7 @@ void role_base::finish_when_idle() {
 void role_base::maintain_state() {
   if (store_->snapshots) store_->snapshots->advance();
   // Freeing millions of records takes its time: not on this thread.
-  if (auto cleared = store_->state->take_cleared())
+  if (auto cleared = store_->state->release_cleared())
     node().ports.executor->run(
         lane::idle, [cleared = std::move(cleared)]() mutable { cleared.reset(); }, handle(),
         task{});
@@ -237,13 +237,13 @@ replica_view role_base::view() const {
 }
 
 std::optional<std::uint64_t> role_base::entry_digest(log_index index) const {
-  const auto found = store_->log->cached(index, 1);
+  const auto found = store_->log->read_cached(index, 1);
   if (found.empty() || store_->recovery.witness) return std::nullopt;
   return key_hash(*found.front().bytes) + found.front().epoch.value;
 }
 
 std::optional<std::int64_t> role_base::entry_ms(log_index index) const {
-  const auto found = store_->log->cached(index, 1);
+  const auto found = store_->log->read_cached(index, 1);
   if (found.empty()) return std::nullopt;
   return created_ms_of(found.front());
 }

@@ -24,13 +24,13 @@ state_change view_of(message::Change::Reader change) {
 /// What was given up here may be committed after all.
 void resolve_losses(loss_journal& losses, const log_entry& entry,
                    message::LogEntry::Reader content) {
-  losses.entry_survived(entry.epoch, entry.index);
+  losses.on_entry_survived(entry.epoch, entry.index);
   const auto outcomes = content.getOutcomes();
   std::vector<bool> changed(outcomes.size(), false);  // a retry asks for the same mode
   for (auto request : content.getAsyncRequests())
     if (request.getOutcomeIndex() < changed.size()) changed[request.getOutcomeIndex()] = true;
   for (unsigned i = 0; i < outcomes.size(); ++i)
-    losses.request_executed({outcomes[i].getSession()}, {outcomes[i].getSequence()}, changed[i]);
+    losses.on_request_executed({outcomes[i].getSession()}, {outcomes[i].getSequence()}, changed[i]);
 }
 
 }  // namespace
@@ -73,7 +73,7 @@ void replica_store::apply(const log_entry& entry) {
     sessions.record({outcome.getSession()}, {outcome.getSequence()},
                     std::string{text_of(outcome.getReply())}, entry.index);
   history.record(entry.epoch, entry.index);
-  if (losses && losses->watching()) resolve_losses(*losses, entry, content);
+  if (losses && losses->has_open_losses()) resolve_losses(*losses, entry, content);
   applied = entry.index;
   configurations.compact(applied);
   bytes_since_snapshot += entry.bytes->size();
@@ -102,15 +102,15 @@ void replica_store::install(loaded_snapshot& snapshot) {
   unapplied.clear();
   const auto& info = snapshot.info;
   commit = applied = info.id.index;
-  consistent_index = info.complete;
-  log->begin_after(info.id.index, info.id.epoch);
+  consistent_index = info.consistent_index;
+  log->reset_after(info.id.index, info.id.epoch);
   resolve_losses_from_snapshot();
   if (snapshots) snapshots->add(info);
 }
 
 void replica_store::resolve_losses_from_snapshot() {
-  if (!losses || !losses->watching()) return;
-  losses->settle([this](const loss_key& key, session_id session, request_sequence sequence) {
+  if (!losses || !losses->has_open_losses()) return;
+  losses->reevaluate([this](const loss_key& key, session_id session, request_sequence sequence) {
     return rules::loss_state_from_snapshot(key, session, sequence, applied, history, sessions);
   });
 }

@@ -81,7 +81,7 @@ struct replica_store {
   void commit_up_to(log_index index, OnApplied&& on_applied) {
     commit = std::max(commit, index);
     while (!unapplied.empty() && unapplied.front().index <= commit &&
-           state->ready(log->synced_index()) && try_apply(unapplied.front())) {
+           state->prepare_apply(log->synced_index()) && try_apply(unapplied.front())) {
       on_applied(unapplied.front());
       unapplied.pop_front();
     }

@@ -286,11 +286,11 @@ void replica::on_serving_changed() {
 replica_tracker::readiness replica::compute_readiness() const {
   if (!is_serving()) return replica_tracker::readiness::UNAVAILABLE;
   // It cannot take what it lacks, and without that it answers nothing: the next owner can.
-  if (local_store().log().full() && replication().is_behind()) return replica_tracker::readiness::UNAVAILABLE;
+  if (local_store().log().is_full() && replication().is_behind()) return replica_tracker::readiness::UNAVAILABLE;
   // While it lacks what the others had when it heard them again, the next owner is faster.
   const bool current =
       local_store().records().applied().covers(replication().reconnect_vector()) && now() >= yield_until_;
-  const bool can = current && replication().serving_count() + 1 >= group_config().majority() && !local_store().log().full();
+  const bool can = current && replication().serving_count() + 1 >= group_config().majority() && !local_store().log().is_full();
   return can ? replica_tracker::readiness::READY : replica_tracker::readiness::REJECTING;
 }
 

@@ -112,7 +112,7 @@ void anti_entropy::tick() {
 }
 
 void anti_entropy::record_heartbeat() {
-  heartbeat_record now{++heartbeat_, self_.now(), store_.durable_vector(), store_.log().last_index(), store_.log().full()};
+  heartbeat_record now{++heartbeat_, self_.now(), store_.durable_vector(), store_.log().last_index(), store_.log().is_full()};
   if (heartbeat_history_.empty() || heartbeat_history_.back().advertised_vector != now.advertised_vector || heartbeat_history_.back().disk_full != now.disk_full)
     status_changed_heartbeat_ = last_active_heartbeat_ = heartbeat_;
   heartbeat_history_.push_back(std::move(now));
@@ -305,7 +305,7 @@ void anti_entropy::send_missing_entries(peer& to, peer_stream& stream, bool ack_
     auto action = send_action::skip;
     while (stream.next <= end && (action = action_for(to, stream, stream.next)) == send_action::skip) stream.next = stream.next.next();
     if (stream.next > end || action == send_action::wait) return;
-    const auto candidates = store_.log().cached(stream.next, frame_bytes);
+    const auto candidates = store_.log().read_cached(stream.next, frame_bytes);
     if (!candidates.empty()) {
       if (!send_entries(to, stream, candidates, ack_requested)) return;
       continue;
@@ -362,7 +362,7 @@ void anti_entropy::replicate_new_entries(acknowledgement wanted) {
   last_local_index_ = store_.log().last_index();
   remote_acks_wanted_ = wanted != acknowledgement::async;
   count_frame();
-  const auto newest = store_.log().cached(last_local_index_, 1);
+  const auto newest = store_.log().read_cached(last_local_index_, 1);
   const bool large =
       !group_.strict && !newest.empty() && newest.front().bytes->size() >= large_bytes;
   for (auto& each : peers_)

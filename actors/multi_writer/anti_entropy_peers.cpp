@@ -247,7 +247,7 @@ void anti_entropy::send_status(peer& to) {
         status.setDurableVector(data_of(vector));
         status.setFullVector(full_vector);
         status.setInitialized(store_.is_initialized() || store_.is_uninitializing());
-        status.setDiskFull(store_.log().full());
+        status.setDiskFull(store_.log().is_full());
         status.setOffersSnapshot(should_offer_snapshot(to));
         status.setUnsyncedVector(data_of(received));
         status.setNeedsEntries(!to.pending_replies.empty() || should_pull_from(to));

@@ -10,7 +10,7 @@
 namespace us::multi_writer {
 
 bool anti_entropy::has_room_for(message::EntryBatches::Reader entries) const {
-  if (!store_.log().full()) return true;
+  if (!store_.log().is_full()) return true;
   std::size_t bytes = 0;
   for (auto batch : entries.getBatches()) bytes += batch.size() + 64;  // and its record's header
   return entries.getFreesSpace() && store_.has_room(bytes);

@@ -1,7 +1,7 @@
 #include "actors/multi_writer/log_salvage.hpp"
 
 #include "actors/multi_writer/request_metadata.hpp"
-#include "runtime/log/damage.hpp"
+#include "runtime/log/corruption.hpp"
 #include "runtime/ports/whole_file.hpp"
 
 #include <algorithm>
@@ -36,7 +36,7 @@ result<std::optional<std::deque<entry_bytes>>> read_uncovered_batches(disk& stor
   if (!names) return names.error();
   const std::optional<std::deque<entry_bytes>> nothing;
   if (std::ranges::find(*names, done_marker_file) != names->end()) return nothing;
-  auto read = readable_entries(storage, log, file);
+  auto read = salvage_entries(storage, log, file);
   if (!read) return read.error();
   if (!*read) return nothing;
   std::deque<entry_bytes> found;
@@ -86,13 +86,13 @@ void log_salvage::read_segment(std::size_t file) {
 
 void log_salvage::resume(std::size_t file) {
   for (std::size_t bytes = 0; !batches_.empty() && bytes < group_.limits.chunk_bytes;) {
-    if (store_.log().full()) break;
+    if (store_.log().is_full()) break;
     bytes += (*batches_.front()).size();
     salvage_batch(batches_.front());
     batches_.pop_front();
   }
   if (!batches_.empty())
-    return self_.after(store_.log().full() ? 1s : pause, [this, file] { resume(file); });
+    return self_.after(store_.log().is_full() ? 1s : pause, [this, file] { resume(file); });
   callbacks_.journal_losses([this, file](bool done) {
     if (done) return read_segment(file + 1);
     phase_ = phase::unread;

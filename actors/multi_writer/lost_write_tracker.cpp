@@ -48,7 +48,7 @@ lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_gr
                 [this](journal_callback callback) { journal(std::exchange(unsalvageable_, {}), std::move(callback)); }}) {}
 
 void lost_write_tracker::on_conflict(const std::string& key, bool late) {
-  conflicts_.met(key);
+  conflicts_.add(key);
   list_changed_ = true;
   if (unresolved_.size() >= unresolved_max && !unresolved_.contains(key)) {
     ++incomplete_count_;
@@ -94,10 +94,10 @@ void lost_write_tracker::save_conflict_list() {
   if (!list_changed_ || self_.now() - list_saved_at_ < list_write_interval) return;
   list_changed_ = false;
   list_saved_at_ = self_.now();
-  conflict_list list{unresolved_.size(), conflicts_.busiest([this](const std::string& key) {
+  conflict_list list{unresolved_.size(), conflicts_.top_records([this](const std::string& key) {
                        return unresolved_.contains(key);
                      })};
-  if (!resolved_vector_.empty()) resolved_vector_.encode(list.decided);
+  if (!resolved_vector_.empty()) resolved_vector_.encode(list.resolved_vector);
   self_.run_job(
       lane::bulk,
       [disk = self_.node().ports.disk, directory = group_.losses_directory(),
@@ -289,11 +289,11 @@ loss lost_write_tracker::make_loss(const concurrent_write& lost, std::vector<std
           .kind = loss_kind::ACKNOWLEDGED,
           .service = group_.service.name(),
           .partition = group_.partition,
-          .from = lost.node,
+          .origin_node = lost.node,
           .node = self_.node().name,
           .reason = std::move(reason),
-          .made_ms = lost.timestamp.ms(),
-          .lost_ms = self_.node().ports.clock->wall_ms(),
+          .executed_at_ms = lost.timestamp.ms(),
+          .lost_at_ms = self_.node().ports.clock->wall_ms(),
           .session = request.session,
           .sequence = request.sequence,
           .keys = std::move(keys),

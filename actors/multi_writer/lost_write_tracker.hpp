@@ -75,7 +75,7 @@ class lost_write_tracker {
   bool compacted_unstable_writes_ = false;      ///< the log has lost writes that some leader may still lack
   std::size_t incomplete_count_ = 0;      ///< records whose losses are not listed in full
   log_salvage salvage_;
-  conflict_counts conflicts_;
+  conflict_counter conflicts_;
   bool list_changed_ = true;  ///< of conflicts; a former run may have left one
   time_point list_saved_at_{};
   std::vector<loss> unsalvageable_;  ///< to be noted

@@ -148,12 +148,12 @@ void replica_base::tick() {
   const auto number = ++tick_count_;
   anti_entropy_->tick();
   if (!store_->is_snapshot_durable()) anti_entropy_->clear_snapshot_offers();
-  if (const auto from = anti_entropy_->snapshot_source(); from && !store_->log().full())
+  if (const auto from = anti_entropy_->snapshot_source(); from && !store_->log().is_full())
     transfer_->fetch(*from);
   // A copy behind entries that are cut yet would go with them, and what it replaces is gone.
   const bool can_snapshot = anti_entropy_->is_sending();
   if (can_snapshot && !snapshotting_ && store_->is_snapshot_due()) continue_snapshot();
-  if (const bool was = std::exchange(disk_full_, store_->log().full()); was != disk_full_)
+  if (const bool was = std::exchange(disk_full_, store_->log().is_full()); was != disk_full_)
     node().ports.log->write(
         severity::event, disk_full_ ? "the disk of " + node().name + " is full: it takes no writes of " +
                                      name_ + " but deletes"
@@ -264,7 +264,7 @@ void replica_base::stop_serving() {
 void replica_base::continue_snapshot() {
   snapshotting_ = store_->is_snapshotting() || store_->is_snapshot_due();
   if (!snapshotting_) return;
-  if (store_->log().full()) return after(std::chrono::seconds{1}, [this] { continue_snapshot(); });
+  if (store_->log().is_full()) return after(std::chrono::seconds{1}, [this] { continue_snapshot(); });
   executor_->flush_batch();
   const auto bytes = store_->append_snapshot_chunk();
   snapshotting_ = store_->is_snapshotting();
@@ -300,7 +300,7 @@ void replica_base::handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader c
 // -- leading
 
 void replica_base::truncate_and_restart(log_index first, const std::string& reason) {
-  if (!store_->log().idle()) return;
+  if (!store_->log().is_idle()) return;
   store_->log().truncate_after(first.previous());
   fail(name_ + " begins anew on " + node().name + ": " + reason);
 }
@@ -369,7 +369,7 @@ void replica_base::quit_if_drained() {
                          ? std::ranges::none_of(peers, lacks_own)
                          : std::ranges::any_of(peers, has_all_entries);
   const bool any_reachable = std::ranges::any_of(peers, [](const auto& each) { return each.reachable; });
-  if (now() - phase_started_at_ >= drain_max || (store_->log().idle() && (replicated || !any_reachable))) quit();
+  if (now() - phase_started_at_ >= drain_max || (store_->log().is_idle() && (replicated || !any_reachable))) quit();
 }
 
 }  // namespace us::multi_writer

@@ -294,7 +294,7 @@ crdt::dot request_executor::run_handler(batch_context& batch_state, const reques
     return reject(reply, {message::Reason::NOT_A_READ, not_a_read});
   const auto bytes = view.bytes() + ran.reply.size();
   if (bytes > bytes_max) return reject(reply, {message::Reason::FAILED, outcome_too_long(bytes, bytes_max)});
-  const bool full = store_.log().full() || (group_.strict && anti_entropy_.quorum_disks_full());
+  const bool full = store_.log().is_full() || (group_.strict && anti_entropy_.quorum_disks_full());
   constexpr std::size_t head = 4096;  // of an entry: what it notes beside keys and reply
   const bool erases = view.has_changes() && view.only_erases();
   if (full && view.has_changes()) {
@@ -303,7 +303,7 @@ crdt::dot request_executor::run_handler(batch_context& batch_state, const reques
                          !(group_.strict && anti_entropy_.quorum_reserves_exhausted());
     if (!erases || !reserve)
       return reject(reply,
-                    {message::Reason::DISK_FULL, no_space_text(store_.log().full(), reserve)});
+                    {message::Reason::DISK_FULL, no_space_text(store_.log().is_full(), reserve)});
   }
   // Another replica may be asked for it. So it gets an entry even if it has changed nothing: a DEL
   // that found no record would otherwise be executed there again, after the SET that followed it.
@@ -364,7 +364,7 @@ bool request_executor::run_periodic_task(const service::periodic_task& task) {
                                   {{"service", group_.name()}, {"why", ran.error->text}});
     return false;
   }
-  if (view.has_changes() && !store_.log().full()) (void)store_.write(view, nullptr);
+  if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);
   return ran.more;
 }
 

@@ -34,7 +34,7 @@ void snapshot_transfer::handle_request(message::RecordsSnapshotRequest::Reader r
   (void)store_.flush_batch();
   auto position = read(request.getCursor());
   const bool resumes = position.incarnation == incarnation_ && position.install_count == store_.install_count() &&
-                       position.next >= store_.log().first_index() && position.slot < state::slots &&
+                       position.next >= store_.log().first_index() && position.slot < state::slot_count &&
                        position.end <= store_.next_index();
   if (!resumes) position = {0, store_.next_index(), {}, store_.install_count(), incarnation_};
   store_.pin_log(position.next);

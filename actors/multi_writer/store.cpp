@@ -2,7 +2,7 @@
 
 #include "actors/multi_writer/request_metadata.hpp"
 #include "runtime/ensure.hpp"
-#include "runtime/log/damage.hpp"
+#include "runtime/log/corruption.hpp"
 #include "runtime/loss/conflict_list.hpp"
 #include "runtime/mutants.hpp"
 
@@ -41,12 +41,12 @@ entry_bytes slice_batch(std::string_view batch, const entry_range& range,
 
 result<std::unique_ptr<store>> store::open(const ports& node_ports, const std::string& node,
                                            const group& replica_group) {
-  return believed_when_found_twice([&] { return try_open(node_ports, node, replica_group); });
+  return retry_if_corrupted([&] { return try_open(node_ports, node, replica_group); });
 }
 
 result<std::unique_ptr<store>> store::open_empty(const ports& node_ports, const std::string& node,
                                                 const group& replica_group) {
-  if (auto quarantined = set_aside(*node_ports.disk, replica_group.directory); !quarantined) return quarantined.error();
+  if (auto quarantined = quarantine_directory(*node_ports.disk, replica_group.directory); !quarantined) return quarantined.error();
   return open(node_ports, node, replica_group);
 }
 
@@ -58,7 +58,7 @@ result<std::unique_ptr<store>> store::try_open(const ports& node_ports, const st
       open_segmented_log(node_ports.disk, node_ports.executor, node_ports.clock, replica_group.directory, replica_group.limits.log);
   if (!opened) return opened.error();
   opened_store->log_ = std::move(*opened);
-  auto copied = log_is_copied(*node_ports.disk, replica_group.directory);
+  auto copied = is_log_copied(*node_ports.disk, replica_group.directory);
   if (!copied) return copied.error();
   opened_store->is_copied_ = *copied;
   auto losses = loss_journal::open(node_ports, replica_group.losses_directory(), replica_group.limits.loss_journal_bytes);
@@ -66,7 +66,7 @@ result<std::unique_ptr<store>> store::try_open(const ports& node_ports, const st
   opened_store->losses_ = std::move(*losses);
   // Without the list, or with a damaged one, all conflicts in the log are looked at once more.
   if (auto list = read_conflict_list(*node_ports.disk, replica_group.losses_directory())) {
-    std::string_view bytes{list->decided};
+    std::string_view bytes{list->resolved_vector};
     opened_store->resolved_vector_ = crdt::version_vector::decode(bytes).value_or(crdt::version_vector{});
   }
   if (auto restored = opened_store->restore(); !restored) return restored.error();

@@ -169,7 +169,7 @@ class store {
   static result<std::unique_ptr<store>> try_open(const ports& node_ports, const std::string& node,
                                              const group& replica_group);
   static std::size_t bucket_of(std::string_view key) {
-    return state::slot_of(key) / (state::slots / bucket_count);
+    return state::slot_of(key) / (state::slot_count / bucket_count);
   }
   /// What the first reading of the log leaves to a second one.
   struct recovery_plan {

@@ -49,8 +49,8 @@ status store::restore() {
     });
   if (!read) return read;
   if (!records_.is_consistent()) return failure{errc::corrupted, "the log lacks a part of the records"};
-  tail_.acknowledged_index = std::max(tail_.acknowledged_index, std::min(log_->stored_commit(), tail_.last));
-  majority_index_ = log_->stored_commit();
+  tail_.acknowledged_index = std::max(tail_.acknowledged_index, std::min(log_->stored_commit_index(), tail_.last));
+  majority_index_ = log_->stored_commit_index();
   clock_.observe(records_.latest_timestamp());
   directory_.skip_to(records_.applied());
   durable_vector_ = records_.applied();
@@ -146,7 +146,7 @@ result<store::replayed_batch> store::replay_batch(std::string_view batch) {
 bool store::is_snapshot_due() const {
   const bool many = records_.new_origin_count() >= new_origins_max;
   const auto due = std::max<std::uint64_t>(limits_.snapshot_bytes, snapshot_.bytes);
-  return snapshot_.first.none() && !log_->full() && (many || bytes_since_snapshot_ >= due);
+  return snapshot_.first.none() && !log_->is_full() && (many || bytes_since_snapshot_ >= due);
 }
 
 std::size_t store::append_snapshot_chunk() {
@@ -186,15 +186,15 @@ void store::snapshot_if_fits() {
 /// Leaderless: entries that may be taken back stay in the log. What a copy has of them could not
 /// be.
 void store::compact_log() {
-  const bool stays = !logs_replies_ || majority_index_ >= snapshot_.last || log_->full();
+  const bool stays = !logs_replies_ || majority_index_ >= snapshot_.last || log_->is_full();
   if (!snapshot_.last.none() && log_->synced_index() >= snapshot_.last && stays) {
     snapshot_index_ = snapshot_.first;
     snapshot_ = {0, {}, {}, snapshot_.bytes};
   }
   if (snapshot_index_.none()) return;
-  if (log_->full() || ports_.clock->now() >= pinned_until_) pinned_index_ = {};
+  if (log_->is_full() || ports_.clock->now() >= pinned_until_) pinned_index_ = {};
   const auto needed = pinned_index_.none() ? snapshot_index_ : std::min(snapshot_index_, pinned_index_);
-  log_->compact(needed.previous(), log_->full() ? log_retention{0, {}} : limits_.retain);
+  log_->compact(needed.previous(), log_->is_full() ? log_retention{0, {}} : limits_.retain);
   directory_.compact_before(log_->first_index());
   directory_.rebase(records_.applied().base());
 }

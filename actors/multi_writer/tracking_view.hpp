@@ -32,7 +32,7 @@ class tracking_view final : public crdt::request_view {
     track_full_scan();
     return request_view::size();
   }
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& visit) override {
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) override {
     track_full_scan();
     return request_view::scan(from, budget, visit);
   }

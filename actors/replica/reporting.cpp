@@ -38,11 +38,11 @@ void fill_disk(message::ServiceStatus::Builder into, const change_log& log,
   into.setLastIndex(log.last_index().value);
   into.setLogFirstIndex(log.first_index().value);
   into.setLogBytes(log.disk_bytes());
-  into.setDiskFull(log.full());
+  into.setDiskFull(log.is_full());
   if (losses == nullptr) return;
-  into.setLosses(losses->lost(loss_kind::ACKNOWLEDGED));
-  into.setLossesUnacknowledged(losses->lost(loss_kind::UNACKNOWLEDGED));
-  into.setLossesDropped(losses->dropped());
+  into.setLosses(losses->lost_count(loss_kind::ACKNOWLEDGED));
+  into.setLossesUnacknowledged(losses->lost_count(loss_kind::UNACKNOWLEDGED));
+  into.setLossesDropped(losses->dropped_count());
 }
 
 metrics::labels group_labels(const std::string& service, const partition_id& partition,
@@ -57,7 +57,7 @@ void measure_losses(metrics& into, const metrics::labels& of, const loss_journal
     auto labels = of;
     labels.emplace("kind", to_string(kind));
     into.make_gauge("understudy_losses", "What is lost, by this node's loss journal", labels)
-        .set(static_cast<double>(losses.lost(kind)));
+        .set(static_cast<double>(losses.lost_count(kind)));
   }
 }
 

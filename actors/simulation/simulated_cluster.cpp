@@ -400,7 +400,7 @@ bool simulated_cluster::votes_on_disk(const std::string& name, std::uint32_t par
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim_.node(name).disk()));
   const auto log = log_directory(service_, {partition, partitions_.count});
   auto standing = load_recovery_state(*disk, recovery_state_file(log));
-  auto copied = log_is_copied(*disk, log);  // a restored copy that the node has not opened yet
+  auto copied = is_log_copied(*disk, log);  // a restored copy that the node has not opened yet
   return standing && standing->counts_for_quorum() && copied && !*copied;
 }
 

@@ -29,7 +29,7 @@ class no_records final : public request_records {
   void erase(std::string_view) override { reject_write(); }
   void clear() override { reject_write(); }
   std::uint64_t size() override { return 0; }
-  std::uint32_t scan(std::uint32_t, scan_budget&, const show_record&) override { return 0; }
+  std::uint32_t scan(std::uint32_t, scan_budget&, const record_callback&) override { return 0; }
 
  private:
   [[noreturn]] static void reject_write() {

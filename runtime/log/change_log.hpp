@@ -86,22 +86,22 @@ struct log_options {
   /// 0: an entry counts as durable once it is synced. Otherwise once it is written, and it is
   /// synced within this time. Votes and removals of entries are always synced.
   duration sync_interval{0};
-  unsynced_tail left = unsynced_tail::none;  ///< what opening may find
+  unsynced_tail tail_state = unsynced_tail::none;  ///< what opening may find
 };
 
 class change_log {
  public:
   struct callbacks {
     /// Everything up to here, and the newest vote, is durable; or more is synced than before.
-    std::function<void(log_index)> durable;
+    std::function<void(log_index)> on_durable;
     /// The disk failed; nothing more will be durable.
-    std::function<void(const failure&)> failed;
+    std::function<void(const failure&)> on_failure;
   };
 
   virtual ~change_log() = default;
 
   /// Names who is called back, in which actor's context. Replaces the former owner.
-  virtual void attach(caf::actor owner, callbacks calls) = 0;
+  virtual void attach(caf::actor owner, callbacks handlers) = 0;
 
   // -- what is in it (durable or not yet)
   virtual log_index first_index() const = 0;  ///< 1 unless compacted
@@ -114,13 +114,13 @@ class change_log {
   virtual log_index synced_index() const = 0;
   virtual us::vote vote() const = 0;
   /// The newest commit index that was stored with the entries: a lower bound after a restart.
-  virtual log_index stored_commit() const = 0;
-  virtual bool full() const = 0;
+  virtual log_index stored_commit_index() const = 0;
+  virtual bool is_full() const = 0;
   /// Whether there is room for entries of that many bytes beside those that wait. full() turns true
   /// earlier: some room is kept for what is under way.
   virtual bool has_room(std::uint64_t bytes) const = 0;
   /// True when nothing is waiting for the disk.
-  virtual bool idle() const = 0;
+  virtual bool is_idle() const = 0;
   virtual std::uint64_t disk_bytes() const = 0;
   /// Of it, what compact() may free now: all but the piece that takes the next entries.
   virtual std::uint64_t older_bytes() const = 0;
@@ -135,32 +135,32 @@ class change_log {
   /// while what stays holds `keep.bytes`, and all that are older than `keep.age`. Works by whole
   /// pieces, so first_index() afterwards may be anything up to up_to.next(). Only deletes: may be
   /// undone by a crash.
-  virtual void compact(log_index up_to, const log_retention& keep) = 0;
+  virtual void compact(log_index up_to, const log_retention& retention) = 0;
   /// Drops every entry and goes on after `last`, which a durable snapshot of `epoch` covers. Takes
   /// effect at once, durable with the next callback; the vote stays.
-  virtual void begin_after(log_index last, us::epoch epoch) = 0;
+  virtual void reset_after(log_index last, us::epoch epoch) = 0;
   /// Never goes back to a smaller epoch. Calls `then` once it is durable.
-  virtual void store_vote(us::vote v, std::function<void()> then) = 0;
+  virtual void store_vote(us::vote new_vote, std::function<void()> callback) = 0;
 
   // -- reading it
   /// Reads every entry of [first, last] from the disk in order, blocking, while the log is idle:
   /// for restoring the state at start. Errors: not_found, corrupted, what the disk reports.
   virtual status replay(log_index first, log_index last,
-                        const std::function<void(const log_entry&)>& each) const = 0;
+                        const std::function<void(const log_entry&)>& visit) const = 0;
   /// Entries from `first` on, at most `bytes_max` of them but at least one, from memory;
   /// empty when they are no longer cached.
-  virtual std::vector<log_entry> cached(log_index first, std::size_t bytes_max) const = 0;
+  virtual std::vector<log_entry> read_cached(log_index first, std::size_t bytes_max) const = 0;
   /// The same from the disk, off this thread. `then` gets an error when the bytes on disk do not
   /// carry their checksum. Ends without a call when the owner changes.
   virtual void read(log_index first, std::size_t bytes_max,
-                    std::function<void(result<std::vector<log_entry>>)> then) = 0;
+                    std::function<void(result<std::vector<log_entry>>)> callback) = 0;
 };
 
 /// Opens (or makes) the log in `directory`, blocking. Cuts a torn tail (what a crash left of
 /// the last, never acknowledged, batch). `corrupted`: bytes before the tail are damaged.
 /// A former log of the same directory on the same disk object is fenced off first: its running
 /// job is waited for, its queued ones fail with wrong_owner. What was read is durable on return.
-result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> where,
+result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> storage,
                                                        std::shared_ptr<executor> jobs,
                                                        std::shared_ptr<clock> time,
                                                        std::string directory, log_options options);
@@ -168,6 +168,6 @@ result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> whe
 /// Whether the newest segment is not the file that was written, but a copy of it: then this may be
 /// the log of an earlier time, or of another replica. False where the file system cannot tell.
 /// Holds until something is written, which goes to a segment of its own.
-result<bool> log_is_copied(disk& where, const std::string& directory);
+result<bool> is_log_copied(disk& storage, const std::string& directory);
 
 }  // namespace us

@@ -18,14 +18,14 @@ class entry_cache {
 
   void push(log_entry entry);
   void truncate_after(log_index last);
-  void forget_until(log_index last);
+  void compact_through(log_index last);
   void clear();
   /// Forgets the oldest entries up to `durable` until the bound holds.
   void trim(log_index durable);
 
   /// See change_log::cached.
-  std::vector<log_entry> from(log_index first, std::size_t bytes_max) const;
-  bool has(log_index index) const;
+  std::vector<log_entry> read(log_index first, std::size_t bytes_max) const;
+  bool contains(log_index index) const;
 
  private:
   std::uint64_t bytes_max_;

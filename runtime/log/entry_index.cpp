@@ -18,10 +18,10 @@ auto find_run(const Runs& runs, log_index index) {
 
 }  // namespace
 
-void entry_epochs::reset(log_index before, us::epoch epoch) {
-  before_ = before;
-  before_epoch_ = epoch;
-  last_ = before;
+void entry_epochs::reset(log_index base_index, us::epoch epoch) {
+  base_index_ = base_index;
+  base_epoch_ = epoch;
+  last_ = base_index;
   runs_.clear();
 }
 
@@ -32,17 +32,17 @@ void entry_epochs::push(us::epoch epoch) {
 }
 
 void entry_epochs::truncate_after(log_index last, us::epoch epoch_of_last) {
-  if (last < before_) return reset(last, epoch_of_last);
+  if (last < base_index_) return reset(last, epoch_of_last);
   if (last >= last_) return;
   while (!runs_.empty() && runs_.back().first > last) runs_.pop_back();
   last_ = last;
 }
 
-void entry_epochs::forget_until(log_index index) {
+void entry_epochs::compact_through(log_index index) {
   const auto epoch = at(index);
-  ensure(epoch.has_value(), index.value, before_.value, last_.value);
-  before_ = index;
-  before_epoch_ = *epoch;
+  ensure(epoch.has_value(), index.value, base_index_.value, last_.value);
+  base_index_ = index;
+  base_epoch_ = *epoch;
   if (index == last_) return runs_.clear();
   const auto first = find_run(runs_, index.next());
   runs_.erase(runs_.begin(), first);
@@ -50,52 +50,52 @@ void entry_epochs::forget_until(log_index index) {
 }
 
 std::optional<us::epoch> entry_epochs::at(log_index index) const {
-  if (index < before_ || index > last_) return std::nullopt;
-  if (index == before_) return before_epoch_;
+  if (index < base_index_ || index > last_) return std::nullopt;
+  if (index == base_index_) return base_epoch_;
   return find_run(runs_, index)->epoch;
 }
 
-void entry_places::reset(log_index before) {
-  before_ = before;
+void entry_locations::reset(log_index base_index) {
+  base_index_ = base_index;
   offsets_.clear();
   runs_.clear();
 }
 
-void entry_places::push(const entry_place& place) {
-  if (runs_.empty() || runs_.back().segment != place.segment)
-    runs_.push_back({last().next(), place.segment});
-  offsets_.push_back(static_cast<std::uint32_t>(place.offset / 8));
+void entry_locations::push(const entry_location& location) {
+  if (runs_.empty() || runs_.back().segment != location.segment)
+    runs_.push_back({last().next(), location.segment});
+  offsets_.push_back(static_cast<std::uint32_t>(location.offset / 8));
 }
 
-void entry_places::truncate_after(log_index last) {
-  if (last < before_) return reset(last);
+void entry_locations::truncate_after(log_index last) {
+  if (last < base_index_) return reset(last);
   if (last >= this->last()) return;
-  offsets_.resize(last.value - before_.value);
+  offsets_.resize(last.value - base_index_.value);
   while (!runs_.empty() && runs_.back().first > last) runs_.pop_back();
 }
 
-void entry_places::forget_until(log_index index) {
-  ensure(index >= before_ && index <= last(), index.value, before_.value, last().value);
-  const auto count = static_cast<std::ptrdiff_t>(index.value - before_.value);
+void entry_locations::compact_through(log_index index) {
+  ensure(index >= base_index_ && index <= last(), index.value, base_index_.value, last().value);
+  const auto count = static_cast<std::ptrdiff_t>(index.value - base_index_.value);
   const auto end = last();
   offsets_.erase(offsets_.begin(), offsets_.begin() + count);
-  before_ = index;
+  base_index_ = index;
   if (index == end) return runs_.clear();
   runs_.erase(runs_.begin(), find_run(runs_, index.next()));
   runs_.front().first = index.next();
 }
 
-log_index entry_places::first_after(std::uint64_t segment) const {
+log_index entry_locations::first_after_segment(std::uint64_t segment) const {
   auto run = std::find_if(runs_.begin(), runs_.end(),
-                          [segment](const auto& r) { return r.segment > segment; });
+                          [segment](const auto& record) { return record.segment > segment; });
   return run == runs_.end() ? last().next() : run->first;
 }
 
-entry_place entry_places::at(log_index index) const {
+entry_location entry_locations::at(log_index index) const {
   return {run_of(index)->segment, offset_of(index)};
 }
 
-std::vector<std::uint64_t> entry_places::neighbours(log_index first,
+std::vector<std::uint64_t> entry_locations::segment_offsets(log_index first,
                                                     std::uint64_t bytes_max) const {
   auto run = run_of(first);
   auto end = std::next(run) == runs_.end() ? last().next() : std::next(run)->first;
@@ -109,13 +109,13 @@ std::vector<std::uint64_t> entry_places::neighbours(log_index first,
   return offsets;
 }
 
-std::vector<entry_places::run>::const_iterator entry_places::run_of(log_index index) const {
-  ensure(index > before_ && index <= last(), index.value, before_.value, last().value);
+std::vector<entry_locations::run>::const_iterator entry_locations::run_of(log_index index) const {
+  ensure(index > base_index_ && index <= last(), index.value, base_index_.value, last().value);
   return find_run(runs_, index);
 }
 
-std::uint64_t entry_places::offset_of(log_index index) const {
-  return std::uint64_t{offsets_[index.value - before_.value - 1]} * 8;
+std::uint64_t entry_locations::offset_of(log_index index) const {
+  return std::uint64_t{offsets_[index.value - base_index_.value - 1]} * 8;
 }
 
 }  // namespace us

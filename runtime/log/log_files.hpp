@@ -36,27 +36,27 @@ class job_gate {
 
 /// What all jobs of one opened log share.
 struct log_files {
-  std::shared_ptr<disk> where;
+  std::shared_ptr<disk> storage;
   std::string directory;
-  job_gate writing;
-  job_gate syncing;  ///< entered within writing, too
-  job_gate preparing;
-  std::optional<failure> not_synced;  ///< of the first sync that failed; within syncing
+  job_gate write_gate;
+  job_gate sync_gate;  ///< entered within writing, too
+  job_gate allocation_gate;
+  std::optional<failure> sync_error;  ///< of the first sync that failed; within syncing
 
   /// After the first sync that fails, all fail: bytes that a failed sync covered may never reach
   /// the disk, even if a later sync succeeds. Syncs run one after another, because the kernel
   /// may report an error to only one of two that run at once.
   status sync(file& target) {
-    return syncing.enter([&]() -> status {
-      if (not_synced) return *not_synced;
+    return sync_gate.enter([&]() -> status {
+      if (sync_error) return *sync_error;
       auto synced = target.sync();
-      if (!synced) not_synced = synced.error();
+      if (!synced) sync_error = synced.error();
       return synced;
     });
   }
 };
 
 /// Makes the caller the only user of a directory of a disk in this process.
-std::shared_ptr<log_files> own_directory(std::shared_ptr<disk> where, std::string directory);
+std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std::string directory);
 
 }  // namespace us

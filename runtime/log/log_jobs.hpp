@@ -19,7 +19,7 @@
 namespace us {
 
 /// Copies an entry's record out of a buffer.
-log_entry to_entry(const log_record& r);
+log_entry to_entry(const log_record& record);
 
 /// A record that waits to be written.
 struct pending_record {
@@ -37,7 +37,7 @@ struct pending_record {
 /// buffers.
 struct write_job {
   std::shared_ptr<log_files> files;
-  std::shared_ptr<file> former;  ///< to be synced before: the segment that is full, or null
+  std::shared_ptr<file> previous_segment;  ///< to be synced before: the segment that is full, or null
   std::shared_ptr<file> target;
   bool sync = true;
   std::uint64_t seed = 0;
@@ -67,11 +67,11 @@ struct sync_job {
 };
 
 /// Makes a segment, or enlarges one that was made too small for what must go into it.
-struct prepare_job {
+struct preallocate_job {
   std::shared_ptr<log_files> files;
   segment_file segment;  ///< no handle: to be made
   std::uint64_t bytes = 0;
-  reservation how = reservation::zeroed;
+  preallocation mode = preallocation::zeroed;
   status outcome = done{};
 
   void run() noexcept;
@@ -99,9 +99,9 @@ struct read_job {
 
  private:
   result<std::vector<log_entry>> read() const;
-  result<log_entry> read_entry(file& from, std::span<const std::byte> bytes,
+  result<log_entry> read_entry(file& segment_handle, std::span<const std::byte> bytes,
                                const record_header& header, std::uint64_t offset) const;
-  failure damaged(std::uint64_t offset) const;
+  failure corruption_error(std::uint64_t offset) const;
 };
 
 }  // namespace us

@@ -36,7 +36,7 @@ namespace us {
 constexpr std::uint32_t log_format_version = 1;
 constexpr std::size_t record_header_bytes = 48;
 
-enum class record_kind : std::uint8_t { entry = 1, vote = 2, truncate = 3, segment = 4, begin = 5 };
+enum class record_kind : std::uint8_t { entry = 1, vote = 2, truncate = 3, segment = 4, reset = 5 };
 
 struct log_record {
   record_kind kind = record_kind::entry;
@@ -47,10 +47,10 @@ struct log_record {
 };
 
 /// Where a record lies. Offsets in bytes, multiples of 8.
-struct log_record_place {
+struct log_record_location {
   std::uint64_t seed = 0;  ///< of the segment
   std::uint64_t offset = 0;
-  std::uint64_t group = 0;  ///< offset of the group's first record
+  std::uint64_t group_offset = 0;  ///< offset of the group's first record
 };
 
 constexpr std::uint64_t log_record_bytes(std::uint64_t payload) {
@@ -58,16 +58,16 @@ constexpr std::uint64_t log_record_bytes(std::uint64_t payload) {
 }
 
 /// Writes log_record_bytes(r.payload.size()) bytes to `out`.
-void encode_record(const log_record& r, const log_record_place& where, std::byte* out);
+void encode_record(const log_record& record, const log_record_location& location, std::byte* out);
 /// Writes its first record_header_bytes alone. The payload must be a multiple of 8 bytes: without
 /// padding.
-void encode_header(const log_record& r, const log_record_place& where, std::byte* out);
+void encode_header(const log_record& record, const log_record_location& location, std::byte* out);
 
 struct record_header {
-  log_record values;  ///< without the payload
+  log_record record;  ///< without the payload
   std::uint32_t length = 0;
   std::uint64_t hash = 0;
-  std::uint64_t group = 0;  ///< in bytes
+  std::uint64_t group_offset = 0;  ///< in bytes
 
   std::uint64_t total_bytes() const { return log_record_bytes(length); }
 };
@@ -89,16 +89,16 @@ struct segment_header {
   us::epoch vote_epoch;
   node_id vote_candidate;
   std::uint32_t version = log_format_version;
-  std::uint32_t made = 0;  ///< of the file that it was written to, by its head, see made_of()
+  std::uint32_t file_id = 0;  ///< of the file that it was written to, by its head, see made_of()
 };
 constexpr std::size_t segment_header_payload_bytes = 48;
 constexpr std::size_t segment_header_bytes = record_header_bytes + segment_header_payload_bytes;
 
-void encode_segment_header(const segment_header& h, std::byte* out);  ///< the payload
+void encode_segment_header(const segment_header& header, std::byte* out);  ///< the payload
 std::optional<segment_header> decode_segment_header(std::span<const std::byte> payload);
 
 /// The version that a segment file claims, read without its checksum, whose place and kind a
 /// later version may change; nullopt when the file does not begin as a segment.
-std::optional<std::uint32_t> claimed_version(std::span<const std::byte> file_start);
+std::optional<std::uint32_t> peek_format_version(std::span<const std::byte> file_start);
 
 }  // namespace us

@@ -25,10 +25,10 @@ namespace us {
 
 /// What one segment's bytes hold.
 struct scanned_segment {
-  bool used = false;  ///< it has a valid header record
+  bool has_header = false;  ///< it has a valid header record
   segment_header header;
   std::uint64_t end = 0;         ///< of its last valid record
-  std::uint64_t last_group = 0;  ///< where the newest valid group begins
+  std::uint64_t last_group_offset = 0;  ///< where the newest valid group begins
   std::uint64_t dirty_end = 0;   ///< after it there are only zeros; more than `end`: a torn tail
 };
 
@@ -36,8 +36,8 @@ struct scanned_segment {
 using record_visitor = std::function<status(const log_record&, std::uint64_t offset)>;
 
 result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const segment_name& name,
-                                     const std::string& path, const record_visitor& each,
-                                     unsynced_tail left = unsynced_tail::none);
+                                     const std::string& path, const record_visitor& visit,
+                                     unsynced_tail tail_state = unsynced_tail::none);
 
 struct recovered_segment {
   segment_name name;
@@ -47,37 +47,37 @@ struct recovered_segment {
 
 struct recovered_log {
   entry_epochs epochs;
-  entry_places places;
+  entry_locations locations;
   us::vote vote{};
   log_index commit;
   std::vector<recovered_segment> segments;  ///< by number, without gaps
-  std::vector<segment_name> unused;
-  bool torn = false;  ///< bytes that are no record follow the last one of some segment
+  std::vector<segment_name> unused_segments;
+  bool has_torn_tail = false;  ///< bytes that are no record follow the last one of some segment
 };
 
-result<recovered_log> scan_log(disk& where, const std::string& directory,
-                               unsynced_tail left = unsynced_tail::none);
+result<recovered_log> scan_log(disk& storage, const std::string& directory,
+                               unsynced_tail tail_state = unsynced_tail::none);
 /// `left` cached: all of the newest segment is written and synced once more.
-status repair_log(disk& where, const std::string& directory, const recovered_log& log,
-                  unsynced_tail left = unsynced_tail::none);
+status repair_log(disk& storage, const std::string& directory, const recovered_log& log,
+                  unsynced_tail tail_state = unsynced_tail::none);
 
 /// Bytes of a file, as many as there were.
 class file_bytes {
  public:
   explicit file_bytes(std::size_t size)
       : data_(std::make_unique_for_overwrite<std::byte[]>(size)), size_(size) {}
-  std::span<std::byte> all() { return {data_.get(), size_}; }
+  std::span<std::byte> mutable_view() { return {data_.get(), size_}; }
   std::span<const std::byte> view() const { return {data_.get(), size_}; }
-  void shorten(std::size_t size) { size_ = size; }
+  void truncate(std::size_t size) { size_ = size; }
 
  private:
   std::unique_ptr<std::byte[]> data_;
   std::size_t size_;
 };
 
-constexpr std::uint64_t to_its_end = UINT64_MAX;
+constexpr std::uint64_t end_of_file = UINT64_MAX;
 /// What lies in [from, to) of the file.
-result<file_bytes> read_segment(disk& where, const std::string& path, std::uint64_t from = 0,
-                                std::uint64_t to = to_its_end);
+result<file_bytes> read_segment(disk& storage, const std::string& path, std::uint64_t from = 0,
+                                std::uint64_t to = end_of_file);
 
 }  // namespace us

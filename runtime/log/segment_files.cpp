@@ -11,10 +11,10 @@ namespace {
 
 constexpr std::string_view suffix = ".log";
 constexpr std::size_t digits = 16;
-constexpr std::size_t zeros_at_once = 256u << 10;
-constexpr std::uint64_t synced_at_once = 1u << 20;
+constexpr std::size_t zero_fill_bytes = 256u << 10;
+constexpr std::uint64_t bytes_per_sync = 1u << 20;
 
-std::string hexadecimal(std::uint64_t number) {
+std::string to_hexadecimal(std::uint64_t number) {
   std::array<char, digits> text{};
   auto end = std::to_chars(text.data(), text.data() + digits, number, 16).ptr;
   std::string result(digits, '0');
@@ -25,13 +25,13 @@ std::string hexadecimal(std::uint64_t number) {
 
 /// Syncs after each part: one sync of a whole segment would keep the log's own, which clients
 /// wait for, behind it for milliseconds.
-status reserve(file& handle, std::uint64_t from, std::uint64_t to, reservation how) {
-  if (how == reservation::taken) {
-    auto taken = handle.reserve(to);
-    return taken ? handle.sync() : taken;
+status preallocate(file& handle, std::uint64_t from, std::uint64_t to, preallocation mode) {
+  if (mode == preallocation::reserved) {
+    auto reserved = handle.reserve(to);
+    return reserved ? handle.sync() : reserved;
   }
   while (from < to) {
-    auto chunk_bytes = std::min(to - from, synced_at_once);
+    auto chunk_bytes = std::min(to - from, bytes_per_sync);
     if (auto written = write_zeros(handle, from, from + chunk_bytes); !written) return written;
     if (auto synced = handle.sync(); !synced) return synced;
     from += chunk_bytes;
@@ -49,7 +49,7 @@ std::optional<std::uint64_t> parse_hexadecimal(std::string_view text) {
 }
 
 std::string segment_name::text() const {
-  return hexadecimal(number) + "-" + hexadecimal(salt) + std::string{suffix};
+  return to_hexadecimal(number) + "-" + to_hexadecimal(salt) + std::string{suffix};
 }
 
 std::uint64_t segment_name::seed() const {
@@ -73,8 +73,8 @@ std::string path_in(const std::string& directory, const segment_name& name) {
   return directory + "/" + name.text();
 }
 
-result<std::vector<segment_name>> list_segments(disk& where, const std::string& directory) {
-  auto files = where.list(directory);
+result<std::vector<segment_name>> list_segments(disk& storage, const std::string& directory) {
+  auto files = storage.list(directory);
   if (!files) return files.error();
   std::vector<segment_name> names;
   for (const auto& file : *files)
@@ -85,66 +85,66 @@ result<std::vector<segment_name>> list_segments(disk& where, const std::string& 
   return names;
 }
 
-status make_log_directory(disk& where, const std::string& directory) {
+status make_log_directory(disk& storage, const std::string& directory) {
   auto parent = parent_of(directory);
   if (!parent.empty())
-    if (auto made = make_log_directory(where, parent); !made) return made;
-  if (auto made = where.make_directory(directory); !made) return made;
-  return where.sync_directory(parent);
+    if (auto created = make_log_directory(storage, parent); !created) return created;
+  if (auto created = storage.make_directory(directory); !created) return created;
+  return storage.sync_directory(parent);
 }
 
-result<segment_file> make_segment(disk& where, const std::string& directory,
-                                  const segment_name& name, std::uint64_t bytes, reservation how) {
+result<segment_file> create_segment(disk& storage, const std::string& directory,
+                                  const segment_name& name, std::uint64_t bytes, preallocation mode) {
   auto path = path_in(directory, name);
-  auto opened = where.open(path, open_mode::create);
+  auto opened = storage.open(path, open_mode::create);
   if (!opened) return opened.error();
-  auto made = reserve(**opened, 0, bytes, how);
-  if (made) made = where.sync_directory(directory);
-  if (!made) {
+  auto created = preallocate(**opened, 0, bytes, mode);
+  if (created) created = storage.sync_directory(directory);
+  if (!created) {
     // Gives back what it took of a full disk. When even this fails, the next opening does it.
-    [[maybe_unused]] auto removed = where.remove(path);
-    return made.error();
+    [[maybe_unused]] auto removed = storage.remove(path);
+    return created.error();
   }
   return segment_file{name, std::shared_ptr<us::file>{std::move(*opened)}, bytes};
 }
 
-status extend_segment(segment_file& segment, std::uint64_t bytes, reservation how) {
+status extend_segment(segment_file& segment, std::uint64_t bytes, preallocation mode) {
   if (bytes <= segment.capacity) return done{};
-  auto extended = reserve(*segment.handle, segment.capacity, bytes, how);
+  auto extended = preallocate(*segment.handle, segment.capacity, bytes, mode);
   if (extended) segment.capacity = bytes;
   return extended;
 }
 
-std::uint32_t made_of(const file& which) {
-  const auto made = which.made();
-  return made == 0 ? 0 : static_cast<std::uint32_t>(XXH3_64bits(&made, sizeof made)) | 1;
+std::uint32_t file_id_of(const file& handle) {
+  const auto identity = handle.made();
+  return identity == 0 ? 0 : static_cast<std::uint32_t>(XXH3_64bits(&identity, sizeof identity)) | 1;
 }
 
-bool is_copy(const file& which, std::uint32_t made_by_head) {
-  const auto made = made_of(which);
-  return made != 0 && made_by_head != 0 && made != made_by_head;
+bool is_copy(const file& handle, std::uint32_t recorded_id) {
+  const auto current_id = file_id_of(handle);
+  return current_id != 0 && recorded_id != 0 && current_id != recorded_id;
 }
 
-status write_zeros(file& into, std::uint64_t from, std::uint64_t to) {
-  static const std::vector<std::byte> zeros(zeros_at_once);
+status write_zeros(file& target, std::uint64_t from, std::uint64_t to) {
+  static const std::vector<std::byte> zeros(zero_fill_bytes);
   while (from < to) {
     auto count = std::min<std::uint64_t>(zeros.size(), to - from);
-    auto written = into.write_at(from, std::span{zeros}.first(static_cast<std::size_t>(count)));
+    auto written = target.write_at(from, std::span{zeros}.first(static_cast<std::size_t>(count)));
     if (!written) return written;
     from += count;
   }
   return done{};
 }
 
-result<std::size_t> read_fully(file& from, std::uint64_t offset, std::span<std::byte> into) {
-  std::size_t have = 0;
-  while (have < into.size()) {
-    auto count = from.read_at(offset + have, into.subspan(have));
+result<std::size_t> read_fully(file& source, std::uint64_t offset, std::span<std::byte> buffer) {
+  std::size_t bytes_read = 0;
+  while (bytes_read < buffer.size()) {
+    auto count = source.read_at(offset + bytes_read, buffer.subspan(bytes_read));
     if (!count) return count.error();
     if (*count == 0) break;
-    have += *count;
+    bytes_read += *count;
   }
-  return have;
+  return bytes_read;
 }
 
 }  // namespace us

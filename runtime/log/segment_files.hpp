@@ -44,30 +44,30 @@ struct segment_file {
 };
 
 /// The segments of a directory by number; files of other names are left alone.
-result<std::vector<segment_name>> list_segments(disk& where, const std::string& directory);
+result<std::vector<segment_name>> list_segments(disk& storage, const std::string& directory);
 
 /// Makes the directory and those it lies in, durably.
-status make_log_directory(disk& where, const std::string& directory);
+status make_log_directory(disk& storage, const std::string& directory);
 
 /// How a segment's space is reserved. Written with zeros: later syncs are cheaper, because the file
 /// system has no metadata to change. Only taken: reserving costs no writing.
-enum class reservation : unsigned char { zeroed, taken };
+enum class preallocation : unsigned char { zeroed, reserved };
 
 /// Makes and reserves a segment; its name is durable on return.
-result<segment_file> make_segment(disk& where, const std::string& directory,
-                                  const segment_name& name, std::uint64_t bytes, reservation how);
+result<segment_file> create_segment(disk& storage, const std::string& directory,
+                                  const segment_name& name, std::uint64_t bytes, preallocation mode);
 /// Reserves more space in a segment that holds no record yet.
-status extend_segment(segment_file& segment, std::uint64_t bytes, reservation how);
+status extend_segment(segment_file& segment, std::uint64_t bytes, preallocation mode);
 
 /// What the head of a file keeps of file::made(), so that a copy shows itself. 0: not known.
-std::uint32_t made_of(const file& which);
+std::uint32_t file_id_of(const file& handle);
 /// Whether a file with that in its head is a copy of the one that it was written to.
-bool is_copy(const file& which, std::uint32_t made_by_head);
+bool is_copy(const file& handle, std::uint32_t recorded_id);
 
 /// Writes zeros over [from, to), without a sync.
-status write_zeros(file& into, std::uint64_t from, std::uint64_t to);
+status write_zeros(file& target, std::uint64_t from, std::uint64_t to);
 
 /// Reads `into.size()` bytes or up to the end of the file, whatever the port returns at a time.
-result<std::size_t> read_fully(file& from, std::uint64_t offset, std::span<std::byte> into);
+result<std::size_t> read_fully(file& source, std::uint64_t offset, std::span<std::byte> buffer);
 
 }  // namespace us

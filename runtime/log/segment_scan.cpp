@@ -8,8 +8,8 @@
 namespace us {
 namespace {
 
-failure corrupted_at(const std::string& path, std::uint64_t offset, const std::string& what) {
-  return {errc::corrupted, path + ": offset " + std::to_string(offset) + ": " + what};
+failure corrupted_at(const std::string& path, std::uint64_t offset, const std::string& message) {
+  return {errc::corrupted, path + ": offset " + std::to_string(offset) + ": " + message};
 }
 
 std::uint64_t end_of_content(std::span<const std::byte> bytes) {
@@ -27,26 +27,26 @@ std::uint64_t end_of_content(std::span<const std::byte> bytes) {
 /// as the first of its own.
 std::optional<record_header> next_record(std::span<const std::byte> bytes, std::uint64_t seed,
                                          std::uint64_t offset, std::uint64_t group) {
-  auto found = decode_record(bytes.subspan(offset), seed, offset);
-  if (!found) return std::nullopt;
-  if (found->group != group && found->group != offset) return std::nullopt;
-  if ((found->values.kind == record_kind::segment) != (offset == 0)) return std::nullopt;
-  return found;
+  auto header = decode_record(bytes.subspan(offset), seed, offset);
+  if (!header) return std::nullopt;
+  if (header->group_offset != group && header->group_offset != offset) return std::nullopt;
+  if ((header->record.kind == record_kind::segment) != (offset == 0)) return std::nullopt;
+  return header;
 }
 
 /// A group that begins after `end` was written only after everything before it was synced, or is
 /// as readable as that.
-bool later_group_follows(std::span<const std::byte> bytes, std::uint64_t seed, std::uint64_t end,
+bool has_later_group(std::span<const std::byte> bytes, std::uint64_t seed, std::uint64_t end,
                          std::uint64_t dirty_end) {
-  for (auto at = end + 8; at < dirty_end; at += 8) {
-    auto found = decode_record(bytes.subspan(at), seed, at);
-    if (found && found->group > end) return true;
+  for (auto offset = end + 8; offset < dirty_end; offset += 8) {
+    auto header = decode_record(bytes.subspan(offset), seed, offset);
+    if (header && header->group_offset > end) return true;
   }
   return false;
 }
 
 status check_version(std::span<const std::byte> bytes, const std::string& path) {
-  auto version = claimed_version(bytes);
+  auto version = peek_format_version(bytes);
   if (!version || *version <= log_format_version) return done{};
   return newer_format(path, "written in log format", *version, log_format_version);
 }
@@ -54,30 +54,30 @@ status check_version(std::span<const std::byte> bytes, const std::string& path) 
 }  // namespace
 
 result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const segment_name& name,
-                                     const std::string& path, const record_visitor& each,
-                                     unsynced_tail left) {
-  scanned_segment found;
+                                     const std::string& path, const record_visitor& visit,
+                                     unsynced_tail tail_state) {
+  scanned_segment scanned;
   auto seed = name.seed();
   if (auto version = check_version(bytes, path); !version) return version.error();
-  while (found.end < bytes.size()) {
-    auto next = next_record(bytes, seed, found.end, found.last_group);
+  while (scanned.end < bytes.size()) {
+    auto next = next_record(bytes, seed, scanned.end, scanned.last_group_offset);
     if (!next) break;
-    if (next->values.kind == record_kind::segment) {
-      auto header = decode_segment_header(next->values.payload);
+    if (next->record.kind == record_kind::segment) {
+      auto header = decode_segment_header(next->record.payload);
       if (!header || header->number != name.number)
         return corrupted_at(path, 0, "the segment's header belongs to another file");
-      found.header = *header;
-      found.used = true;
+      scanned.header = *header;
+      scanned.has_header = true;
     }
-    if (auto taken = each(next->values, found.end); !taken)
-      return corrupted_at(path, found.end, taken.error().text);
-    found.last_group = next->group;
-    found.end += next->total_bytes();
+    if (auto visited = visit(next->record, scanned.end); !visited)
+      return corrupted_at(path, scanned.end, visited.error().text);
+    scanned.last_group_offset = next->group_offset;
+    scanned.end += next->total_bytes();
   }
-  found.dirty_end = std::max(found.end, end_of_content(bytes));
-  if (left != unsynced_tail::lost && later_group_follows(bytes, seed, found.end, found.dirty_end))
-    return corrupted_at(path, found.end, "a damaged record is followed by later ones");
-  return found;
+  scanned.dirty_end = std::max(scanned.end, end_of_content(bytes));
+  if (tail_state != unsynced_tail::lost && has_later_group(bytes, seed, scanned.end, scanned.dirty_end))
+    return corrupted_at(path, scanned.end, "a damaged record is followed by later ones");
+  return scanned;
 }
 
 }  // namespace us

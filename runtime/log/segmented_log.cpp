@@ -21,25 +21,25 @@ struct replay_source {
 
 /// Calls `each` for the entries of [at, last] that lie in one segment. Returns the index of the
 /// first entry that was not replayed.
-result<log_index> replay_segment(const replay_source& from, const entry_places& places,
-                                 log_index at, log_index last,
-                                 const std::function<void(const log_entry&)>& each) {
-  const auto path = path_in(from.files.directory, from.name);
-  const auto seed = from.name.seed();
-  const auto start = places.at(at).offset;
-  auto bytes = read_segment(*from.files.where, path, start, from.end);
+result<log_index> replay_segment(const replay_source& segment, const entry_locations& locations,
+                                 log_index index, log_index last,
+                                 const std::function<void(const log_entry&)>& visit) {
+  const auto path = path_in(segment.files.directory, segment.name);
+  const auto seed = segment.name.seed();
+  const auto start = locations.at(index).offset;
+  auto bytes = read_segment(*segment.files.storage, path, start, segment.end);
   if (!bytes) return bytes.error();
-  for (; at <= last && places.at(at).segment == from.name.number; at = at.next()) {
-    const auto offset = places.at(at).offset;
+  for (; index <= last && locations.at(index).segment == segment.name.number; index = index.next()) {
+    const auto offset = locations.at(index).offset;
     if (offset - start > bytes->view().size())
       return failure{errc::io_failed, path + ": became shorter while it was read"};
-    auto found = decode_record(bytes->view().subspan(offset - start), seed, offset);
-    if (!found)
+    auto record = decode_record(bytes->view().subspan(offset - start), seed, offset);
+    if (!record)
       return failure{errc::corrupted, path + ": offset " + std::to_string(offset) + ": entry " +
-                                          to_string(at) + " is damaged"};
-    each(to_entry(found->values));
+                                          to_string(index) + " is damaged"};
+    visit(to_entry(record->record));
   }
-  return at;
+  return index;
 }
 
 constexpr std::uint64_t group_bytes_max = 4u << 20;  // bounds the latency of one group commit
@@ -47,9 +47,9 @@ constexpr std::uint64_t brief_bytes_max = 256u
                                           << 10;  // an unsynced write this small takes tens of us
 constexpr std::uint64_t first_segment_bytes = 1u
                                               << 20;  // small, so that a new log is ready quickly
-constexpr auto full_retry = std::chrono::milliseconds{500};
+constexpr auto disk_full_retry_interval = std::chrono::milliseconds{500};
 
-std::uint64_t salt_of(const clock& time, std::uint64_t number) {
+std::uint64_t make_salt(const clock& time, std::uint64_t number) {
   auto now = static_cast<std::uint64_t>(time.now().time_since_epoch().count());
   return (static_cast<std::uint64_t>(time.wall_ms()) << 20) ^ now ^ (number << 56);
 }
@@ -59,88 +59,88 @@ std::uint64_t salt_of(const clock& time, std::uint64_t number) {
 segmented_log::segmented_log(std::shared_ptr<log_files> files, std::shared_ptr<executor> jobs,
                              std::shared_ptr<clock> time, const log_options& options)
     : files_(std::move(files)),
-      jobs_(std::move(jobs)),
-      time_(std::move(time)),
+      executor_(std::move(jobs)),
+      clock_(std::move(time)),
       options_(options),
       cache_(options.cache_bytes),
-      write_(std::make_shared<write_job>()),
-      sync_(std::make_shared<sync_job>()),
-      prepare_(std::make_shared<prepare_job>()),
-      remove_(std::make_shared<remove_job>()) {
-  write_->files = files_;
-  sync_->files = files_;
-  prepare_->files = files_;
-  prepare_->how = options_.sync_interval > duration{0} ? reservation::taken : reservation::zeroed;
-  remove_->files = files_;
+      write_job_(std::make_shared<write_job>()),
+      sync_job_(std::make_shared<sync_job>()),
+      preallocate_job_(std::make_shared<preallocate_job>()),
+      remove_job_(std::make_shared<remove_job>()) {
+  write_job_->files = files_;
+  sync_job_->files = files_;
+  preallocate_job_->files = files_;
+  preallocate_job_->mode = options_.sync_interval > duration{0} ? preallocation::reserved : preallocation::zeroed;
+  remove_job_->files = files_;
 }
 
 segmented_log::~segmented_log() {
   if (attachment_) attachment_->log.store(nullptr, std::memory_order_release);
 }
 
-status segmented_log::start(recovered_log found) {
-  epochs_ = std::move(found.epochs);
-  places_ = std::move(found.places);
-  vote_ = grouped_vote_ = found.vote;
-  commit_ = grouped_commit_ = found.commit;
-  durable_ = synced_ = writing_durable_ = epochs_.last();
+status segmented_log::start(recovered_log recovered) {
+  epochs_ = std::move(recovered.epochs);
+  locations_ = std::move(recovered.locations);
+  vote_ = grouped_vote_ = recovered.vote;
+  commit_ = grouped_commit_ = recovered.commit;
+  durable_ = synced_ = writing_up_to_ = epochs_.last();
   grouped_epoch_ = epochs_.last_epoch();
-  for (const auto& segment : found.segments) {
-    segments_.push_back({segment.name, segment.size, time_->now()});
-    older_bytes_ += segment.size;
+  for (const auto& segment : recovered.segments) {
+    segments_.push_back({segment.name, segment.size, clock_->now()});
+    sealed_bytes_ += segment.size;
   }
-  if (found.segments.empty()) return done{};
-  const auto& newest = found.segments.back();
-  auto opened = files_->where->open(path_in(files_->directory, newest.name), open_mode::read_write);
+  if (recovered.segments.empty()) return done{};
+  const auto& newest = recovered.segments.back();
+  auto opened = files_->storage->open(path_in(files_->directory, newest.name), open_mode::read_write);
   if (!opened) return opened.error();
-  older_bytes_ -= newest.size;
+  sealed_bytes_ -= newest.size;
   current_ = segment_file{newest.name, std::shared_ptr<file>{std::move(*opened)}, newest.size};
   current_end_ = newest.content.end;
   // A segment's header identifies the file that the header was written to. If this file is a copy,
   // continue in a new segment, so that a later restart can detect the next copy.
-  if (newest.content.header.made != made_of(*current_->handle)) current_->capacity = current_end_;
+  if (newest.content.header.file_id != file_id_of(*current_->handle)) current_->capacity = current_end_;
   return done{};
 }
 
-void segmented_log::attach(caf::actor owner, callbacks calls) {
+void segmented_log::attach(caf::actor owner, callbacks handlers) {
   if (attachment_) attachment_->log.store(nullptr, std::memory_order_release);
-  attachment_ = std::make_shared<ownership>();
+  attachment_ = std::make_shared<attachment>();
   attachment_->owner = std::move(owner);
-  attachment_->calls = std::move(calls);
+  attachment_->handlers = std::move(handlers);
   attachment_->log.store(this, std::memory_order_release);
-  on_written_ = bind_to_owner([](segmented_log& log) { log.on_write_done(); });
-  votes_.clear();  // these callbacks belong to the previous owner
-  retrying_ = sync_timer_armed_ = false;
-  if (unsynced_) sync_later();
+  write_done_task_ = bind_to_owner([](segmented_log& log) { log.on_write_done(); });
+  pending_votes_.clear();  // these callbacks belong to the previous owner
+  retry_scheduled_ = sync_timer_armed_ = false;
+  if (has_unsynced_data_) schedule_sync();
   // The executor sends the completions of running jobs to the previous owner. Lanes are FIFO, so an
   // empty job on the same lane reports each completion to the new owner.
   if (writing_) {
     probe(rare::owner_changed_during_write);
-    jobs_->run(
-        lane::log, [] {}, attachment_->owner, on_written_);
+    executor_->run(
+        lane::log, [] {}, attachment_->owner, write_done_task_);
   }
   if (syncing_)
-    jobs_->run(
+    executor_->run(
         lane::sync, [] {}, attachment_->owner,
         bind_to_owner([](segmented_log& log) { log.on_sync_done(); }));
-  if (preparing_)
-    jobs_->run(
+  if (preallocating_)
+    executor_->run(
         lane::bulk, [] {}, attachment_->owner,
         bind_to_owner([](segmented_log& log) { log.on_prepare_done(); }));
   if (removing_)
-    jobs_->run(
+    executor_->run(
         lane::bulk, [] {}, attachment_->owner,
         bind_to_owner([](segmented_log& log) { log.on_remove_done(); }));
-  if (failed_)
-    jobs_->run(
+  if (failure_)
+    executor_->run(
         lane::log, [] {}, attachment_->owner,
         bind_to_owner([](segmented_log& log) { log.notify_failure(); }));
-  if (!next_) prepare_next();
-  write_next();
+  if (!next_segment_) preallocate_segment();
+  write_next_group();
 }
 
 std::uint64_t segmented_log::disk_bytes() const {
-  return older_bytes_ + (current_ ? segments_.back().bytes : 0) + (next_ ? next_->capacity : 0);
+  return sealed_bytes_ + (current_ ? segments_.back().bytes : 0) + (next_segment_ ? next_segment_->capacity : 0);
 }
 
 void segmented_log::append(log_entry entry, log_index commit) {
@@ -149,9 +149,9 @@ void segmented_log::append(log_entry entry, log_index commit) {
   ensure(entry.bytes->size() < std::numeric_limits<std::uint32_t>::max() / 2, entry.bytes->size());
   epochs_.push(entry.epoch);
   commit_ = std::max(commit_, commit);
-  push(record_kind::entry, entry.index.value, entry.epoch, commit, entry.bytes);
+  enqueue(record_kind::entry, entry.index.value, entry.epoch, commit, entry.bytes);
   cache_.push(std::move(entry));
-  write_next();
+  write_next_group();
 }
 
 void segmented_log::truncate_after(log_index last) {
@@ -164,99 +164,99 @@ void segmented_log::truncate_after(log_index last) {
   if (!mutant(bug::durable_not_cut)) {
     durable_ = std::min(durable_, last);
     synced_ = std::min(synced_, last);
-    writing_durable_ = std::min(writing_durable_, last);
+    writing_up_to_ = std::min(writing_up_to_, last);
     syncing_up_to_ = std::min(syncing_up_to_, last);
   }
   // Drop truncated records that are still pending instead of writing them.
-  std::erase_if(pending_, [last](const pending_record& r) {
-    return r.kind != record_kind::vote && r.index > last.value;
+  std::erase_if(pending_, [last](const pending_record& record) {
+    return record.kind != record_kind::vote && record.index > last.value;
   });
-  if (!mutant(bug::truncation_not_written)) push(record_kind::truncate, last.value, *epoch);
-  last_truncation_ = operations_;
-  write_next();
+  if (!mutant(bug::truncation_not_written)) enqueue(record_kind::truncate, last.value, *epoch);
+  last_truncation_ = last_operation_;
+  write_next_group();
 }
 
-void segmented_log::begin_after(log_index last, us::epoch epoch) {
+void segmented_log::reset_after(log_index last, us::epoch epoch) {
   epochs_.reset(last, epoch);
   cache_.clear();
-  durable_ = synced_ = writing_durable_ = syncing_up_to_ = last;  // as durable as the snapshot is
+  durable_ = synced_ = writing_up_to_ = syncing_up_to_ = last;  // as durable as the snapshot is
   commit_ = std::max(commit_, last);
-  std::erase_if(pending_, [](const pending_record& r) { return r.kind != record_kind::vote; });
-  push(record_kind::begin, last.value, epoch, last);
-  last_truncation_ = operations_;
-  write_next();
+  std::erase_if(pending_, [](const pending_record& record) { return record.kind != record_kind::vote; });
+  enqueue(record_kind::reset, last.value, epoch, last);
+  last_truncation_ = last_operation_;
+  write_next_group();
 }
 
-void segmented_log::compact(log_index up_to, const log_retention& keep) {
+void segmented_log::compact(log_index up_to, const log_retention& retention) {
   ensure(up_to <= synced_, up_to.value, synced_.value);
   // Until a truncation is durable, a crash can restore the truncated entries. The entries before
   // them must then still exist.
-  if (failed_ || last_truncation_ > operations_done_) return;
-  auto bytes = older_bytes_ + current_end_;
-  const auto now = time_->now();
-  auto before = epochs_.first().previous();
+  if (failure_ || last_truncation_ > last_durable_operation_) return;
+  auto bytes = sealed_bytes_ + current_end_;
+  const auto now = clock_->now();
+  auto compacted_through = epochs_.first().previous();
   while (segments_.size() > 1) {
     const auto& oldest = segments_.front();
-    const auto end = places_.first_after(oldest.name.number).previous();
-    const bool retained = bytes - oldest.bytes < keep.bytes && now - oldest.filled < keep.age;
+    const auto end = locations_.first_after_segment(oldest.name.number).previous();
+    const bool retained = bytes - oldest.bytes < retention.bytes && now - oldest.filled_at < retention.age;
     if (end > up_to || retained) break;
-    before = std::max(before, end);
+    compacted_through = std::max(compacted_through, end);
     bytes -= oldest.bytes;
-    older_bytes_ -= oldest.bytes;
+    sealed_bytes_ -= oldest.bytes;
     obsolete_.push_back(oldest.name);
     segments_.pop_front();
   }
-  epochs_.forget_until(before);
-  places_.forget_until(before);
-  cache_.forget_until(before);
-  remove_oldest();
+  epochs_.compact_through(compacted_through);
+  locations_.compact_through(compacted_through);
+  cache_.compact_through(compacted_through);
+  remove_obsolete_segments();
 }
 
-void segmented_log::store_vote(us::vote v, std::function<void()> then) {
-  ensure(v.epoch >= vote_.epoch, v.epoch.value, vote_.epoch.value);
-  ensure(v.epoch > vote_.epoch || vote_.candidate.none() || v.candidate == vote_.candidate,
-         v.epoch.value, v.candidate.value, vote_.candidate.value);
-  vote_ = v;
-  if (mutant(bug::vote_not_durable)) return then ? then() : void();
-  push(record_kind::vote, v.candidate.value, v.epoch);
-  if (then && !failed_) votes_.push_back({operations_, std::move(then)});
-  write_next();
+void segmented_log::store_vote(us::vote new_vote, std::function<void()> callback) {
+  ensure(new_vote.epoch >= vote_.epoch, new_vote.epoch.value, vote_.epoch.value);
+  ensure(new_vote.epoch > vote_.epoch || vote_.candidate.none() || new_vote.candidate == vote_.candidate,
+         new_vote.epoch.value, new_vote.candidate.value, vote_.candidate.value);
+  vote_ = new_vote;
+  if (mutant(bug::vote_not_durable)) return callback ? callback() : void();
+  enqueue(record_kind::vote, new_vote.candidate.value, new_vote.epoch);
+  if (callback && !failure_) pending_votes_.push_back({last_operation_, std::move(callback)});
+  write_next_group();
 }
 
-void segmented_log::push(record_kind kind, std::uint64_t index, us::epoch epoch, log_index commit,
+void segmented_log::enqueue(record_kind kind, std::uint64_t index, us::epoch epoch, log_index commit,
                          entry_bytes bytes) {
-  if (failed_) return;
-  pending_.push_back({kind, index, epoch, commit, std::move(bytes), ++operations_});
+  if (failure_) return;
+  pending_.push_back({kind, index, epoch, commit, std::move(bytes), ++last_operation_});
 }
 
-std::vector<log_entry> segmented_log::cached(log_index first, std::size_t bytes_max) const {
-  return cache_.from(first, bytes_max);
+std::vector<log_entry> segmented_log::read_cached(log_index first, std::size_t bytes_max) const {
+  return cache_.read(first, bytes_max);
 }
 
 void segmented_log::read(log_index first, std::size_t bytes_max,
-                         std::function<void(read_result)> then) {
+                         std::function<void(read_result)> callback) {
   ensure(attachment_ != nullptr, first.value);
   auto job = std::make_shared<read_job>();
   job->files = files_;
   std::function<void()> work = [] {};
   if (first < epochs_.first() || first > epochs_.last()) {
     job->outcome = failure{errc::not_found, "entry " + to_string(first) + " is not in the log"};
-  } else if (cache_.has(first)) {
-    job->outcome = cache_.from(first, bytes_max);
+  } else if (cache_.contains(first)) {
+    job->outcome = cache_.read(first, bytes_max);
   } else {
-    auto place = places_.at(first);  // an uncached entry is durable, so its place is known
-    job->segment = segments_[place.segment - segments_.front().name.number].name;
+    auto location = locations_.at(first);  // an uncached entry is durable, so its place is known
+    job->segment = segments_[location.segment - segments_.front().name.number].name;
     job->first = first;
-    job->offsets = places_.neighbours(first, bytes_max);
+    job->offsets = locations_.segment_offsets(first, bytes_max);
     // Read only durable entries: later entries may be in the group that is being written.
     const auto durable = std::max(durable_, first).value - first.value + 1;
     if (job->offsets.size() > durable) job->offsets.resize(static_cast<std::size_t>(durable));
     job->bytes_max = bytes_max;
     work = [job] { job->run(); };
   }
-  jobs_->run(lane::bulk, std::move(work), attachment_->owner,
-             bind_to_owner([job, then = std::move(then)](segmented_log& log) {
-               then(log.drop_truncated(std::move(job->outcome)));
+  executor_->run(lane::bulk, std::move(work), attachment_->owner,
+             bind_to_owner([job, callback = std::move(callback)](segmented_log& log) {
+               callback(log.drop_truncated(std::move(job->outcome)));
              }));
 }
 
@@ -272,45 +272,45 @@ segmented_log::read_result segmented_log::drop_truncated(read_result read) const
 }
 
 status segmented_log::replay(log_index first, log_index last,
-                             const std::function<void(const log_entry&)>& each) const {
-  ensure(idle());
+                             const std::function<void(const log_entry&)>& visit) const {
+  ensure(is_idle());
   if (first > last) return done{};
   if (first < epochs_.first() || last > epochs_.last())
     return failure{errc::not_found, files_->directory + ": holds entries " +
                                         to_string(epochs_.first()) + " to " +
                                         to_string(epochs_.last()) + ", not " + to_string(first) +
                                         " to " + to_string(last)};
-  for (auto at = first; at <= last;) {
-    const auto number = places_.at(at).segment;
+  for (auto index = first; index <= last;) {
+    const auto number = locations_.at(index).segment;
     const auto& segment = segments_[number - segments_.front().name.number];
     const bool newest = number == segments_.back().name.number;
     auto next = replay_segment({*files_, segment.name, newest ? current_end_ : segment.bytes},
-                               places_, at, last, each);
+                               locations_, index, last, visit);
     if (!next) return next.error();
-    at = *next;
+    index = *next;
   }
   return done{};
 }
 
 // -- group commit
 
-void segmented_log::write_next() {
-  if (failed_ || writing_ || !attachment_ || pending_.empty()) return;
+void segmented_log::write_next_group() {
+  if (failure_ || writing_ || !attachment_ || pending_.empty()) return;
   if (!fits(pending_.front().disk_bytes())) {
     auto needed = segment_header_bytes + pending_.front().disk_bytes();
-    const bool next_is_ready = next_ && next_->capacity >= needed;
-    if (!next_is_ready && !preparing_) prepare_next();
+    const bool next_is_ready = next_segment_ && next_segment_->capacity >= needed;
+    if (!next_is_ready && !preallocating_) preallocate_segment();
     if (!next_is_ready) return;
-    begin_segment();
+    roll_segment();
   }
   form_group();
-  auto job = [job = write_] { job->run(); };
-  if (write_->sync || write_->former || write_->bytes > brief_bytes_max) {
-    jobs_->run(lane::log, std::move(job), attachment_->owner, on_written_);
+  auto job = [job = write_job_] { job->run(); };
+  if (write_job_->sync || write_job_->previous_segment || write_job_->bytes > brief_bytes_max) {
+    executor_->run(lane::log, std::move(job), attachment_->owner, write_done_task_);
   } else {
-    jobs_->run_brief(lane::log, std::move(job), attachment_->owner, on_written_);
+    executor_->run_brief(lane::log, std::move(job), attachment_->owner, write_done_task_);
   }
-  if (!next_) prepare_next();
+  if (!next_segment_) preallocate_segment();
 }
 
 bool segmented_log::fits(std::uint64_t bytes) const {
@@ -319,35 +319,35 @@ bool segmented_log::fits(std::uint64_t bytes) const {
 
 bool segmented_log::has_room(std::uint64_t bytes) const {
   if (!full_) return true;
-  for (const auto& waiting : pending_) bytes += waiting.disk_bytes();
-  constexpr std::uint64_t votes = 4096;  // bytes reserved for votes while the disk is full
-  return fits(bytes + votes);
+  for (const auto& queued : pending_) bytes += queued.disk_bytes();
+  constexpr std::uint64_t vote_reserve_bytes = 4096;  // bytes reserved for votes while the disk is full
+  return fits(bytes + vote_reserve_bytes);
 }
 
 /// Switches to the preallocated segment. The next group starts with the segment's header record.
-void segmented_log::begin_segment() {
+void segmented_log::roll_segment() {
   if (current_) {
-    if (unsynced_ || syncing_) write_->former = current_->handle;
-    older_bytes_ += segments_.back().bytes;
-    segments_.back().filled = time_->now();
+    if (has_unsynced_data_ || syncing_) write_job_->previous_segment = current_->handle;
+    sealed_bytes_ += segments_.back().bytes;
+    segments_.back().filled_at = clock_->now();
   }
-  segments_.push_back({next_->name, next_->capacity, {}});
-  write_->header = segment_header{next_->name.number, current_end_, grouped_vote_.epoch,
+  segments_.push_back({next_segment_->name, next_segment_->capacity, {}});
+  write_job_->header = segment_header{next_segment_->name.number, current_end_, grouped_vote_.epoch,
                                   grouped_vote_.candidate};
-  current_ = std::move(*next_);
-  next_.reset();
+  current_ = std::move(*next_segment_);
+  next_segment_.reset();
   current_end_ = 0;
 }
 
 void segmented_log::form_group() {
-  write_->target = current_->handle;
-  write_->seed = current_->seed;
-  write_->offset = current_end_;
-  write_->records.clear();
+  write_job_->target = current_->handle;
+  write_job_->seed = current_->seed;
+  write_job_->offset = current_end_;
+  write_job_->records.clear();
   take_pending_records();
-  write_->bytes = current_end_ - write_->offset;
-  write_->sync = must_sync();
-  writing_durable_ = std::max(std::min(places_.last(), last_index_surviving_truncation()),
+  write_job_->bytes = current_end_ - write_job_->offset;
+  write_job_->sync = must_sync();
+  writing_up_to_ = std::max(std::min(locations_.last(), last_index_surviving_truncation()),
                               epochs_.first().previous());
   writing_ = true;
 }
@@ -355,20 +355,20 @@ void segmented_log::form_group() {
 void segmented_log::take_pending_records() {
   auto end = current_end_;
   if (end == 0 && !pending_.empty()) {
-    write_->records.push_back(
-        {record_kind::segment, places_.last().value, grouped_epoch_, grouped_commit_, nullptr, 0});
+    write_job_->records.push_back(
+        {record_kind::segment, locations_.last().value, grouped_epoch_, grouped_commit_, nullptr, 0});
     end += segment_header_bytes;
   }
   while (!pending_.empty()) {
-    auto& waiting = pending_.front();
-    auto bytes = waiting.disk_bytes();
+    auto& queued = pending_.front();
+    auto bytes = queued.disk_bytes();
     auto group = end - current_end_;
     if (end + bytes > current_->capacity) break;
     if (group > segment_header_bytes && group + bytes > group_bytes_max) break;
-    place(waiting, end);
+    index_record(queued, end);
     end += bytes;
-    operations_grouped_ = waiting.operation;
-    write_->records.push_back(std::move(waiting));
+    operations_grouped_ = queued.operation;
+    write_job_->records.push_back(std::move(queued));
     pending_.pop_front();
   }
   current_end_ = end;
@@ -379,15 +379,15 @@ void segmented_log::take_pending_records() {
 /// immediately, and a segment header preserves the vote after the earlier segments are deleted.
 bool segmented_log::must_sync() const {
   if (options_.sync_interval == duration{0}) return true;
-  return std::any_of(write_->records.begin(), write_->records.end(),
-                     [](const auto& r) { return r.kind != record_kind::entry; });
+  return std::any_of(write_job_->records.begin(), write_job_->records.end(),
+                     [](const auto& record) { return record.kind != record_kind::entry; });
 }
 
-void segmented_log::sync_later() {
+void segmented_log::schedule_sync() {
   if (std::exchange(sync_timer_armed_, true)) return;
-  time_->after(options_.sync_interval, attachment_->owner, bind_to_owner([](segmented_log& log) {
+  clock_->after(options_.sync_interval, attachment_->owner, bind_to_owner([](segmented_log& log) {
                  log.sync_timer_armed_ = false;
-                 log.sync_due_ = log.unsynced_;
+                 log.sync_due_ = log.has_unsynced_data_;
                  log.sync_if_due();
                }));
 }
@@ -395,49 +395,49 @@ void segmented_log::sync_later() {
 /// Starts the interval sync if one is due. Waits for a running write, because that write may have
 /// to sync the previous segment first.
 void segmented_log::sync_if_due() {
-  if (!sync_due_ || syncing_ || writing_ || failed_ || !attachment_) return;
-  sync_due_ = unsynced_ = false;
+  if (!sync_due_ || syncing_ || writing_ || failure_ || !attachment_) return;
+  sync_due_ = has_unsynced_data_ = false;
   syncing_ = true;
   syncing_up_to_ = durable_;
-  sync_->target = current_->handle;
-  jobs_->run(
-      lane::sync, [job = sync_] { job->run(); }, attachment_->owner,
+  sync_job_->target = current_->handle;
+  executor_->run(
+      lane::sync, [job = sync_job_] { job->run(); }, attachment_->owner,
       bind_to_owner([](segmented_log& log) { log.on_sync_done(); }));
 }
 
 void segmented_log::on_sync_done() {
   if (!std::exchange(syncing_, false)) return;
-  sync_->target.reset();
-  if (!sync_->outcome) return fail(sync_->outcome.error());
+  sync_job_->target.reset();
+  if (!sync_job_->outcome) return fail(sync_job_->outcome.error());
   synced_ = std::max(synced_, syncing_up_to_);
   sync_if_due();
   auto attached = attachment_;
-  if (attached->calls.durable) attached->calls.durable(durable_);
+  if (attached->handlers.on_durable) attached->handlers.on_durable(durable_);
 }
 
 /// Returns the last grouped index that no pending truncation removes.
 log_index segmented_log::last_index_surviving_truncation() const {
   // Pending truncations have increasing indexes, because a new truncation drops the pending records
   // with larger indexes. The first truncation is therefore the lowest.
-  auto first = std::find_if(pending_.begin(), pending_.end(), [](const pending_record& r) {
-    return r.kind == record_kind::truncate || r.kind == record_kind::begin;
+  auto first = std::find_if(pending_.begin(), pending_.end(), [](const pending_record& record) {
+    return record.kind == record_kind::truncate || record.kind == record_kind::reset;
   });
-  return first == pending_.end() ? places_.last() : log_index{first->index};
+  return first == pending_.end() ? locations_.last() : log_index{first->index};
 }
 
-void segmented_log::place(const pending_record& record, std::uint64_t offset) {
+void segmented_log::index_record(const pending_record& record, std::uint64_t offset) {
   grouped_commit_ = std::max(grouped_commit_, record.commit);
   switch (record.kind) {
     case record_kind::entry:
-      places_.push({current_->name.number, offset});
+      locations_.push({current_->name.number, offset});
       grouped_epoch_ = record.epoch;
       return;
     case record_kind::truncate:
-      places_.truncate_after({record.index});
+      locations_.truncate_after({record.index});
       grouped_epoch_ = record.epoch;
       return;
-    case record_kind::begin:
-      places_.reset({record.index});
+    case record_kind::reset:
+      locations_.reset({record.index});
       grouped_epoch_ = record.epoch;
       return;
     case record_kind::vote: grouped_vote_ = {record.epoch, {record.index}}; return;
@@ -449,31 +449,31 @@ void segmented_log::place(const pending_record& record, std::uint64_t offset) {
 void segmented_log::on_write_done() {
   if (!writing_) return;
   writing_ = false;
-  write_->records.clear();
-  write_->header.reset();
-  write_->former.reset();
-  if (failed_) return;
-  if (!write_->outcome) return fail(write_->outcome.error());
-  durable_ = writing_durable_;
-  unsynced_ = !write_->sync;
-  if (unsynced_) {
-    sync_later();
+  write_job_->records.clear();
+  write_job_->header.reset();
+  write_job_->previous_segment.reset();
+  if (failure_) return;
+  if (!write_job_->outcome) return fail(write_job_->outcome.error());
+  durable_ = writing_up_to_;
+  has_unsynced_data_ = !write_job_->sync;
+  if (has_unsynced_data_) {
+    schedule_sync();
   } else {
     synced_ = durable_;
     sync_due_ = false;
   }
   sync_if_due();
-  const auto operations_done = operations_done_ = operations_grouped_;
-  write_next();  // keep the disk busy while the callbacks run
+  const auto operations_done = last_durable_operation_ = operations_grouped_;
+  write_next_group();  // keep the disk busy while the callbacks run
   cache_.trim(durable_);
   auto attached = attachment_;
-  if (attached->calls.durable) attached->calls.durable(durable_);
+  if (attached->handlers.on_durable) attached->handlers.on_durable(durable_);
   // A callback may have attached another owner or destroyed the log.
-  while (attached->log.load(std::memory_order_acquire) && !votes_.empty() &&
-         votes_.front().operation <= operations_done) {
-    auto then = std::move(votes_.front().then);
-    votes_.pop_front();
-    then();
+  while (attached->log.load(std::memory_order_acquire) && !pending_votes_.empty() &&
+         pending_votes_.front().operation <= operations_done) {
+    auto callback = std::move(pending_votes_.front().callback);
+    pending_votes_.pop_front();
+    callback();
   }
 }
 
@@ -488,73 +488,73 @@ std::uint64_t segmented_log::next_segment_bytes() const {
 }
 
 /// Preallocates the next segment, or enlarges that segment for the first pending record.
-void segmented_log::prepare_next() {
-  if (failed_ || preparing_ || retrying_ || !attachment_) return;
-  preparing_ = true;
-  prepare_->bytes = next_segment_bytes();
-  if (next_) {
-    prepare_->segment = std::move(*next_);
-    next_.reset();
+void segmented_log::preallocate_segment() {
+  if (failure_ || preallocating_ || retry_scheduled_ || !attachment_) return;
+  preallocating_ = true;
+  preallocate_job_->bytes = next_segment_bytes();
+  if (next_segment_) {
+    preallocate_job_->segment = std::move(*next_segment_);
+    next_segment_.reset();
   } else {
     auto number = current_ ? current_->name.number + 1 : 1;
-    prepare_->segment = segment_file{{number, salt_of(*time_, number)}, nullptr, 0};
+    preallocate_job_->segment = segment_file{{number, make_salt(*clock_, number)}, nullptr, 0};
   }
-  jobs_->run(
-      lane::bulk, [job = prepare_] { job->run(); }, attachment_->owner,
+  executor_->run(
+      lane::bulk, [job = preallocate_job_] { job->run(); }, attachment_->owner,
       bind_to_owner([](segmented_log& log) { log.on_prepare_done(); }));
 }
 
 void segmented_log::on_prepare_done() {
-  if (!preparing_) return;
-  preparing_ = false;
-  if (prepare_->segment.handle) next_ = std::move(prepare_->segment);
-  prepare_->segment = {};
-  if (prepare_->outcome) {
+  if (!preallocating_) return;
+  preallocating_ = false;
+  if (preallocate_job_->segment.handle) next_segment_ = std::move(preallocate_job_->segment);
+  preallocate_job_->segment = {};
+  if (preallocate_job_->outcome) {
     full_ = false;
-    return write_next();
+    return write_next_group();
   }
-  if (prepare_->outcome.error().code != errc::disk_full) return fail(prepare_->outcome.error());
+  if (preallocate_job_->outcome.error().code != errc::disk_full) return fail(preallocate_job_->outcome.error());
   full_ = true;
-  retry_later();
+  schedule_preallocation_retry();
 }
 
-void segmented_log::retry_later() {
-  retrying_ = true;
-  time_->after(full_retry, attachment_->owner, bind_to_owner([](segmented_log& log) {
-                 log.retrying_ = false;
-                 log.prepare_next();
+void segmented_log::schedule_preallocation_retry() {
+  retry_scheduled_ = true;
+  clock_->after(disk_full_retry_interval, attachment_->owner, bind_to_owner([](segmented_log& log) {
+                 log.retry_scheduled_ = false;
+                 log.preallocate_segment();
                }));
 }
 
-void segmented_log::remove_oldest() {
+void segmented_log::remove_obsolete_segments() {
   if (removing_ || obsolete_.empty() || !attachment_) return;
   removing_ = true;
-  remove_->names = std::exchange(obsolete_, {});
-  jobs_->run(
-      lane::bulk, [job = remove_] { job->run(); }, attachment_->owner,
+  remove_job_->names = std::exchange(obsolete_, {});
+  executor_->run(
+      lane::bulk, [job = remove_job_] { job->run(); }, attachment_->owner,
       bind_to_owner([](segmented_log& log) { log.on_remove_done(); }));
 }
 
 /// Handles the completion of a removal. The next compaction retries the segments that remain.
 void segmented_log::on_remove_done() {
   if (!std::exchange(removing_, false)) return;
-  auto& left = remove_->names;
-  obsolete_.insert(obsolete_.begin(), left.begin(), left.end());
-  left.clear();
+  auto& tail_state = remove_job_->names;
+  obsolete_.insert(obsolete_.begin(), tail_state.begin(), tail_state.end());
+  tail_state.clear();
 }
 
 void segmented_log::fail(const failure& reason) {
-  if (failed_) return;
+  if (failure_) return;
   probe(rare::disk_failed);
-  failed_ = reason;
+  failure_ = reason;
   pending_.clear();
-  votes_.clear();
+  pending_votes_.clear();
   notify_failure();
 }
 
 void segmented_log::notify_failure() {
   auto attached = attachment_;
-  if (attached->calls.failed) attached->calls.failed(*failed_);
+  if (attached->handlers.on_failure) attached->handlers.on_failure(*failure_);
 }
 
 }  // namespace us

@@ -39,9 +39,9 @@ class segmented_log final : public change_log {
   segmented_log& operator=(const segmented_log&) = delete;
 
   /// Adopts the result of recovery. Blocks on the disk. Must be called before attach().
-  status start(recovered_log found);
+  status start(recovered_log recovered);
 
-  void attach(caf::actor owner, callbacks calls) override;
+  void attach(caf::actor owner, callbacks handlers) override;
   log_index first_index() const override { return epochs_.first(); }
   log_index last_index() const override { return epochs_.last(); }
   us::epoch last_epoch() const override { return epochs_.last_epoch(); }
@@ -49,39 +49,39 @@ class segmented_log final : public change_log {
   log_index durable_index() const override { return durable_; }
   log_index synced_index() const override { return synced_; }
   us::vote vote() const override { return vote_; }
-  log_index stored_commit() const override { return commit_; }
-  bool full() const override { return full_; }
+  log_index stored_commit_index() const override { return commit_; }
+  bool is_full() const override { return full_; }
   bool has_room(std::uint64_t bytes) const override;
-  bool idle() const override { return !writing_ && pending_.empty(); }
+  bool is_idle() const override { return !writing_ && pending_.empty(); }
   std::uint64_t disk_bytes() const override;
-  std::uint64_t older_bytes() const override { return older_bytes_; }
+  std::uint64_t older_bytes() const override { return sealed_bytes_; }
   void append(log_entry entry, log_index commit) override;
   void truncate_after(log_index last) override;
-  void store_vote(us::vote v, std::function<void()> then) override;
-  void compact(log_index up_to, const log_retention& keep) override;
-  void begin_after(log_index last, us::epoch epoch) override;
+  void store_vote(us::vote new_vote, std::function<void()> callback) override;
+  void compact(log_index up_to, const log_retention& retention) override;
+  void reset_after(log_index last, us::epoch epoch) override;
   status replay(log_index first, log_index last,
-                const std::function<void(const log_entry&)>& each) const override;
-  std::vector<log_entry> cached(log_index first, std::size_t bytes_max) const override;
+                const std::function<void(const log_entry&)>& visit) const override;
+  std::vector<log_entry> read_cached(log_index first, std::size_t bytes_max) const override;
   void read(log_index first, std::size_t bytes_max,
-            std::function<void(result<std::vector<log_entry>>)> then) override;
+            std::function<void(result<std::vector<log_entry>>)> callback) override;
 
  private:
   /// The link to one owner. The owner's tasks do nothing after another owner is attached or the log
   /// is destroyed.
-  struct ownership {
+  struct attachment {
     std::atomic<segmented_log*> log;
     caf::actor owner;
-    callbacks calls;
+    callbacks handlers;
   };
   struct used_segment {
     segment_name name;
     std::uint64_t bytes;
-    time_point filled;  ///< when the segment became full, or when the log started
+    time_point filled_at;  ///< when the segment became full, or when the log started
   };
-  struct waiting_vote {
+  struct pending_vote {
     std::uint64_t operation;
-    std::function<void()> then;
+    std::function<void()> callback;
   };
   using read_result = result<std::vector<log_entry>>;
 
@@ -92,76 +92,76 @@ class segmented_log final : public change_log {
       if (auto* log = attached->log.load(std::memory_order_acquire)) f(*log);
     }};
   }
-  void push(record_kind kind, std::uint64_t index, us::epoch epoch, log_index commit = {},
+  void enqueue(record_kind kind, std::uint64_t index, us::epoch epoch, log_index commit = {},
             entry_bytes bytes = {});
 
-  void write_next();
+  void write_next_group();
   bool fits(std::uint64_t bytes) const;
-  void begin_segment();
+  void roll_segment();
   void form_group();
   void take_pending_records();
   bool must_sync() const;
-  void sync_later();
+  void schedule_sync();
   void sync_if_due();
   void on_sync_done();
   log_index last_index_surviving_truncation() const;
-  void place(const pending_record& record, std::uint64_t offset);
+  void index_record(const pending_record& record, std::uint64_t offset);
   void on_write_done();
-  void prepare_next();
+  void preallocate_segment();
   std::uint64_t next_segment_bytes() const;
   void on_prepare_done();
-  void retry_later();
+  void schedule_preallocation_retry();
   void fail(const failure& reason);
   void notify_failure();
-  void remove_oldest();
+  void remove_obsolete_segments();
   void on_remove_done();
   read_result drop_truncated(read_result read) const;
 
   std::shared_ptr<log_files> files_;
-  std::shared_ptr<executor> jobs_;
-  std::shared_ptr<clock> time_;
+  std::shared_ptr<executor> executor_;
+  std::shared_ptr<clock> clock_;
   log_options options_;
-  std::shared_ptr<ownership> attachment_;  ///< null before the first attach()
-  task on_written_;                   ///< created once per owner, reused for every group
+  std::shared_ptr<attachment> attachment_;  ///< null before the first attach()
+  task write_done_task_;                   ///< created once per owner, reused for every group
 
   entry_epochs epochs_;  ///< of all appended entries
-  entry_places places_;  ///< of the entries that were assigned to a group
+  entry_locations locations_;  ///< of the entries that were assigned to a group
   entry_cache cache_;
   us::vote vote_{};
   log_index commit_;
   log_index durable_;
   log_index synced_;
-  std::optional<failure> failed_;
+  std::optional<failure> failure_;
   bool full_ = false;
 
   std::deque<used_segment> segments_;  ///< by number, the current one last
-  std::uint64_t older_bytes_ = 0;      ///< size of all but the current one
+  std::uint64_t sealed_bytes_ = 0;      ///< size of all but the current one
   std::optional<segment_file> current_;
   std::uint64_t current_end_ = 0;
-  std::optional<segment_file> next_;  ///< preallocated and still empty
-  bool preparing_ = false;
-  bool retrying_ = false;
+  std::optional<segment_file> next_segment_;  ///< preallocated and still empty
+  bool preallocating_ = false;
+  bool retry_scheduled_ = false;
 
   std::deque<pending_record> pending_;
-  std::uint64_t operations_ = 0;          ///< number of the last requested operation
+  std::uint64_t last_operation_ = 0;          ///< number of the last requested operation
   std::uint64_t operations_grouped_ = 0;  ///< last operation that was assigned to a group
-  std::uint64_t operations_done_ = 0;     ///< last operation that was written
+  std::uint64_t last_durable_operation_ = 0;     ///< last operation that was written
   std::uint64_t last_truncation_ = 0;     ///< last operation that removed entries
-  std::deque<waiting_vote> votes_;
+  std::deque<pending_vote> pending_votes_;
   us::vote grouped_vote_{};  ///< last grouped vote, for the next segment's header
   log_index grouped_commit_;
   us::epoch grouped_epoch_;  ///< of the entry places_.last()
-  bool unsynced_ = false;    ///< written records exist for which no sync has started
+  bool has_unsynced_data_ = false;    ///< written records exist for which no sync has started
   bool sync_timer_armed_ = false;
   bool sync_due_ = false;  ///< the sync starts once no write or sync is running
   bool syncing_ = false;
   log_index syncing_up_to_;  ///< value of synced_ after the running sync
   bool writing_ = false;
-  log_index writing_durable_;  ///< value of durable_ after the running write
-  std::shared_ptr<write_job> write_;
-  std::shared_ptr<sync_job> sync_;
-  std::shared_ptr<prepare_job> prepare_;
-  std::shared_ptr<remove_job> remove_;
+  log_index writing_up_to_;  ///< value of durable_ after the running write
+  std::shared_ptr<write_job> write_job_;
+  std::shared_ptr<sync_job> sync_job_;
+  std::shared_ptr<preallocate_job> preallocate_job_;
+  std::shared_ptr<remove_job> remove_job_;
   std::vector<segment_name> obsolete_;  ///< compacted segments to delete, oldest first
   bool removing_ = false;
 };

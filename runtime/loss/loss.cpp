@@ -13,26 +13,26 @@ namespace us {
 namespace {
 
 loss read_loss(message::Loss::Reader from) {
-  loss what;
-  what.key = {{from.getEpoch()}, {from.getIndex()}, from.getPosition()};
-  what.kind = from.getKind();
-  what.service = from.getService().cStr();
-  what.partition = {from.getPartition(), from.getPartitions()};
-  what.from = from.getFrom().cStr();
-  what.node = from.getNode().cStr();
-  what.reason = from.getReason().cStr();
-  what.made_ms = from.getMadeMillis();
-  what.lost_ms = from.getLostMillis();
-  what.session = {from.getSession()};
-  what.sequence = {from.getSequence()};
-  for (auto key : from.getKeys()) what.keys.emplace_back(text_of(key));
-  what.type = from.getType();
-  what.body = text_of(from.getBody());
-  what.records_were = from.getRecordsWere();
-  return what;
+  loss record;
+  record.key = {{from.getEpoch()}, {from.getIndex()}, from.getPosition()};
+  record.kind = from.getKind();
+  record.service = from.getService().cStr();
+  record.partition = {from.getPartition(), from.getPartitions()};
+  record.origin_node = from.getOrigin().cStr();
+  record.node = from.getNode().cStr();
+  record.reason = from.getReason().cStr();
+  record.executed_at_ms = from.getExecutedAtMillis();
+  record.lost_at_ms = from.getLostAtMillis();
+  record.session = {from.getSession()};
+  record.sequence = {from.getSequence()};
+  for (auto key : from.getKeys()) record.keys.emplace_back(text_of(key));
+  record.type = from.getType();
+  record.body = text_of(from.getBody());
+  record.etag = from.getEtag();
+  return record;
 }
 
-loss_mark read_mark(message::LossMark::Reader from) {
+loss_update read_update(message::LossUpdate::Reader from) {
   return {{{from.getEpoch()}, {from.getIndex()}, from.getPosition()},
           from.getState(),
           from.getWallMillis()};
@@ -40,10 +40,10 @@ loss_mark read_mark(message::LossMark::Reader from) {
 
 }  // namespace
 
-loss_state after_mark(loss_state now, loss_state mark) {
-  const bool found = now == loss_state::SURVIVED || now == loss_state::EXECUTED_AGAIN;
-  const bool in_vain = mark == loss_state::REPLAYING || mark == loss_state::REPLAY_REJECTED;
-  return found && in_vain ? now : mark;
+loss_state next_loss_state(loss_state current, loss_state update) {
+  const bool recovered = current == loss_state::SURVIVED || current == loss_state::EXECUTED_AGAIN;
+  const bool is_replay_attempt = update == loss_state::REPLAYING || update == loss_state::REPLAY_REJECTED;
+  return recovered && is_replay_attempt ? current : update;
 }
 
 std::string to_string(loss_kind kind) {
@@ -72,34 +72,34 @@ void fill(message::Loss::Builder to, const loss& from) {
   to.setIndex(from.key.index.value);
   to.setPosition(from.key.position);
   to.setKind(from.kind);
-  to.setFrom(from.from);
+  to.setOrigin(from.origin_node);
   to.setNode(from.node);
   to.setReason(from.reason);
-  to.setMadeMillis(from.made_ms);
-  to.setLostMillis(from.lost_ms);
+  to.setExecutedAtMillis(from.executed_at_ms);
+  to.setLostAtMillis(from.lost_at_ms);
   to.setSession(from.session.value);
   to.setSequence(from.sequence.value);
   auto keys = to.initKeys(static_cast<unsigned>(from.keys.size()));
   for (unsigned i = 0; i < keys.size(); ++i) keys.set(i, data_of(from.keys[i]));
   to.setType(from.type);
   if (!from.body.empty()) to.setBody(data_of(from.body));
-  to.setRecordsWere(from.records_were);
+  to.setEtag(from.etag);
 }
 
-std::string encode(const loss& what) {
+std::string encode(const loss& record) {
   capnp::MallocMessageBuilder message;
-  fill(message.initRoot<message::LossEntry>().initLoss(), what);
+  fill(message.initRoot<message::LossEntry>().initLoss(), record);
   return to_bytes(message);
 }
 
-std::string encode(const loss_mark& what) {
+std::string encode(const loss_update& record) {
   capnp::MallocMessageBuilder message;
-  auto mark = message.initRoot<message::LossEntry>().initMark();
-  mark.setEpoch(what.key.epoch.value);
-  mark.setIndex(what.key.index.value);
-  mark.setPosition(what.key.position);
-  mark.setState(what.state);
-  mark.setWallMillis(what.wall_ms);
+  auto builder = message.initRoot<message::LossEntry>().initUpdate();
+  builder.setEpoch(record.key.epoch.value);
+  builder.setIndex(record.key.index.value);
+  builder.setPosition(record.key.position);
+  builder.setState(record.state);
+  builder.setWallMillis(record.wall_ms);
   return to_bytes(message);
 }
 
@@ -111,8 +111,8 @@ bool decode_loss_entry(std::string_view bytes, const loss_visitor& visit) {
                                          reader_options(aligned.size() / sizeof(capnp::word))};
     auto entry = reader.getRoot<message::LossEntry>();
     switch (entry.which()) {
-      case message::LossEntry::LOSS: visit.loss(read_loss(entry.getLoss())); return true;
-      case message::LossEntry::MARK: visit.mark(read_mark(entry.getMark())); return true;
+      case message::LossEntry::LOSS: visit.on_loss(read_loss(entry.getLoss())); return true;
+      case message::LossEntry::UPDATE: visit.on_update(read_update(entry.getUpdate())); return true;
     }
   } catch (const kj::Exception&) {
     return false;

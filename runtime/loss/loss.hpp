@@ -36,11 +36,11 @@ struct loss {
   loss_kind kind = loss_kind::ACKNOWLEDGED;
   std::string service;
   partition_id partition;  ///< of the service
-  std::string from;        ///< node that executed it
+  std::string origin_node;        ///< node that executed it
   std::string node;        ///< node that notes it
   std::string reason;
-  std::int64_t made_ms = 0;
-  std::int64_t lost_ms = 0;
+  std::int64_t executed_at_ms = 0;
+  std::int64_t lost_at_ms = 0;
   session_id session;
   request_sequence sequence;
   std::vector<std::string> keys;
@@ -48,10 +48,10 @@ struct loss {
   std::string body;        ///< the request as a Cap'n Proto stream message
   /// Digest (records_digest) of the records at `keys`, as the others went on with them; 0: not
   /// known. With another one they were written since.
-  std::uint64_t records_were = 0;
+  std::uint64_t etag = 0;
 };
 
-struct loss_mark {
+struct loss_update {
   loss_key key;
   loss_state state = loss_state::LOST;
   std::int64_t wall_ms = 0;
@@ -59,7 +59,7 @@ struct loss_mark {
 
 /// What a loss is after a mark. Marks of replays are read after the replica's own, and may be
 /// older: what the group itself has found not to be lost is never lost again.
-loss_state after_mark(loss_state now, loss_state mark);
+loss_state next_loss_state(loss_state current, loss_state update);
 /// Whether it is still to be replayed.
 constexpr bool is_lost(loss_state state) {
   return state == loss_state::LOST || state == loss_state::REPLAY_REJECTED;
@@ -70,12 +70,12 @@ std::string to_string(loss_kind kind);
 std::string to_string(loss_state state);
 
 /// A message::LossEntry as a stream message.
-std::string encode(const loss& what);
-std::string encode(const loss_mark& what);
+std::string encode(const loss& record);
+std::string encode(const loss_update& record);
 
 struct loss_visitor {
-  std::function<void(loss)> loss;
-  std::function<void(const loss_mark&)> mark;
+  std::function<void(loss)> on_loss;
+  std::function<void(const loss_update&)> on_update;
 };
 /// False: the bytes are no entry.
 [[nodiscard]] bool decode_loss_entry(std::string_view bytes, const loss_visitor& visit);

@@ -25,27 +25,27 @@ namespace us {
 enum class loss_file_kind : unsigned char { losses, replays };
 
 /// What all files of a directory say beside their entries.
-struct loss_files_seen {
+struct loss_files_summary {
   std::uint64_t dropped = 0;     ///< losses, by the bound
-  std::uint64_t unreadable = 0;  ///< bytes that do not verify
-  bool copied = false;           ///< a file is a copy: what was noted later may be missing
+  std::uint64_t unreadable_bytes = 0;  ///< bytes that do not verify
+  bool has_copied_file = false;           ///< a file is a copy: what was noted later may be missing
 };
 
 /// Visits every entry of a journal's directory: losses in the order they were noted, then replays.
 /// An empty or missing directory has none.
-result<loss_files_seen> read_loss_files(disk& where, const std::string& directory,
+result<loss_files_summary> read_loss_files(disk& storage, const std::string& directory,
                                         const loss_visitor& visit);
 
 /// Visits only the marks of replays, which another process may be writing.
-status read_replays(disk& where, const std::string& directory,
-                    const std::function<void(const loss_mark&)>& visit);
+status read_replays(disk& storage, const std::string& directory,
+                    const std::function<void(const loss_update&)>& visit);
 
 /// Adds to a journal. Used by one job at a time.
 class loss_writer {
  public:
-  loss_writer(std::shared_ptr<disk> where, std::string directory, loss_file_kind kind,
+  loss_writer(std::shared_ptr<disk> storage, std::string directory, loss_file_kind kind,
               std::uint64_t bytes_max)
-      : where_(std::move(where)),
+      : disk_(std::move(storage)),
         directory_(std::move(directory)),
         kind_(kind),
         bytes_max_(bytes_max) {}
@@ -61,30 +61,30 @@ class loss_writer {
   std::uint64_t dropped() const { return dropped_; }
 
  private:
-  struct old_file {
+  struct sealed_file {
     std::uint64_t number;
     std::uint64_t bytes;
   };
 
-  status keep(std::uint64_t number);
-  status look();
-  status begin_file();
+  status resync_file(std::uint64_t number);
+  status scan_directory();
+  status roll_file();
   status drop_oldest();
   status write(std::span<const std::string> entries);
 
-  std::shared_ptr<disk> where_;
+  std::shared_ptr<disk> disk_;
   std::string directory_;
   loss_file_kind kind_;
   std::uint64_t bytes_max_;
-  bool looked_ = false;
-  bool failed_ = false;  ///< the newest file holds what may not be durable
-  std::vector<old_file> older_;
-  std::uint64_t older_bytes_ = 0;
-  std::uint64_t first_ = 1;
+  bool scanned_ = false;
+  bool needs_resync_ = false;  ///< the newest file holds what may not be durable
+  std::vector<sealed_file> sealed_files_;
+  std::uint64_t sealed_bytes_ = 0;
+  std::uint64_t first_number_ = 1;
   std::uint64_t dropped_ = 0;
-  std::uint64_t number_ = 0;
+  std::uint64_t current_number_ = 0;
   std::unique_ptr<file> current_;
-  std::uint64_t end_ = 0;
+  std::uint64_t end_offset_ = 0;
 };
 
 }  // namespace us

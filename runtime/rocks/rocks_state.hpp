@@ -17,10 +17,10 @@
 
 namespace us::rocks {
 
-class rocks_state final : public state, public stored_records {
+class rocks_state final : public state, public persistent_state {
  public:
   /// A fresh one.
-  rocks_state(std::shared_ptr<database> in, store_name name, std::size_t memtable_bytes);
+  rocks_state(std::shared_ptr<database> db, store_name name, std::size_t memtable_bytes);
   ~rocks_state() override;
   rocks_state(const rocks_state&) = delete;
   rocks_state& operator=(const rocks_state&) = delete;
@@ -30,35 +30,35 @@ class rocks_state final : public state, public stored_records {
 
   // -- state
   record_bytes get(std::string_view key) const override;
-  void apply(std::span<const state_change> changes, const entry_id& of) override;
+  void apply(std::span<const state_change> changes, const entry_id& entry) override;
   entry_id applied() const override { return applied_; }
-  bool ready(log_index synced) override;
+  bool prepare_apply(log_index synced) override;
   std::uint64_t size() const override { return size_; }
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) const override;
-  stored_records* stored() override { return this; }
+  std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, const record_callback& visit) const override;
+  persistent_state* persistence() override { return this; }
 
   // -- stored_records
   const store_name& name() const override { return name_; }
-  void write_out() override;
-  result<log_index> written() override;
-  status settle() override;
-  std::unique_ptr<record_cursor> cursor() override { return db_->cursor(); }
+  void request_flush() override;
+  result<log_index> flushed_index() override;
+  status flush_and_wait() override;
+  std::unique_ptr<record_cursor> open_cursor() override { return db_->open_cursor(); }
 
  private:
-  struct writing {
+  struct pending_flush {
     std::uint64_t sequence;  ///< of the last change in it
     log_index index;
   };
 
-  void add(const state_change& change);
-  bool is_there(std::string_view key) const;
+  void add_to_batch(const state_change& change);
+  bool exists(std::string_view key) const;
   void clear();
-  std::string about() const;
+  std::string encode_metadata() const;
   /// True: there are memtables on their way to the disk.
-  bool writes();
-  bool goes_on(log_index synced);
-  void note_all_written();
-  void check(const rocksdb::Status& outcome) const;
+  bool poll_flushes();
+  bool try_resume(log_index synced);
+  void mark_all_flushed();
+  void throw_if_failed(const rocksdb::Status& outcome) const;
 
   std::shared_ptr<database> db_;
   store_name name_;
@@ -66,15 +66,15 @@ class rocks_state final : public state, public stored_records {
   entry_id applied_;
   std::uint64_t size_ = 0;
   log_index durable_;
-  std::deque<writing> writing_;
-  bool wanted_ = false;
-  std::size_t unwritten_bytes_ = 0;
+  std::deque<pending_flush> pending_flushes_;
+  bool flush_requested_ = false;
+  std::size_t unflushed_bytes_ = 0;
 
   // -- of the entry being applied
   rocksdb::WriteBatch batch_;
-  std::unordered_map<std::string_view, bool> changed_;  ///< whether the record is there then
-  bool cleared_ = false;
-  mutable std::string key_;
+  std::unordered_map<std::string_view, bool> batch_keys_;  ///< whether the record is there then
+  bool batch_cleared_ = false;
+  mutable std::string key_buffer_;
 };
 
 }  // namespace us::rocks

@@ -63,13 +63,13 @@ bool kind_view::has(std::string_view whole) const {
   return prefix_.empty() ? !whole.starts_with(name_delimiter) : whole.starts_with(prefix_);
 }
 
-std::uint32_t kind_view::scan(std::uint32_t from, scan_budget& budget, const show_record& f) {
+std::uint32_t kind_view::scan(std::uint32_t from, scan_budget& budget, const record_callback& f) {
   return all_.scan(from, budget, [&](std::string_view key, std::string_view bytes) {
     if (has(key)) f(key.substr(prefix_.size()), bytes);
   });
 }
 
-void kind_view::scan_all(const show_record& f) {
+void kind_view::scan_all(const record_callback& f) {
   std::uint32_t next = 0;
   do {
     scan_budget budget;

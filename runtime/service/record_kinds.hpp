@@ -74,7 +74,7 @@ class kind_view final : public record_view {
   void erase(std::string_view key) override { all_.erase(whole(key)); }
   void clear() override;
   std::uint64_t size() override;
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) override;
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& f) override;
   std::int64_t now_ms() const override { return all_.now_ms(); }
   void only_reads() override { all_.only_reads(); }
   std::uint64_t revision(std::string_view key) override { return all_.revision(whole(key)); }
@@ -83,7 +83,7 @@ class kind_view final : public record_view {
  private:
   std::string whole(std::string_view key) const;
   bool has(std::string_view whole) const;
-  void scan_all(const show_record& f);
+  void scan_all(const record_callback& f);
 
   record_view& all_;
   std::string prefix_;

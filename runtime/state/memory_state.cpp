@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t length_max = std::numeric_limits<std::uint32_t>::max();
 
 std::uint32_t slot_of_hash(std::uint64_t hash) {
-  return static_cast<std::uint32_t>(hash % state::slots);
+  return static_cast<std::uint32_t>(hash % state::slot_count);
 }
 
 /// The tables of all slots; those that stand together are made when the first of them is written,
@@ -34,16 +34,16 @@ class slot_tables {
     if (!group) group = std::make_unique<std::array<slot_table, group_slots>>();
     return (*group)[slot % group_slots];
   }
-  void fetch(std::uint32_t slot) const {
-    if (const auto* table = find(slot)) us::fetch(table);
+  void prefetch(std::uint32_t slot) const {
+    if (const auto* table = find(slot)) us::prefetch(table);
   }
   /// The first slot at or after `slot` that may have records.
-  std::uint32_t next_used(std::uint32_t slot) const {
-    for (; slot < state::slots; ++slot) {
+  std::uint32_t next_used_slot(std::uint32_t slot) const {
+    for (; slot < state::slot_count; ++slot) {
       const auto& group = groups_[slot / group_slots];
       if (!group)
         slot |= group_slots - 1;  // and on to the next group
-      else if ((*group)[slot % group_slots].steps() > 0)
+      else if ((*group)[slot % group_slots].scan_cost() > 0)
         break;
     }
     return slot;
@@ -51,7 +51,7 @@ class slot_tables {
 
  private:
   static constexpr std::uint32_t group_slots = 32;
-  std::vector<std::unique_ptr<std::array<slot_table, group_slots>>> groups_{state::slots /
+  std::vector<std::unique_ptr<std::array<slot_table, group_slots>>> groups_{state::slot_count /
                                                                             group_slots};
 };
 
@@ -64,66 +64,66 @@ class memory_state final : public state {
     if (!block) return std::nullopt;
     return slot_table::read(block).value;
   }
-  void apply(std::span<const state_change> changes, const entry_id& of) override {
-    applied_ = of;
-    if (changes.size() == 1) return make(changes[0], key_hash(changes[0].key));
+  void apply(std::span<const state_change> changes, const entry_id& entry) override {
+    applied_ = entry;
+    if (changes.size() == 1) return apply_change(changes[0], key_hash(changes[0].key));
     hashes_.clear();
     for (const auto& change : changes) hashes_.push_back(key_hash(change.key));
     // What a change will read is fetched while the changes before it are made.
-    fetch(hashes_, [&](std::size_t at) { make(changes[at], hashes_[at]); });
+    for_each_prefetched(hashes_, [&](std::size_t index) { apply_change(changes[index], hashes_[index]); });
   }
-  void expect(std::span<const std::uint64_t> hashes) const {
+  void prefetch(std::span<const std::uint64_t> hashes) const {
     // Each step reads what the one before it has asked for, which takes a while to come.
-    for (const auto hash : hashes) tables_.fetch(slot_of_hash(hash));
-    for (const auto hash : hashes) fetch_cells(hash);
-    for (const auto hash : hashes) fetch_head(hash);
+    for (const auto hash : hashes) tables_.prefetch(slot_of_hash(hash));
+    for (const auto hash : hashes) prefetch_buckets(hash);
+    for (const auto hash : hashes) prefetch_header(hash);
     for (const auto hash : hashes) prefetch_body(hash);
   }
   entry_id applied() const override { return applied_; }
   std::uint64_t size() const override { return size_; }
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) const override {
-    for (auto slot = from; (slot = tables_.next_used(slot)) < slots;) {
-      if (const auto* table = known(slot + 2)) table->fetch_cells();
-      if (const auto* table = known(slot + 1)) table->fetch_blocks();
+  std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, const record_callback& visit) const override {
+    for (auto slot = first_slot; (slot = tables_.next_used_slot(slot)) < slot_count;) {
+      if (const auto* table = find_table(slot + 2)) table->prefetch_buckets();
+      if (const auto* table = find_table(slot + 1)) table->prefetch_blocks();
       const auto* table = tables_.find(slot++);
-      table->each([&](const slot_table::entry& record) { f(record.key, record.value); });
-      budget.spend(table->steps() + (slot % slots_a_step == 0 ? 1 : 0));
-      if (budget.spent()) return slot % slots;
+      table->for_each([&](const slot_table::entry& record) { visit(record.key, record.value); });
+      budget.spend(table->scan_cost() + (slot % slots_per_step == 0 ? 1 : 0));
+      if (budget.is_exhausted()) return slot % slot_count;
     }
     return 0;
   }
-  std::shared_ptr<const void> take_cleared() override { return std::move(cleared_); }
+  std::shared_ptr<const void> release_cleared() override { return std::move(cleared_); }
 
  private:
-  static constexpr std::size_t stride = 4;
-  static constexpr std::uint32_t slots_a_step = 16;  ///< of a walk, when they are empty
-  static constexpr std::uint64_t freed_at_once_max = 1000;
+  static constexpr std::size_t prefetch_distance = 4;
+  static constexpr std::uint32_t slots_per_step = 16;  ///< of a walk, when they are empty
+  static constexpr std::uint64_t inline_free_records_max = 1000;
 
-  const slot_table* known(std::uint32_t slot) const {
-    return slot < slots ? tables_.find(slot) : nullptr;
+  const slot_table* find_table(std::uint32_t slot) const {
+    return slot < slot_count ? tables_.find(slot) : nullptr;
   }
   /// `then(i)`: what looking up that one will read has been asked for a while ago.
-  template <class Then>
-  void fetch(std::span<const std::uint64_t> hashes, Then&& then) const {
+  template <class Visitor>
+  void for_each_prefetched(std::span<const std::uint64_t> hashes, Visitor&& visit) const {
     const auto count = hashes.size();
-    for (std::size_t i = 0; i < count + 4 * stride; ++i) {
-      if (i < count) tables_.fetch(slot_of_hash(hashes[i]));
-      if (const auto at = i - stride; at < count) fetch_cells(hashes[at]);
-      if (const auto at = i - 2 * stride; at < count) fetch_head(hashes[at]);
-      if (const auto at = i - 3 * stride; at < count) prefetch_body(hashes[at]);
-      if (const auto at = i - 4 * stride; at < count) then(at);
+    for (std::size_t i = 0; i < count + 4 * prefetch_distance; ++i) {
+      if (i < count) tables_.prefetch(slot_of_hash(hashes[i]));
+      if (const auto index = i - prefetch_distance; index < count) prefetch_buckets(hashes[index]);
+      if (const auto index = i - 2 * prefetch_distance; index < count) prefetch_header(hashes[index]);
+      if (const auto index = i - 3 * prefetch_distance; index < count) prefetch_body(hashes[index]);
+      if (const auto index = i - 4 * prefetch_distance; index < count) visit(index);
     }
   }
-  void fetch_cells(std::uint64_t hash) const {
-    if (const auto* table = tables_.find(slot_of_hash(hash))) table->fetch_cells(hash);
+  void prefetch_buckets(std::uint64_t hash) const {
+    if (const auto* table = tables_.find(slot_of_hash(hash))) table->prefetch_buckets(hash);
   }
-  void fetch_head(std::uint64_t hash) const {
-    if (const auto* table = tables_.find(slot_of_hash(hash))) table->fetch_head(hash);
+  void prefetch_header(std::uint64_t hash) const {
+    if (const auto* table = tables_.find(slot_of_hash(hash))) table->prefetch_header(hash);
   }
   void prefetch_body(std::uint64_t hash) const {
     if (const auto* table = tables_.find(slot_of_hash(hash))) table->prefetch_body(hash);
   }
-  void make(const state_change& change, std::uint64_t hash) {
+  void apply_change(const state_change& change, std::uint64_t hash) {
     switch (change.kind) {
       case change_kind::put: return put(change.key, hash, change.value);
       case change_kind::erased: return erase(change.key, hash);
@@ -139,7 +139,7 @@ class memory_state final : public state {
     if (table && table->erase(key, hash)) --size_;
   }
   void clear() {
-    if (size_ > freed_at_once_max) cleared_ = std::make_shared<slot_tables>(std::move(tables_));
+    if (size_ > inline_free_records_max) cleared_ = std::make_shared<slot_tables>(std::move(tables_));
     tables_ = {};
     size_ = 0;
   }
@@ -161,8 +161,8 @@ std::unique_ptr<state> make_memory_state() {
   return std::make_unique<memory_state>();
 }
 
-void expect_lookups(const state& in, std::span<const std::uint64_t> hashes) {
-  static_cast<const memory_state&>(in).expect(hashes);
+void prefetch_keys(const state& records, std::span<const std::uint64_t> hashes) {
+  static_cast<const memory_state&>(records).prefetch(hashes);
 }
 
 }  // namespace us

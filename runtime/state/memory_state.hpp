@@ -16,6 +16,6 @@ std::unique_ptr<state> make_memory_state();
 
 /// The keys with these key_hash() are looked up next. What that will read is fetched now: one
 /// lookup after another would wait for memory each time. `in`: made by make_memory_state().
-void expect_lookups(const state& in, std::span<const std::uint64_t> hashes);
+void prefetch_keys(const state& records, std::span<const std::uint64_t> hashes);
 
 }  // namespace us

@@ -15,10 +15,10 @@ class record_bytes {
   /// There is no such record.
   record_bytes(std::nullopt_t) {}
   /// Of memory that stays until the record is changed.
-  record_bytes(std::string_view bytes) : bytes_(bytes.data() != nullptr ? bytes : empty()) {}
+  record_bytes(std::string_view bytes) : bytes_(bytes.data() != nullptr ? bytes : empty_view()) {}
   /// Holds the bytes: the first `size` of `own`.
-  record_bytes(std::unique_ptr<char[]> own, std::size_t size)
-      : bytes_(own.get(), size), own_(std::move(own)) {}
+  record_bytes(std::unique_ptr<char[]> buffer, std::size_t size)
+      : bytes_(buffer.get(), size), buffer_(std::move(buffer)) {}
 
   explicit operator bool() const { return bytes_.data() != nullptr; }
   bool has_value() const { return bytes_.data() != nullptr; }
@@ -26,13 +26,13 @@ class record_bytes {
   const std::string_view* operator->() const { return &bytes_; }
 
  private:
-  static std::string_view empty() {
+  static std::string_view empty_view() {
     alignas(8) static constexpr char none[8]{};
     return none;
   }
 
   std::string_view bytes_;
-  std::unique_ptr<char[]> own_;
+  std::unique_ptr<char[]> buffer_;
 };
 
 }  // namespace us

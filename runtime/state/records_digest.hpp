@@ -14,13 +14,13 @@ namespace us {
 class records_digest {
  public:
   void add(std::string_view key, const record_bytes& bytes) {
-    sum_ = XXH3_64bits_withSeed(key.data(), key.size(), sum_);
-    if (bytes) sum_ = XXH3_64bits_withSeed(bytes->data(), bytes->size(), sum_);
+    hash_ = XXH3_64bits_withSeed(key.data(), key.size(), hash_);
+    if (bytes) hash_ = XXH3_64bits_withSeed(bytes->data(), bytes->size(), hash_);
   }
-  std::uint64_t value() const { return sum_ | 1; }
+  std::uint64_t value() const { return hash_ | 1; }
 
  private:
-  std::uint64_t sum_ = 0;
+  std::uint64_t hash_ = 0;
 };
 
 }  // namespace us

@@ -17,17 +17,17 @@ class scan_budget {
  public:
   static constexpr std::size_t default_steps = 4096;  ///< what others may have to wait for
 
-  explicit scan_budget(std::size_t steps = default_steps) : left_(steps) {}
+  explicit scan_budget(std::size_t steps = default_steps) : remaining_(steps) {}
 
-  void spend(std::size_t steps) { left_ -= std::min(left_, steps); }
+  void spend(std::size_t steps) { remaining_ -= std::min(remaining_, steps); }
   /// The walk ends after its present slot. The function that is shown the records may call this.
-  void end() { left_ = 0; }
-  bool spent() const { return left_ == 0; }
+  void exhaust() { remaining_ = 0; }
+  bool is_exhausted() const { return remaining_ == 0; }
 
  private:
-  std::size_t left_;
+  std::size_t remaining_;
 };
 
-using show_record = std::function<void(std::string_view key, std::string_view value)>;
+using record_callback = std::function<void(std::string_view key, std::string_view value)>;
 
 }  // namespace us

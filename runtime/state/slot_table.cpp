@@ -12,38 +12,38 @@
 namespace us {
 namespace {
 
-constexpr std::size_t block_head_bytes = 8;
-constexpr std::size_t kept_from_bytes = 4u << 20;  // from here on in memory that is kept
+constexpr std::size_t block_header_bytes = 8;
+constexpr std::size_t pooled_block_bytes_min = 4u << 20;  // from here on in memory that is kept
 
-struct lengths {
+struct block_lengths {
   std::uint32_t key;
   std::uint32_t value;
 };
 
-lengths lengths_of(const std::byte* block) {
-  lengths both;
-  std::memcpy(&both, block, sizeof both);
-  return both;
+block_lengths lengths_of(const std::byte* block) {
+  block_lengths sizes;
+  std::memcpy(&sizes, block, sizeof sizes);
+  return sizes;
 }
 
 void write_block(std::byte* block, std::string_view key, std::string_view value) {
-  lengths both{static_cast<std::uint32_t>(key.size()), static_cast<std::uint32_t>(value.size())};
-  std::memcpy(block, &both, sizeof both);
-  value.copy(reinterpret_cast<char*>(block + block_head_bytes), value.size());
-  key.copy(reinterpret_cast<char*>(block + block_head_bytes + value.size()), key.size());
+  block_lengths sizes{static_cast<std::uint32_t>(key.size()), static_cast<std::uint32_t>(value.size())};
+  std::memcpy(block, &sizes, sizeof sizes);
+  value.copy(reinterpret_cast<char*>(block + block_header_bytes), value.size());
+  key.copy(reinterpret_cast<char*>(block + block_header_bytes + value.size()), key.size());
 }
 
 std::byte* new_block(std::string_view key, std::string_view value) {
-  const auto bytes = block_head_bytes + key.size() + value.size();
+  const auto bytes = block_header_bytes + key.size() + value.size();
   auto* block =
-      static_cast<std::byte*>(bytes < kept_from_bytes ? ::operator new(bytes) : take_memory(bytes));
+      static_cast<std::byte*>(bytes < pooled_block_bytes_min ? ::operator new(bytes) : take_memory(bytes));
   write_block(block, key, value);
   return block;
 }
 
 void free_block(std::byte* block) {
   const auto [key, value] = lengths_of(block);
-  if (block_head_bytes + key + value < kept_from_bytes)
+  if (block_header_bytes + key + value < pooled_block_bytes_min)
     ::operator delete(block);
   else
     give_memory(block);
@@ -56,14 +56,14 @@ std::uint64_t key_hash(std::string_view key) {
 }
 
 slot_table::slot_table(slot_table&& other) noexcept
-    : cells_(std::move(other.cells_)),
+    : buckets_(std::move(other.buckets_)),
       capacity_(std::exchange(other.capacity_, 0)),
       count_(std::exchange(other.count_, 0)) {}
 
 slot_table& slot_table::operator=(slot_table&& other) noexcept {
   if (this == &other) return *this;
   release();
-  cells_ = std::move(other.cells_);
+  buckets_ = std::move(other.buckets_);
   capacity_ = std::exchange(other.capacity_, 0);
   count_ = std::exchange(other.count_, 0);
   return *this;
@@ -81,104 +81,104 @@ void slot_table::release() {
 
 slot_table::entry slot_table::read(const std::byte* block) {
   auto length = lengths_of(block);
-  const auto* text = reinterpret_cast<const char*>(block + block_head_bytes);
+  const auto* text = reinterpret_cast<const char*>(block + block_header_bytes);
   return {{text + length.value, length.key}, {text, length.value}};
 }
 
 std::uint32_t slot_table::locate(std::string_view key, std::uint64_t hash) const {
-  if (capacity_ == 0) return nowhere;
-  for (auto at = home(hash); blocks()[at]; at = (at + 1) & (capacity_ - 1))
-    if (tags()[at] == tag(hash) && read(blocks()[at]).key == key) return at;
-  return nowhere;
+  if (capacity_ == 0) return not_found;
+  for (auto bucket = home_bucket(hash); blocks()[bucket]; bucket = (bucket + 1) & (capacity_ - 1))
+    if (tags()[bucket] == tag(hash) && read(blocks()[bucket]).key == key) return bucket;
+  return not_found;
 }
 
-void slot_table::fetch_cells(std::uint64_t hash) const {
+void slot_table::prefetch_buckets(std::uint64_t hash) const {
   if (capacity_ == 0) return;
-  fetch(&tags()[home(hash)]);
-  fetch(&blocks()[home(hash)]);
+  prefetch(&tags()[home_bucket(hash)]);
+  prefetch(&blocks()[home_bucket(hash)]);
 }
 
 /// By its tag alone, so that no block is read.
-const std::byte* slot_table::likely(std::uint64_t hash) const {
+const std::byte* slot_table::find_by_tag(std::uint64_t hash) const {
   if (capacity_ == 0) return nullptr;
-  auto at = home(hash);
-  while (blocks()[at] && tags()[at] != tag(hash)) at = (at + 1) & (capacity_ - 1);
-  return blocks()[at];
+  auto bucket = home_bucket(hash);
+  while (blocks()[bucket] && tags()[bucket] != tag(hash)) bucket = (bucket + 1) & (capacity_ - 1);
+  return blocks()[bucket];
 }
 
-void slot_table::fetch_head(std::uint64_t hash) const {
-  if (const auto* block = likely(hash)) fetch(block);
+void slot_table::prefetch_header(std::uint64_t hash) const {
+  if (const auto* block = find_by_tag(hash)) prefetch(block);
 }
 
 void slot_table::prefetch_body(std::uint64_t hash) const {
-  constexpr std::size_t line = 64;
+  constexpr std::size_t cache_line_bytes = 64;
   constexpr std::size_t lines_max = 8;
-  const auto* block = likely(hash);
+  const auto* block = find_by_tag(hash);
   if (block == nullptr) return;
   const auto [key, value] = lengths_of(block);
-  const auto bytes = block_head_bytes + key + value;
-  for (std::size_t i = 1; i < lines_max && i * line < bytes; ++i) fetch(block + i * line);
-  fetch(block + bytes - 1);  // of a long one the key, at its end
+  const auto bytes = block_header_bytes + key + value;
+  for (std::size_t i = 1; i < lines_max && i * cache_line_bytes < bytes; ++i) prefetch(block + i * cache_line_bytes);
+  prefetch(block + bytes - 1);  // of a long one the key, at its end
 }
 
-void slot_table::fetch_blocks() const {
-  for (std::uint32_t i = 0; i < capacity_; ++i) fetch(blocks()[i]);
+void slot_table::prefetch_blocks() const {
+  for (std::uint32_t i = 0; i < capacity_; ++i) prefetch(blocks()[i]);
 }
 
 const std::byte* slot_table::find(std::string_view key, std::uint64_t hash) const {
-  auto at = locate(key, hash);
-  return at == nowhere ? nullptr : blocks()[at];
+  auto bucket = locate(key, hash);
+  return bucket == not_found ? nullptr : blocks()[bucket];
 }
 
 bool slot_table::put(std::string_view key, std::uint64_t hash, std::string_view value) {
-  auto at = locate(key, hash);
-  if (at != nowhere) {
-    if (lengths_of(blocks()[at]).value == value.size()) {
-      value.copy(reinterpret_cast<char*>(blocks()[at] + block_head_bytes), value.size());
+  auto bucket = locate(key, hash);
+  if (bucket != not_found) {
+    if (lengths_of(blocks()[bucket]).value == value.size()) {
+      value.copy(reinterpret_cast<char*>(blocks()[bucket] + block_header_bytes), value.size());
     } else {
       auto* block = new_block(key, value);  // `key` may lie in the block that goes
-      free_block(std::exchange(blocks()[at], block));
+      free_block(std::exchange(blocks()[bucket], block));
     }
     return false;
   }
   if ((count_ + 1) * 8ull > capacity_ * 7ull) grow();
-  place(new_block(key, value), hash);
+  insert_block(new_block(key, value), hash);
   ++count_;
   return true;
 }
 
 bool slot_table::erase(std::string_view key, std::uint64_t hash) {
   auto hole = locate(key, hash);
-  if (hole == nowhere) return false;
+  if (hole == not_found) return false;
   free_block(std::exchange(blocks()[hole], nullptr));
   --count_;
   // Moves up what was pushed past the hole, so that no lookup stops early.
   const auto mask = capacity_ - 1;
-  for (auto at = (hole + 1) & mask; blocks()[at]; at = (at + 1) & mask) {
-    auto wanted = home(key_hash(read(blocks()[at]).key));
-    if (((at - wanted) & mask) < ((at - hole) & mask)) continue;
-    blocks()[hole] = std::exchange(blocks()[at], nullptr);
-    tags()[hole] = tags()[at];
-    hole = at;
+  for (auto bucket = (hole + 1) & mask; blocks()[bucket]; bucket = (bucket + 1) & mask) {
+    auto preferred = home_bucket(key_hash(read(blocks()[bucket]).key));
+    if (((bucket - preferred) & mask) < ((bucket - hole) & mask)) continue;
+    blocks()[hole] = std::exchange(blocks()[bucket], nullptr);
+    tags()[hole] = tags()[bucket];
+    hole = bucket;
   }
   return true;
 }
 
-void slot_table::place(std::byte* block, std::uint64_t hash) {
-  auto at = home(hash);
-  while (blocks()[at]) at = (at + 1) & (capacity_ - 1);
-  blocks()[at] = block;
-  tags()[at] = tag(hash);
+void slot_table::insert_block(std::byte* block, std::uint64_t hash) {
+  auto bucket = home_bucket(hash);
+  while (blocks()[bucket]) bucket = (bucket + 1) & (capacity_ - 1);
+  blocks()[bucket] = block;
+  tags()[bucket] = tag(hash);
 }
 
 void slot_table::grow() {
-  const auto old_blocks = std::move(cells_);
+  const auto old_blocks = std::move(buckets_);
   const auto old_capacity = capacity_;
   capacity_ = old_capacity == 0 ? 4u : old_capacity * 2;
-  cells_ = std::make_unique<std::byte*[]>(capacity_ + (capacity_ + sizeof(std::byte*) - 1) /
+  buckets_ = std::make_unique<std::byte*[]>(capacity_ + (capacity_ + sizeof(std::byte*) - 1) /
                                                           sizeof(std::byte*));
   for (std::uint32_t i = 0; i < old_capacity; ++i)
-    if (old_blocks[i]) place(old_blocks[i], key_hash(read(old_blocks[i]).key));
+    if (old_blocks[i]) insert_block(old_blocks[i], key_hash(read(old_blocks[i]).key));
 }
 
 }  // namespace us

@@ -16,8 +16,8 @@ namespace us {
 
 /// Asks for a line of memory ahead of its use. Without the empty statement the compiler takes a
 /// function that only asks for memory for one without effect, and drops its calls.
-inline void fetch(const void* what) {
-  __builtin_prefetch(what);
+inline void prefetch(const void* address) {
+  __builtin_prefetch(address);
   asm volatile("");
 }
 
@@ -38,41 +38,41 @@ class slot_table {
   static entry read(const std::byte* block);
 
   /// The next thing that a lookup of this hash will read, once what is before it has come.
-  void fetch_cells(std::uint64_t hash) const;
-  void fetch_head(std::uint64_t hash) const;
+  void prefetch_buckets(std::uint64_t hash) const;
+  void prefetch_header(std::uint64_t hash) const;
   void prefetch_body(std::uint64_t hash) const;
   /// And of a walk.
-  void fetch_cells() const { fetch(cells_.get()); }
-  void fetch_blocks() const;
+  void prefetch_buckets() const { prefetch(buckets_.get()); }
+  void prefetch_blocks() const;
 
   /// True when the key is new.
   bool put(std::string_view key, std::uint64_t hash, std::string_view value);
   bool erase(std::string_view key, std::uint64_t hash);
 
   /// What each() costs, for a walk_budget: empty cells are cheap, but tables never shrink.
-  std::size_t steps() const { return count_ + capacity_ / 128; }
+  std::size_t scan_cost() const { return count_ + capacity_ / 128; }
   template <class F>
-  void each(F&& f) const {
+  void for_each(F&& visit) const {
     for (std::uint32_t i = 0; i < capacity_; ++i)
-      if (const auto* block = blocks()[i]) f(read(block));
+      if (const auto* block = blocks()[i]) visit(read(block));
   }
 
  private:
-  static constexpr std::uint32_t nowhere = UINT32_MAX;
+  static constexpr std::uint32_t not_found = UINT32_MAX;
   std::uint32_t locate(std::string_view key, std::uint64_t hash) const;
-  const std::byte* likely(std::uint64_t hash) const;
-  std::uint32_t home(std::uint64_t hash) const { return position(hash) & (capacity_ - 1); }
+  const std::byte* find_by_tag(std::uint64_t hash) const;
+  std::uint32_t home_bucket(std::uint64_t hash) const { return position(hash) & (capacity_ - 1); }
   static std::uint32_t position(std::uint64_t hash) {
     return static_cast<std::uint32_t>(hash >> 24);
   }
   static std::uint8_t tag(std::uint64_t hash) { return static_cast<std::uint8_t>(hash >> 16); }
-  std::byte** blocks() const { return cells_.get(); }
-  std::uint8_t* tags() const { return reinterpret_cast<std::uint8_t*>(cells_.get() + capacity_); }
-  void place(std::byte* block, std::uint64_t hash);
+  std::byte** blocks() const { return buckets_.get(); }
+  std::uint8_t* tags() const { return reinterpret_cast<std::uint8_t*>(buckets_.get() + capacity_); }
+  void insert_block(std::byte* block, std::uint64_t hash);
   void grow();
   void release();
 
-  std::unique_ptr<std::byte*[]> cells_;  ///< `capacity_` blocks, then as many tags
+  std::unique_ptr<std::byte*[]> buckets_;  ///< `capacity_` blocks, then as many tags
   std::uint32_t capacity_ = 0;           ///< 0 or a power of two
   std::uint32_t count_ = 0;
 };

@@ -23,7 +23,7 @@ failure corrupted_at(const std::string& path, std::uint64_t offset) {
 /// Goes through a snapshot's blocks; stops at the first that does not verify.
 class block_reader {
  public:
-  block_reader(disk& where, std::string path) : path_(std::move(path)), disk_(where) {}
+  block_reader(disk& storage, std::string path) : path_(std::move(path)), disk_(storage) {}
 
   result<snapshot_id> open() {
     auto opened = disk_.open(path_, open_mode::read);
@@ -32,31 +32,31 @@ class block_reader {
     auto size = file_->size();
     if (!size) return size.error();
     size_ = *size;
-    auto head = read(0, snapshot_head_bytes);
-    if (!head) return head.error();
-    auto id = decode_snapshot_head(*head, path_);
+    auto header = read(0, snapshot_header_bytes);
+    if (!header) return header.error();
+    auto id = decode_snapshot_header(*header, path_);
     if (!id) return id.error();
     id_ = *id;
-    offset_ = snapshot_head_bytes;
+    offset_ = snapshot_header_bytes;
     return id_;
   }
 
   struct block {
-    snapshot_block kind;
+    snapshot_block_kind kind;
     std::string_view payload;  ///< valid until the next call
   };
   /// corrupted: no whole block lies at offset().
   result<block> next() {
-    auto bytes = read(offset_, snapshot_block_head_bytes);
+    auto bytes = read(offset_, snapshot_block_header_bytes);
     if (!bytes) return bytes.error();
-    const auto head = decode_block_head(*bytes);
-    if (!head || offset_ + snapshot_block_head_bytes + head->length > size_)
+    const auto header = decode_block_header(*bytes);
+    if (!header || offset_ + snapshot_block_header_bytes + header->length > size_)
       return corrupted_at(path_, offset_);
-    auto payload = read(offset_ + snapshot_block_head_bytes, head->length);
+    auto payload = read(offset_ + snapshot_block_header_bytes, header->length);
     if (!payload) return payload.error();
-    if (!verify_block(id_, *head, *payload, offset_)) return corrupted_at(path_, offset_);
-    offset_ += snapshot_block_head_bytes + head->length;
-    return block{head->kind, *payload};
+    if (!verify_block(id_, *header, *payload, offset_)) return corrupted_at(path_, offset_);
+    offset_ += snapshot_block_header_bytes + header->length;
+    return block{header->kind, *payload};
   }
 
   std::uint64_t offset() const { return offset_; }
@@ -66,10 +66,10 @@ class block_reader {
  private:
   result<std::string_view> read(std::uint64_t offset, std::size_t count) {
     if (buffer_.size() < count) buffer_.resize(count);
-    auto into = std::as_writable_bytes(std::span{buffer_}).first(count);
-    auto got = read_fully(*file_, offset, into);
-    if (!got) return got.error();
-    return std::string_view{buffer_}.substr(0, *got);
+    auto destination = std::as_writable_bytes(std::span{buffer_}).first(count);
+    auto bytes_read = read_fully(*file_, offset, destination);
+    if (!bytes_read) return bytes_read.error();
+    return std::string_view{buffer_}.substr(0, *bytes_read);
   }
 
   std::string path_;
@@ -104,8 +104,8 @@ std::string path_in(const std::string& directory, const snapshot_name& name) {
   return directory + "/" + name.text();
 }
 
-result<std::vector<snapshot_name>> list_snapshots(disk& where, const std::string& directory) {
-  auto files = where.list(directory);
+result<std::vector<snapshot_name>> list_snapshots(disk& storage, const std::string& directory) {
+  auto files = storage.list(directory);
   if (!files) return files.error();
   std::vector<snapshot_name> names;
   for (const auto& file : *files)
@@ -116,58 +116,58 @@ result<std::vector<snapshot_name>> list_snapshots(disk& where, const std::string
   return names;
 }
 
-bool names_store(disk& where, const std::string& path) {
-  auto opened = where.open(path, open_mode::read);
-  std::string head(snapshot_head_bytes, '\0');
-  if (!opened || !read_fully(**opened, 0, std::as_writable_bytes(std::span{head}))) return false;
-  return decode_snapshot_head(head, path) &&
-         snapshot_records_of(head) == snapshot_records::external;
+bool references_store(disk& storage, const std::string& path) {
+  auto opened = storage.open(path, open_mode::read);
+  std::string header(snapshot_header_bytes, '\0');
+  if (!opened || !read_fully(**opened, 0, std::as_writable_bytes(std::span{header}))) return false;
+  return decode_snapshot_header(header, path) &&
+         snapshot_records_of(header) == snapshot_records::external;
 }
 
-struct snapshot_reading::progress {
-  progress(disk& where, std::string path, snapshot_visitor to)
-      : reader(where, std::move(path)), visit(std::move(to)) {}
+struct snapshot_reader::impl {
+  impl(disk& storage, std::string path, snapshot_visitor visitor)
+      : reader(storage, std::move(path)), visit(std::move(visitor)) {}
 
-  failure damaged(std::uint64_t at) const { return corrupted_at(reader.path(), at); }
+  failure corruption_error(std::uint64_t offset) const { return corrupted_at(reader.path(), offset); }
 
   /// nullopt: there are more.
-  std::optional<result<snapshot_info>> take(const block_reader::block& block, std::uint64_t at) {
-    bool good = false;
+  std::optional<result<snapshot_info>> handle_block(const block_reader::block& block, std::uint64_t offset) {
+    bool valid = false;
     switch (block.kind) {
-      case snapshot_block::sessions: good = visit.sessions(block.payload); break;
-      case snapshot_block::epochs: good = visit.epochs(block.payload); break;
-      case snapshot_block::members: good = visit.on_members(block.payload); break;
-      case snapshot_block::records: good = take_records(block.payload); break;
-      case snapshot_block::store: good = take_store(block.payload); break;
-      case snapshot_block::end: return end(block.payload, at);
+      case snapshot_block_kind::sessions: valid = visit.on_sessions(block.payload); break;
+      case snapshot_block_kind::epochs: valid = visit.on_epochs(block.payload); break;
+      case snapshot_block_kind::members: valid = visit.on_members(block.payload); break;
+      case snapshot_block_kind::records: valid = handle_records(block.payload); break;
+      case snapshot_block_kind::store: valid = handle_store(block.payload); break;
+      case snapshot_block_kind::end: return handle_end(block.payload, offset);
     }
-    return good ? std::nullopt : std::optional<result<snapshot_info>>{damaged(at)};
+    return valid ? std::nullopt : std::optional<result<snapshot_info>>{corruption_error(offset)};
   }
 
-  bool take_records(std::string_view payload) {
+  bool handle_records(std::string_view payload) {
     changes.clear();
-    const bool whole = decode_records(payload, [&](auto key, auto value) {
+    const bool valid = decode_records(payload, [&](auto key, auto value) {
       changes.push_back({change_kind::put, key, value});
     });
-    if (!whole || store.number != 0) return false;
+    if (!valid || store.number != 0) return false;
     records += changes.size();
-    visit.records(changes);
+    visit.on_records(changes);
     return true;
   }
 
-  bool take_store(std::string_view payload) {
+  bool handle_store(std::string_view payload) {
     auto name = decode_store(payload);
     if (!name || records != 0) return false;
     store = std::move(*name);
     return true;
   }
 
-  result<snapshot_info> end(std::string_view payload, std::uint64_t at) {
-    const auto last = decode_end(payload);
-    if (!last || last->records != records || last->complete < id->index ||
+  result<snapshot_info> handle_end(std::string_view payload, std::uint64_t offset) {
+    const auto footer = decode_footer(payload);
+    if (!footer || footer->records != records || footer->consistent_index < id->index ||
         reader.offset() != reader.size())
-      return damaged(at);
-    return snapshot_info{*id, last->complete, records, reader.size(), false, std::move(store)};
+      return corruption_error(offset);
+    return snapshot_info{*id, footer->consistent_index, records, reader.size(), false, std::move(store)};
   }
 
   block_reader reader;
@@ -178,35 +178,35 @@ struct snapshot_reading::progress {
   std::vector<state_change> changes;
 };
 
-snapshot_reading::snapshot_reading(disk& where, std::string path, snapshot_visitor visit)
-    : now_(std::make_unique<progress>(where, std::move(path), std::move(visit))) {}
+snapshot_reader::snapshot_reader(disk& storage, std::string path, snapshot_visitor visit)
+    : impl_(std::make_unique<impl>(storage, std::move(path), std::move(visit))) {}
 
-snapshot_reading::~snapshot_reading() = default;
+snapshot_reader::~snapshot_reader() = default;
 
-std::optional<result<snapshot_info>> snapshot_reading::step() {
-  if (!now_->id) {
-    auto id = now_->reader.open();
+std::optional<result<snapshot_info>> snapshot_reader::read_block() {
+  if (!impl_->id) {
+    auto id = impl_->reader.open();
     if (!id) return id.error();
-    now_->id = *id;
+    impl_->id = *id;
   }
-  const auto at = now_->reader.offset();
-  auto block = now_->reader.next();
+  const auto offset = impl_->reader.offset();
+  auto block = impl_->reader.next();
   if (!block) return block.error();
-  return now_->take(*block, at);
+  return impl_->handle_block(*block, offset);
 }
 
-result<snapshot_info> read_snapshot(disk& where, const std::string& path,
+result<snapshot_info> read_snapshot(disk& storage, const std::string& path,
                                     const snapshot_visitor& visit) {
-  snapshot_reading all{where, path, visit};
+  snapshot_reader reader{storage, path, visit};
   for (;;)
-    if (auto read = all.step()) return std::move(*read);
+    if (auto outcome = reader.read_block()) return std::move(*outcome);
 }
 
-result<std::uint64_t> verified_prefix(disk& where, const std::string& path, const snapshot_id& id) {
-  block_reader reader{where, path};
-  auto found = reader.open();
-  if (!found && found.error().code == errc::io_failed) return found.error();
-  if (!found || *found != id) return std::uint64_t{0};
+result<std::uint64_t> verified_prefix_bytes(disk& storage, const std::string& path, const snapshot_id& id) {
+  block_reader reader{storage, path};
+  auto file_id = reader.open();
+  if (!file_id && file_id.error().code == errc::io_failed) return file_id.error();
+  if (!file_id || *file_id != id) return std::uint64_t{0};
   while (true) {
     auto block = reader.next();
     if (!block && block.error().code == errc::io_failed) return block.error();

@@ -10,7 +10,7 @@
 /// as they were at some entry in [index, complete]. Since entries hold whole records, applying
 /// those after `index` in order makes both exact, as soon as `complete` is reached.
 ///
-/// Where the records lie on the disk by themselves (stored_records.hpp), a snapshot taken for the
+/// Where the records lie on the disk by themselves (persistent_state.hpp), a snapshot taken for the
 /// own use has none: a block of kind store says which records belong to it, and these are as they
 /// were at some entry at or after `index`.
 ///
@@ -20,7 +20,7 @@
 #include "messages/ids.hpp"
 #include "runtime/bytes.hpp"
 #include "runtime/error.hpp"
-#include "runtime/state/stored_records.hpp"
+#include "runtime/state/persistent_state.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -32,8 +32,8 @@
 namespace us {
 
 constexpr std::uint32_t snapshot_format_version = 1;
-constexpr std::size_t snapshot_head_bytes = 64;
-constexpr std::size_t snapshot_block_head_bytes = 16;
+constexpr std::size_t snapshot_header_bytes = 64;
+constexpr std::size_t snapshot_block_header_bytes = 16;
 
 /// Two snapshots of the same index differ, so each has a number of its own.
 struct snapshot_id {
@@ -43,7 +43,7 @@ struct snapshot_id {
   friend constexpr auto operator<=>(const snapshot_id&, const snapshot_id&) = default;
 };
 
-enum class snapshot_block : std::uint32_t {
+enum class snapshot_block_kind : std::uint32_t {
   sessions = 1,
   records = 2,
   end = 3,
@@ -58,57 +58,57 @@ enum class snapshot_records : std::uint32_t {
   external = 1   ///< in the database that the snapshot's `store` block names
 };
 
-struct snapshot_end {
-  log_index complete;
+struct snapshot_footer {
+  log_index consistent_index;
   std::uint64_t records = 0;
 };
 
-void encode_snapshot_head(const snapshot_id& id, std::string& to,
+void encode_snapshot_header(const snapshot_id& id, std::string& out,
                           snapshot_records records = snapshot_records::embedded);
 /// `path` is named in the error: corrupted or newer_format.
-result<snapshot_id> decode_snapshot_head(std::string_view bytes, const std::string& path);
+result<snapshot_id> decode_snapshot_header(std::string_view bytes, const std::string& path);
 /// Returns where the records are stored. decode_snapshot_head() must have accepted `head`.
-snapshot_records snapshot_records_of(std::string_view head);
+snapshot_records snapshot_records_of(std::string_view header);
 
 /// Leaves room for a block's head; what is then added to `to` is its payload.
-std::size_t begin_block(std::string& to);
+std::size_t begin_block(std::string& out);
 /// Ends the block that begins at `begun` in `to`, which lies at `offset` in the snapshot.
-void end_block(const snapshot_id& id, snapshot_block kind, std::string& to, std::size_t begun,
+void end_block(const snapshot_id& id, snapshot_block_kind kind, std::string& out, std::size_t start,
                std::uint64_t offset);
 
-struct snapshot_block_head {
+struct snapshot_block_header {
   std::uint32_t length = 0;
-  snapshot_block kind = snapshot_block::end;
-  std::uint64_t check = 0;
+  snapshot_block_kind kind = snapshot_block_kind::end;
+  std::uint64_t checksum = 0;
 };
 /// Not verified yet: its length is only to be trusted as far as there are bytes.
-std::optional<snapshot_block_head> decode_block_head(std::string_view bytes);
-bool verify_block(const snapshot_id& id, const snapshot_block_head& head, std::string_view payload,
+std::optional<snapshot_block_header> decode_block_header(std::string_view bytes);
+bool verify_block(const snapshot_id& id, const snapshot_block_header& header, std::string_view payload,
                   std::uint64_t offset);
 
-void encode_record(std::string_view key, std::string_view value, std::string& to);
+void encode_record(std::string_view key, std::string_view value, std::string& out);
 /// Calls each(key, value) for the records of a block; false: they are not well formed.
-template <class Each>
-[[nodiscard]] bool decode_records(std::string_view payload, Each&& each) {
+template <class Visitor>
+[[nodiscard]] bool decode_records(std::string_view payload, Visitor&& visit) {
   while (!payload.empty()) {
     if (payload.size() < 8) return false;
     const std::uint64_t key = get_u32(payload.data());
     const std::uint64_t value = get_u32(payload.data() + 4);
     payload.remove_prefix(8);
     if (key + value > payload.size()) return false;
-    each(payload.substr(0, key), payload.substr(key, value));
+    visit(payload.substr(0, key), payload.substr(key, value));
     payload.remove_prefix(key + value);
   }
   return true;
 }
 
-void encode_store(const store_name& name, std::string& to);
+void encode_store(const store_name& name, std::string& out);
 std::optional<store_name> decode_store(std::string_view payload);
 
-void encode_end(const snapshot_end& end, std::string& to);
-std::optional<snapshot_end> decode_end(std::string_view payload);
+void encode_footer(const snapshot_footer& footer, std::string& out);
+std::optional<snapshot_footer> decode_footer(std::string_view payload);
 
 /// Of a part of a snapshot on its way to another node.
-std::uint64_t chunk_check(const snapshot_id& id, std::uint64_t offset, std::string_view bytes);
+std::uint64_t chunk_checksum(const snapshot_id& id, std::uint64_t offset, std::string_view bytes);
 
 }  // namespace us

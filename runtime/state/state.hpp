@@ -3,7 +3,7 @@
 /// only. A leader, which executes requests before they are committed, does so on an overlay.
 ///
 /// It changes by whole entries of the change log. So after a crash a state on a disk
-/// (stored_records.hpp) is exactly what it was after some entry. Keys are spread over slots by
+/// (persistent_state.hpp) is exactly what it was after some entry. Keys are spread over slots by
 /// hash: a key never changes its slot, so a walk by slots sees every record that is there during
 /// the whole walk, whatever is written meanwhile. Not thread-safe: owned by one replica's store.
 /// Errors: state_failure, thrown when the disk below fails or holds damaged records; then the
@@ -26,7 +26,7 @@
 
 namespace us {
 
-class stored_records;
+class persistent_state;
 
 enum class change_kind : unsigned char { put, erased, cleared };
 
@@ -57,19 +57,19 @@ std::uint64_t key_hash(std::string_view key);
 
 class state {
  public:
-  static constexpr std::uint32_t slots = 16384;
+  static constexpr std::uint32_t slot_count = 16384;
   static std::uint32_t slot_of(std::string_view key);
 
   virtual ~state() = default;
   virtual record_bytes get(std::string_view key) const = 0;
   /// What one entry changes, in order. The changes may be views of this state's own bytes.
-  virtual void apply(std::span<const state_change> changes, const entry_id& of) = 0;
+  virtual void apply(std::span<const state_change> changes, const entry_id& entry) = 0;
   /// The entry applied last.
   virtual entry_id applied() const = 0;
   /// Whether the next entry may be applied. A state on a disk writes what it has in memory only
   /// once the log has synced all of that, and says no while it waits for it. `synced`: up to which
   /// entry the log is.
-  virtual bool ready(log_index synced) {
+  virtual bool prepare_apply(log_index synced) {
     (void)synced;
     return true;
   }
@@ -78,13 +78,13 @@ class state {
   /// Calls f for the records of the slot `from` and of those after it, one whole slot at least,
   /// until the budget is spent. Returns the slot to go on with; 0: there are no more.
   /// Values are 8-byte aligned. `f` must not change the state.
-  virtual std::uint32_t scan(std::uint32_t from, scan_budget& budget,
-                             const show_record& f) const = 0;
+  virtual std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
+                             const record_callback& visit) const = 0;
   /// Records that were cleared, if freeing them may take long: to be destroyed by a thread that
   /// serves nobody. Null: there are none. What nobody takes is freed by the next clearing.
-  virtual std::shared_ptr<const void> take_cleared() { return nullptr; }
+  virtual std::shared_ptr<const void> release_cleared() { return nullptr; }
   /// Null: it lies in memory only, and is made again from a snapshot and the log.
-  virtual stored_records* stored() { return nullptr; }
+  virtual persistent_state* persistence() { return nullptr; }
 };
 
 }  // namespace us

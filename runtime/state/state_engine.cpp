@@ -8,57 +8,57 @@ namespace us {
 
 namespace {
 
-class memory_states final : public state_engine {
+class memory_state_engine final : public state_engine {
  public:
   std::string_view name() const override { return "memory"; }
-  result<std::unique_ptr<state>> make(const record_place&, std::uint64_t) const override {
+  result<std::unique_ptr<state>> create(const state_location&, std::uint64_t) const override {
     return make_memory_state();
   }
-  result<std::unique_ptr<state>> open(const record_place& in,
-                                      const store_name& named) const override {
-    return of_another_engine(in, named, name());
+  result<std::unique_ptr<state>> open(const state_location& location,
+                                      const store_name& store) const override {
+    return engine_mismatch_error(location, store, name());
   }
 };
 
-status remove_all(disk& where, const std::string& directory) {
-  auto files = where.list(directory);
+status remove_all(disk& storage, const std::string& directory) {
+  auto files = storage.list(directory);
   if (!files) return files.error();
   for (const auto& file : *files)
-    if (auto removed = where.remove(directory + "/" + file); !removed) return removed;
-  return where.remove(directory);
+    if (auto removed = storage.remove(directory + "/" + file); !removed) return removed;
+  return storage.remove(directory);
 }
 
 }  // namespace
 
 engine_ptr memory_engine() {
-  static const engine_ptr one = std::make_shared<memory_states>();
-  return one;
+  static const engine_ptr engine = std::make_shared<memory_state_engine>();
+  return engine;
 }
 
-std::string directory_of(const record_place& in, std::uint64_t number) {
-  return fmt::format("{}/{:016x}", in.directory, number);
+std::string state_directory(const state_location& location, std::uint64_t number) {
+  return fmt::format("{}/{:016x}", location.directory, number);
 }
 
-status remove_state(const record_place& in, std::uint64_t number) {
-  return remove_all(*in.where, directory_of(in, number));
+status remove_state(const state_location& location, std::uint64_t number) {
+  return remove_all(*location.storage, state_directory(location, number));
 }
 
-status remove_states_but(const record_place& in, std::uint64_t kept) {
-  auto all = in.where->list(in.directory);
-  if (!all) return all.error();
-  for (const auto& name : *all) {
-    const auto path = in.directory + "/" + name;
-    if (kept != 0 && path == directory_of(in, kept)) continue;
-    if (auto removed = remove_all(*in.where, path); !removed) return removed;
+status remove_states_except(const state_location& location, std::uint64_t kept_number) {
+  auto names = location.storage->list(location.directory);
+  if (!names) return names.error();
+  for (const auto& name : *names) {
+    const auto path = location.directory + "/" + name;
+    if (kept_number != 0 && path == state_directory(location, kept_number)) continue;
+    if (auto removed = remove_all(*location.storage, path); !removed) return removed;
   }
-  return all->empty() ? status{done{}} : in.where->sync_directory(in.directory);
+  return names->empty() ? status{done{}} : location.storage->sync_directory(location.directory);
 }
 
-failure of_another_engine(const record_place& in, const store_name& named, std::string_view asked) {
+failure engine_mismatch_error(const state_location& location, const store_name& store, std::string_view configured_engine) {
   return {errc::invalid_config,
-          in.directory + ": the records are kept by state = \"" + named.engine +
-              "\" and the service is configured with \"" + std::string{asked} +
-              "\"; set state = \"" + named.engine +
+          location.directory + ": the records are kept by state = \"" + store.engine +
+              "\" and the service is configured with \"" + std::string{configured_engine} +
+              "\"; set state = \"" + store.engine +
               "\" again, or empty this node's data directory, so that it is rebuilt from the "
               "others"};
 }

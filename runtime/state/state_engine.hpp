@@ -8,7 +8,7 @@
 
 #include "runtime/ports/disk.hpp"
 #include "runtime/state/state.hpp"
-#include "runtime/state/stored_records.hpp"
+#include "runtime/state/persistent_state.hpp"
 
 #include <memory>
 #include <string>
@@ -17,8 +17,8 @@
 namespace us {
 
 /// Where a replica keeps records.
-struct record_place {
-  std::shared_ptr<disk> where;
+struct state_location {
+  std::shared_ptr<disk> storage;
   std::string directory;
 };
 
@@ -27,24 +27,24 @@ class state_engine {
   virtual ~state_engine() = default;
   virtual std::string_view name() const = 0;
   /// An empty state. `number`: one that no other had in this place, not 0.
-  virtual result<std::unique_ptr<state>> make(const record_place& in,
+  virtual result<std::unique_ptr<state>> create(const state_location& location,
                                               std::uint64_t number) const = 0;
   /// The state that a snapshot names. Errors: invalid_config: another engine has it; not_found;
   /// corrupted; newer_format; what the disk reports.
-  virtual result<std::unique_ptr<state>> open(const record_place& in,
-                                              const store_name& named) const = 0;
+  virtual result<std::unique_ptr<state>> open(const state_location& location,
+                                              const store_name& store) const = 0;
 };
 using engine_ptr = std::shared_ptr<const state_engine>;
 
 engine_ptr memory_engine();
 
 /// Of the state with this number: where an engine keeps it.
-std::string directory_of(const record_place& in, std::uint64_t number);
+std::string state_directory(const state_location& location, std::uint64_t number);
 /// Deletes the state with this number, if one is there.
-status remove_state(const record_place& in, std::uint64_t number);
+status remove_state(const state_location& location, std::uint64_t number);
 /// Deletes every state in a place but that with the number `kept`; 0: all of them.
-status remove_states_but(const record_place& in, std::uint64_t kept);
+status remove_states_except(const state_location& location, std::uint64_t kept_number);
 /// The text of open() for a state that another engine has.
-failure of_another_engine(const record_place& in, const store_name& named, std::string_view asked);
+failure engine_mismatch_error(const state_location& location, const store_name& store, std::string_view configured_engine);
 
 }  // namespace us

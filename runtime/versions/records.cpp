@@ -286,7 +286,7 @@ struct record_store::decoded_chunk {
 
 std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t bytes_max, scan_budget& budget,
                             std::string& out) {
-  ensure(is_consistent() && first_slot < state::slots, first_slot);
+  ensure(is_consistent() && first_slot < state::slot_count, first_slot);
   std::string body{std::move(chunk_buffer_)};
   body.clear();
   std::uint64_t count = 0;
@@ -310,13 +310,13 @@ std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t by
       put_text(summary.newest.value, body);
       siblings_.read_cells(key).for_each_tag([this](std::uint64_t tag) { siblings_.mark_referenced(tag); });
     }
-    if (body.size() >= bytes_max) budget.end();
+    if (body.size() >= bytes_max) budget.exhaust();
   });
   siblings_.end_chunk(first_slot, next_slot);
   out.reserve(out.size() + body.size() + body.size() / 64);
   out.push_back(piece_format_version);
   put_varint(first_slot, out);
-  put_varint(next_slot == 0 ? state::slots : next_slot, out);
+  put_varint(next_slot == 0 ? state::slot_count : next_slot, out);
   applied_.encode(out);
   put_fixed64(latest_timestamp_.value, out);
   put_varint(siblings_.writers().size(), out);
@@ -326,7 +326,7 @@ std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t by
   }
   put_varint(count, out);
   out.append(body);
-  encode_resets(first_slot, next_slot == 0 ? state::slots : next_slot, out);
+  encode_resets(first_slot, next_slot == 0 ? state::slot_count : next_slot, out);
   if (first_slot == 0) bases_.encode(out);
   if (next_slot != 0) chunk_buffer_ = std::move(body);
   return next_slot;
@@ -402,7 +402,7 @@ result<record_store::decoded_chunk> record_store::decode_chunk(std::string_view 
   const auto begin = in.varint();
   const auto end = in.varint();
   auto context = version_vector::decode(bytes);
-  if (!context || begin >= end || end > state::slots) return malformed;
+  if (!context || begin >= end || end > state::slot_count) return malformed;
   decoded_chunk decoded{static_cast<std::uint32_t>(begin),
              static_cast<std::uint32_t>(end),
              std::move(*context),
@@ -436,7 +436,7 @@ status record_store::merge_chunk(std::string_view bytes, std::vector<conflict>* 
     const auto incoming = siblings_.scan(slot, budget, [&](std::string_view key, const auto&) {
       if (state::slot_of(key) < decoded->end_slot && !decoded->cells_by_key.contains(key)) local_only_keys.emplace_back(key);
     });
-    slot = incoming == 0 ? state::slots : incoming;
+    slot = incoming == 0 ? state::slot_count : incoming;
   }
   for (const auto& key : local_only_keys) {
     cell_map none;
@@ -531,7 +531,7 @@ bool record_store::slot_covers(std::string_view key, const dot& id) const {
 /// that every slot has seen.
 void record_store::advance_slots(const decoded_chunk& merged) {
   if (mutant(bug::chunk_covers_all_slots)) return applied_.merge(merged.context);
-  if (is_consistent()) slot_contexts_.resize(state::slots);
+  if (is_consistent()) slot_contexts_.resize(state::slot_count);
   ahead_union_.merge(merged.context);
   std::shared_ptr<const version_vector> before;
   std::shared_ptr<const version_vector> after = std::make_shared<version_vector>(merged.context);

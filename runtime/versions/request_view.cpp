@@ -139,7 +139,7 @@ std::uint64_t request_view::size() {
   return count;
 }
 
-std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget, const show_record& visit) {
+std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget, const record_callback& visit) {
   std::uint32_t next = 0;
   if (!write_set_.cleared())
     next = records_.scan(first_slot, budget, [&](std::string_view key, record_store::winner found) {

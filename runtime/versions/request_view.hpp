@@ -34,7 +34,7 @@ class request_view : public request_records {
   void erase(std::string_view key) override;
   void clear() override { write_set_.clear(); }
   std::uint64_t size() override;
-  std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, const show_record& visit) override;
+  std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, const record_callback& visit) override;
   /// Of a record that is there: the same at every replica that shows the same version.
   std::uint64_t revision(std::string_view key) override;
 

@@ -117,7 +117,7 @@ void sibling_store::decode_siblings(std::string_view bytes, std::vector<sibling>
 }
 
 void sibling_store::prefetch(std::span<const std::uint64_t> hashes) const {
-  expect_lookups(*state_, hashes);
+  prefetch_keys(*state_, hashes);
 }
 
 std::optional<sibling_store::record_summary> sibling_store::find(std::string_view key) const {

@@ -71,7 +71,7 @@ class sibling_store {
       visit(key, decode_summary(bytes));
     });
   }
-  std::shared_ptr<const void> release_cleared() { return state_->take_cleared(); }
+  std::shared_ptr<const void> release_cleared() { return state_->release_cleared(); }
 
   // -- a walk over all records for a copy: from slot 0, in as many pieces as it takes
   /// A record of the piece from that slot on names this one.

@@ -135,7 +135,7 @@ us::loss lost_add(std::uint64_t index, int amount, const std::string& from) {
   us::loss what;
   what.key = {{9}, {index}, 0};
   what.service = "counter";
-  what.from = from;
+  what.origin_node = from;
   what.node = "a";
   what.keys = {"x"};
   what.type = capnp::typeId<::counter::Add>();
@@ -179,8 +179,8 @@ void Losses::replays_copies_and_uncertain_ones_when_asked(const std::string& nod
     const auto without_effect = lost_add(3, 100'000, "a");
     const std::vector<std::string> entries{
         us::encode(copy), us::encode(uncertain), us::encode(without_effect),
-        us::encode(us::loss_mark{uncertain.key, us::loss_state::UNCERTAIN}),
-        us::encode(us::loss_mark{without_effect.key, us::loss_state::WITHOUT_EFFECT})};
+        us::encode(us::loss_update{uncertain.key, us::loss_state::UNCERTAIN}),
+        us::encode(us::loss_update{without_effect.key, us::loss_state::WITHOUT_EFFECT})};
     ASSERT_TRUE(journal.append(entries));
   }
   EXPECT_THAT(losses({data}).output, HasSubstr("from gone at a (copy)"));

@@ -18,7 +18,7 @@ class map_view final : public us::record_view {
   void clear() override { change({us::change_kind::cleared, {}, {}}); }
   std::uint64_t size() override { return state_->size(); }
   std::uint32_t scan(std::uint32_t from, us::scan_budget& budget,
-                     const us::show_record& f) override {
+                     const us::record_callback& f) override {
     return state_->scan(from, budget, [&](std::string_view key, std::string_view value) {
       ++walked;
       f(key, value);

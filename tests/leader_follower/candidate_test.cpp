@@ -46,10 +46,10 @@ TEST(Candidate, TakesOverTheNewerEpochForWhichItIsRefused) {
 class busy_log final : public fake_log {
  public:
   void attach(caf::actor, callbacks calls) override { calls_ = std::move(calls); }
-  bool idle() const override { return idle_; }
+  bool is_idle() const override { return idle_; }
   void now_idle() {
     idle_ = true;
-    calls_.durable(last_index());
+    calls_.on_durable(last_index());
   }
 
  private:

@@ -51,7 +51,7 @@ class CatchUp : public testing::Test {
     auto found = list_snapshots(*cluster_.disk_of(name), "lists/snapshots");
     if (found)
       for (const auto& each : *found)
-        if (each.kind == snapshot_kind::taken) return each.text();
+        if (each.kind == snapshot_kind::local) return each.text();
     return {};
   }
   /// Until `what` was reached, or fails.

@@ -88,7 +88,7 @@ std::optional<std::string> cut_observer::check(const std::string& name, disk& wh
            twice = name_of(id) + ", which is said to be acknowledged,";
          record.keys.insert(what.keys.begin(), what.keys.end());
        },
-       [&](const loss_mark& mark) {
+       [&](const loss_update& mark) {
          journal[{mark.key.epoch, mark.key.index}].state = mark.state;
        }});
   const auto by = "the loss journal of " + name + ": ";

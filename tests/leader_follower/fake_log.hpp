@@ -26,10 +26,10 @@ class fake_log : public change_log {
   log_index durable_index() const override { return last_index(); }
   log_index synced_index() const override { return last_index(); }
   us::vote vote() const override { return vote_; }
-  log_index stored_commit() const override { return {}; }
-  bool full() const override { return false; }
+  log_index stored_commit_index() const override { return {}; }
+  bool is_full() const override { return false; }
   bool has_room(std::uint64_t) const override { return true; }
-  bool idle() const override { return true; }
+  bool is_idle() const override { return true; }
   std::uint64_t disk_bytes() const override { return 0; }
   std::uint64_t older_bytes() const override { return 0; }
   void append(log_entry entry, log_index) override { epochs_.push_back(entry.epoch.value); }
@@ -39,11 +39,11 @@ class fake_log : public change_log {
     then();
   }
   void compact(log_index, const log_retention&) override {}
-  void begin_after(log_index, us::epoch) override {}
+  void reset_after(log_index, us::epoch) override {}
   status replay(log_index, log_index, const std::function<void(const log_entry&)>&) const override {
     return done{};
   }
-  std::vector<log_entry> cached(log_index, std::size_t) const override { return {}; }
+  std::vector<log_entry> read_cached(log_index, std::size_t) const override { return {}; }
   void read(log_index, std::size_t, std::function<void(result<std::vector<log_entry>>)>) override {}
 
  private:

@@ -19,14 +19,14 @@ class slow_log final : public fake_log {
  public:
   void attach(caf::actor, callbacks calls) override { calls_ = std::move(calls); }
   log_index durable_index() const override { return durable_; }
-  bool idle() const override { return !hangs; }
+  bool is_idle() const override { return !hangs; }
   void store_vote(us::vote v, std::function<void()> then) override {
     fake_log::store_vote(v, [] {});
     then_ = std::move(then);
   }
   void now_durable() {
     durable_ = last_index();
-    if (calls_.durable) calls_.durable(durable_);
+    if (calls_.on_durable) calls_.on_durable(durable_);
     if (auto then = std::exchange(then_, nullptr)) then();
   }
   bool hangs = false;
@@ -48,7 +48,7 @@ class Follower : public testing::Test {
     for (const auto* directory : {"lists", "lists/snapshots"})
       if (!disk->make_directory(directory)) throw std::runtime_error{"no directory"};
     store->snapshots = std::make_unique<snapshot_manager>(
-        at_.node()->ports, own_directory(disk, "lists/snapshots"), std::vector<snapshot_info>{});
+        at_.node()->ports, acquire_directory(disk, "lists/snapshots"), std::vector<snapshot_info>{});
     role_ = at_.system().spawn<follower_actor>(start_alone(at_, std::move(store), {}, acknowledge),
                                                follower);
     at_.run();
@@ -101,7 +101,7 @@ class Follower : public testing::Test {
               chunk.setTotalBytes(whole.size());
               chunk.setOffset(offset);
               chunk.setBytes({reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()});
-              chunk.setChecksum(chunk_check(id, offset, bytes));
+              chunk.setChecksum(chunk_checksum(id, offset, bytes));
             }));
     at_.run();
   }
@@ -188,10 +188,10 @@ TEST_F(Follower, TellsNoRoundOfAnEpochThatIsOver) {
 TEST_F(Follower, LeavesASnapshotThatEntriesWereFasterThan) {
   const snapshot_id id{{2}, {1}, 7};
   std::string whole;
-  encode_snapshot_head(id, whole);
+  encode_snapshot_header(id, whole);
   const auto end = begin_block(whole);
-  encode_end({{2}, 0}, whole);
-  end_block(id, snapshot_block::end, whole, end, end);
+  encode_footer({{2}, 0}, whole);
+  end_block(id, snapshot_block_kind::end, whole, end, end);
   send_part("b", {1}, id, whole, 0, {});
   run_jobs();
   EXPECT_EQ(part_answers(), (std::vector<part_answer>{{0, false}}));

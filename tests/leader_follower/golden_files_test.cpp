@@ -97,7 +97,7 @@ TEST_F(GoldenFiles, HoldTheRecordsAndSessions) {
     ASSERT_NE(reply, nullptr) << i;
     EXPECT_EQ(*reply, "reply " + std::to_string(i));
   }
-  EXPECT_EQ(store_->losses->lost(loss_kind::ACKNOWLEDGED), 1u);
+  EXPECT_EQ(store_->losses->lost_count(loss_kind::ACKNOWLEDGED), 1u);
   store_->commit_up_to({4});
   EXPECT_EQ(value_of("w"), "4");
 }
@@ -144,9 +144,9 @@ TEST_F(GoldenFiles, HoldTheIdentityMembersAndLosses) {
   std::vector<loss> losses;
   auto read =
       read_loss_files(*disk_, "kv/losses",
-                      {[&](const loss& what) { losses.push_back(what); }, [](const loss_mark&) {}});
+                      {[&](const loss& what) { losses.push_back(what); }, [](const loss_update&) {}});
   ASSERT_TRUE(read);
-  EXPECT_EQ(read->unreadable, 0u);
+  EXPECT_EQ(read->unreadable_bytes, 0u);
   ASSERT_EQ(losses.size(), 1u);
   EXPECT_EQ(losses.front().key, (loss_key{{1}, {3}, 0}));
   EXPECT_EQ(losses.front().keys, std::vector<std::string>{"z"});
@@ -186,7 +186,7 @@ std::string sample_segment(const segment_name& name) {
   encode_segment_header({1, 0, {0}, {0}}, reinterpret_cast<std::byte*>(header.data()));
   add(record_kind::segment, 0, 0, 0, header);
   add(record_kind::vote, 1, 1);
-  add(record_kind::begin, 2, 1, 2);
+  add(record_kind::reset, 2, 1, 2);
   add(record_kind::entry, 3, 1, 2, sample_entry(3, 1, "z", "cut off"));
   add(record_kind::truncate, 2, 1);
   add(record_kind::vote, 2, 2);
@@ -196,7 +196,7 @@ std::string sample_segment(const segment_name& name) {
 }
 
 std::string sample_snapshot() {
-  const snapshot_info info{.id = {{2}, {1}, 0x5a17}, .complete = {2}, .records = 2};
+  const snapshot_info info{.id = {{2}, {1}, 0x5a17}, .consistent_index = {2}, .records = 2};
   client_sessions sessions;
   sessions.open_or_advance({7}, {1}, {1});
   epoch_history epochs;
@@ -212,7 +212,7 @@ std::string sample_snapshot() {
   const auto at = begin_block(bytes);
   encode_record("x", "1", bytes);
   encode_record("y", "2", bytes);
-  end_block(info.id, snapshot_block::records, bytes, at, at);
+  end_block(info.id, snapshot_block_kind::records, bytes, at, at);
   encode_snapshot_end(info, bytes, bytes.size());
   return bytes;
 }
@@ -221,10 +221,10 @@ loss sample_loss() {
   loss lost;
   lost.key = {{1}, {3}, 0};
   lost.service = "kv";
-  lost.from = lost.node = "a";
+  lost.origin_node = lost.node = "a";
   lost.reason = "leader b of epoch 2 does not have it";
-  lost.made_ms = 1000;
-  lost.lost_ms = 2000;
+  lost.executed_at_ms = 1000;
+  lost.lost_at_ms = 2000;
   lost.session = {9};
   lost.sequence = {3};
   lost.keys = {"z"};

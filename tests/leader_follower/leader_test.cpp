@@ -24,7 +24,7 @@ class kept_log final : public fake_log {
     entries_.push_back(entry);
     fake_log::append(std::move(entry), commit);
   }
-  std::vector<log_entry> cached(log_index first, std::size_t) const override {
+  std::vector<log_entry> read_cached(log_index first, std::size_t) const override {
     return {entries_.begin() + static_cast<std::ptrdiff_t>(first.value - 1), entries_.end()};
   }
 

@@ -50,7 +50,7 @@ result<std::vector<noted_loss>> read_noted_losses(disk& where, const std::string
   std::map<loss_key, noted_loss> all;
   auto read = read_loss_files(where, directory,
                               {[&](const loss& what) { all.emplace(what.key, of_lists(what)); },
-                               [&](const loss_mark& mark) {
+                               [&](const loss_update& mark) {
                                  if (auto at = all.find(mark.key); at != all.end())
                                    at->second.state = mark.state;
                                }});

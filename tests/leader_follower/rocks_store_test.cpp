@@ -154,7 +154,7 @@ TEST_F(RocksStore, GoesOnFromItsRecordsAndTheLogAfterThem) {
   take_snapshot();
   const auto* newest = store_->snapshots->newest();
   ASSERT_NE(newest, nullptr);
-  EXPECT_FALSE(newest->whole());
+  EXPECT_FALSE(newest->contains_records());
   EXPECT_EQ(newest->id.index.value, 1001u);
   EXPECT_GT(store_->log->first_index().value, 500u) << "the log was cut";
   fill(1100);
@@ -171,7 +171,7 @@ TEST_F(RocksStore, GoesOnFromRecordsThatAreAheadOfTheirSnapshot) {
   fill(200);
   take_snapshot();
   fill(300);
-  ASSERT_TRUE(store_->state->stored()->settle());
+  ASSERT_TRUE(store_->state->persistence()->flush_and_wait());
   fill(310);
   crash();
   open(rocks_);
@@ -187,7 +187,7 @@ TEST_F(RocksStore, DoesNotRelyOnASnapshotThatHasNoNameYet) {
   store_->snapshots->attach(new_owner(), *store_, limits);
   store_->snapshots->advance();
   ASSERT_TRUE(store_->snapshots->is_in_progress());
-  ASSERT_TRUE(store_->state->stored()->settle());
+  ASSERT_TRUE(store_->state->persistence()->flush_and_wait());
   crash();
   open(rocks_);
   expect_everything();
@@ -213,11 +213,11 @@ TEST_F(RocksStore, WhoseRecordsAreThoseOfAnotherReplicaIsRebuilt) {
   crash();
   const auto mine = path_of_database();
   {
-    auto other = rocks_->make({ports_.disk, "elsewhere"}, 4711);
+    auto other = rocks_->create({ports_.disk, "elsewhere"}, 4711);
     ASSERT_TRUE(other);
     const state_change put{change_kind::put, "k1", "foreign"};
     (*other)->apply({&put, 1}, {{1001}, {1}});
-    ASSERT_TRUE((*other)->stored()->settle());
+    ASSERT_TRUE((*other)->persistence()->flush_and_wait());
   }
   std::filesystem::remove_all(mine);
   std::filesystem::rename(home_ / "elsewhere/0000000000001267", mine);
@@ -232,7 +232,7 @@ TEST_F(RocksStore, WhoseLogIsOlderThanItsRecordsIsRebuilt) {
   take_snapshot();
   std::filesystem::copy(home_ / "lists/log", home_ / "older");
   fill(1100);
-  ASSERT_TRUE(store_->state->stored()->settle());
+  ASSERT_TRUE(store_->state->persistence()->flush_and_wait());
   crash();
   std::filesystem::remove_all(home_ / "lists/log");
   std::filesystem::rename(home_ / "older", home_ / "lists/log");
@@ -260,7 +260,7 @@ TEST_F(RocksStore, TakesASnapshotWithTheRecordsOnlyForAFollower) {
   run_snapshots();
   const auto* whole = store_->snapshots->request_sendable();
   ASSERT_NE(whole, nullptr);
-  EXPECT_TRUE(whole->whole());
+  EXPECT_TRUE(whole->contains_records());
   EXPECT_EQ(whole->records, 100u);
   const auto path = snapshot_manager::path_of(*store_->snapshots->files(), *whole);
   std::map<std::string, std::string> read;
@@ -291,7 +291,7 @@ TEST_F(RocksStore, TakesOverWhatTheMemoryEngineLeft) {
   expect_everything();
   store_->snapshots->advance();
   run_snapshots();
-  EXPECT_FALSE(store_->snapshots->newest()->whole());
+  EXPECT_FALSE(store_->snapshots->newest()->contains_records());
   crash();
   open(rocks_);
   expect_everything();
@@ -328,11 +328,11 @@ TEST_F(RocksStore, GoesOnFromWhatWasInstalledThoughTheLogIsStillTheFormerOne) {
   crash();
   snapshot_info sent{{{5000}, {2}, 99}, {5000}, 1, 0, true, {"rocksdb", 4711}};
   {
-    auto made = rocks_->make({ports_.disk, "lists/records"}, sent.store.number);
+    auto made = rocks_->create({ports_.disk, "lists/records"}, sent.store.number);
     ASSERT_TRUE(made);
     const state_change put{change_kind::put, "sent", "by the leader"};
     (*made)->apply({&put, 1}, {sent.id.index, sent.id.epoch});
-    ASSERT_TRUE((*made)->stored()->settle());
+    ASSERT_TRUE((*made)->persistence()->flush_and_wait());
   }
   const auto bytes =
       encode_snapshot_without_records(sent, client_sessions{}, epoch_history{}, group_configuration{});
@@ -353,11 +353,11 @@ TEST_F(RocksStore, DeletesRecordsThatWereNotFinished) {
   take_snapshot();
   const auto before = databases();
   {
-    auto half = rocks_->make({ports_.disk, "lists/records"}, 4711);
+    auto half = rocks_->create({ports_.disk, "lists/records"}, 4711);
     ASSERT_TRUE(half);
     const state_change put{change_kind::put, "k1", "half"};
     (*half)->apply({&put, 1}, {{2000}, {2}});
-    ASSERT_TRUE((*half)->stored()->settle());
+    ASSERT_TRUE((*half)->persistence()->flush_and_wait());
   }
   ASSERT_EQ(databases().size(), 2u);
   crash();

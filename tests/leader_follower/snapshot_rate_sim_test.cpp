@@ -69,7 +69,7 @@ class SnapshotRate : public testing::Test {
     return *found;
   }
   std::uint64_t bytes_of_newest(const std::string& node) {
-    const auto taken = snapshots_at(node, snapshot_kind::taken);
+    const auto taken = snapshots_at(node, snapshot_kind::local);
     if (taken.empty()) return 0;
     auto file =
         cluster->disk_of(node)->open(path_in("lists/snapshots", taken.front()), open_mode::read);

@@ -43,10 +43,10 @@ TEST(TailLosses, NameRequestsThatMayHaveBeenAnsweredAndTheRestOfTheEntry) {
   EXPECT_EQ(losses[0].keys, std::vector<std::string>{"x"});
   EXPECT_EQ(losses[0].type, 11u);
   EXPECT_EQ(losses[0].body, "one");
-  EXPECT_EQ(losses[0].from, "a");
+  EXPECT_EQ(losses[0].origin_node, "a");
   EXPECT_EQ(losses[0].node, "b");
   EXPECT_EQ(losses[0].partition, (partition_id{3, 8}));
-  EXPECT_EQ(losses[0].made_ms, 1234);
+  EXPECT_EQ(losses[0].executed_at_ms, 1234);
   EXPECT_EQ(losses[0].reason, "why not");
   EXPECT_EQ(losses[1].key, (loss_key{{3}, {9}, 1}));
   EXPECT_EQ(losses[1].keys, (std::vector<std::string>{"y", "x"}));

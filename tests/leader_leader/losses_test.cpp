@@ -34,7 +34,7 @@ std::vector<loss> losses_at(simulated_cluster& cluster, const std::string& node)
   std::vector<loss> all;
   const auto read = read_loss_files(
       *disk, "counter/leaders/losses",
-      {[&](loss what) { all.push_back(std::move(what)); }, [](const loss_mark&) {}});
+      {[&](loss what) { all.push_back(std::move(what)); }, [](const loss_update&) {}});
   EXPECT_TRUE(read) << node;
   return all;
 }
@@ -44,7 +44,7 @@ void expect_one_of(simulated_cluster& cluster, const std::string& node, std::siz
   const auto all = losses_at(cluster, node);
   ASSERT_EQ(all.size(), count) << node;
   for (const auto& each : all) {
-    EXPECT_EQ(each.from, node);
+    EXPECT_EQ(each.origin_node, node);
     ASSERT_FALSE(each.body.empty());
     capnp::FlatArrayMessageReader body{as_words(each.body)};
     EXPECT_EQ(body.getRoot<counter::Add>().getName(), "x");
@@ -106,21 +106,21 @@ TEST(LeaderLeaderLosses, ARecordIsListedAsContestedUntilAllAreThere) {
   for (const auto* node : {"a", "b"}) add_now(cluster, node, "x");
   cluster.network().heal();
   cluster.advance(10s);
-  EXPECT_EQ(listed().contested, 1u);
+  EXPECT_EQ(listed().unresolved_count, 1u);
   ASSERT_EQ(listed().records.size(), 1u);
-  EXPECT_TRUE(listed().records[0].contested);
+  EXPECT_TRUE(listed().records[0].unresolved);
   cluster.node("c").start();
   cluster.advance(10s);
-  EXPECT_EQ(listed().contested, 0u);
+  EXPECT_EQ(listed().unresolved_count, 0u);
   ASSERT_EQ(listed().records.size(), 1u);
-  EXPECT_FALSE(listed().records[0].contested);
+  EXPECT_FALSE(listed().records[0].unresolved);
   for (const auto* node : {"c", "a"}) cluster.node(node).crash();
   cluster.node("a").start();
   cluster.advance(10s);
-  EXPECT_EQ(listed().contested, 0u) << "it was decided before the restart";
+  EXPECT_EQ(listed().unresolved_count, 0u) << "it was decided before the restart";
   cluster.node("a").restart();
   cluster.advance(10s);
-  EXPECT_EQ(listed().contested, 0u);
+  EXPECT_EQ(listed().unresolved_count, 0u);
 }
 
 // {a, b} | {c}: a writes more than logs keep, so c gets all records. Of x c's requests have no

@@ -95,13 +95,13 @@ TEST_P(ChangeLog, ForgetsNothingThatIsNotDurable) {
 TEST_P(ChangeLog, BeginsAfterASnapshotOfAnotherReplica) {
   append_many(10);
   log->store_vote({{7}, {3}}, nullptr);
-  log->begin_after({100}, {5});
+  log->reset_after({100}, {5});
   EXPECT_EQ(log->first_index().value, 101u);
   EXPECT_EQ(log->last_index().value, 100u);
   EXPECT_EQ(log->last_epoch().value, 5u);
   EXPECT_EQ(log->epoch_at({100}), epoch{5});
   EXPECT_EQ(log->durable_index().value, 100u);
-  EXPECT_TRUE(log->cached({5}, 100).empty());
+  EXPECT_TRUE(log->read_cached({5}, 100).empty());
   append(7, "next");
   run();
   EXPECT_EQ(durable.back(), 101u);
@@ -110,7 +110,7 @@ TEST_P(ChangeLog, BeginsAfterASnapshotOfAnotherReplica) {
   EXPECT_EQ(log->first_index().value, 101u);
   EXPECT_THAT(replayed(), ElementsAre("next"));
   EXPECT_EQ(log->epoch_at({100}), epoch{5});
-  EXPECT_EQ(log->stored_commit().value, 100u);
+  EXPECT_EQ(log->stored_commit_index().value, 100u);
   EXPECT_EQ(log->vote().epoch.value, 7u);
 }
 
@@ -118,7 +118,7 @@ TEST_P(ChangeLog, BeginsAnewWhileAGroupIsOnItsWay) {
   append_many(10);
   append(1, "in flight");
   append(1, "waits");
-  log->begin_after({4}, {1});  // behind what it holds: that was never committed
+  log->reset_after({4}, {1});  // behind what it holds: that was never committed
   append(2, "next");
   run();
   for (auto index : durable) EXPECT_NE(index, 12u);

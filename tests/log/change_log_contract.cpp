@@ -67,19 +67,19 @@ TEST_P(ChangeLog, IsEmptyWhenNew) {
   EXPECT_EQ(log->epoch_at({1}), std::nullopt);
   EXPECT_EQ(log->durable_index().value, 0u);
   EXPECT_TRUE(log->vote().epoch.none());
-  EXPECT_TRUE(log->idle());
-  EXPECT_FALSE(log->full());
+  EXPECT_TRUE(log->is_idle());
+  EXPECT_FALSE(log->is_full());
 }
 
 TEST_P(ChangeLog, AnswersWhenAnEntryIsDurable) {
   append(1, "a");
   EXPECT_EQ(log->last_index().value, 1u);
   EXPECT_EQ(log->durable_index().value, 0u);
-  EXPECT_FALSE(log->idle());
+  EXPECT_FALSE(log->is_idle());
   run();
   EXPECT_THAT(durable, ElementsAre(1));
   EXPECT_EQ(log->durable_index().value, 1u);
-  EXPECT_TRUE(log->idle());
+  EXPECT_TRUE(log->is_idle());
 }
 
 TEST_P(ChangeLog, CallsNobodyFromWithinAppend) {
@@ -168,10 +168,10 @@ TEST_P(ChangeLog, KeepsTheCommitIndexAsAHint) {
   append(1, "a", 0);
   append(1, "b", 1);
   append(1, "c", 2);
-  EXPECT_EQ(log->stored_commit().value, 2u);
+  EXPECT_EQ(log->stored_commit_index().value, 2u);
   run();
   crash_and_open();
-  EXPECT_EQ(log->stored_commit().value, 2u);
+  EXPECT_EQ(log->stored_commit_index().value, 2u);
 }
 
 TEST_P(ChangeLog, TruncatesAtOnceAndDurably) {
@@ -213,23 +213,23 @@ TEST_P(ChangeLog, AnswersAVoteBehindATruncation) {
   log->truncate_after({1});
   run();
   EXPECT_TRUE(stored);
-  EXPECT_TRUE(log->idle());
+  EXPECT_TRUE(log->is_idle());
 }
 
 TEST_P(ChangeLog, GivesCachedEntriesByBytes) {
   for (const auto* text : {"1111", "2222", "3333"}) append(1, text);
-  EXPECT_EQ(log->cached({1}, 8).size(), 2u);
-  EXPECT_EQ(log->cached({1}, 1).size(), 1u);
-  EXPECT_EQ(*log->cached({2}, 100).at(1).bytes, "3333");
-  EXPECT_THAT(log->cached({4}, 100), IsEmpty());
+  EXPECT_EQ(log->read_cached({1}, 8).size(), 2u);
+  EXPECT_EQ(log->read_cached({1}, 1).size(), 1u);
+  EXPECT_EQ(*log->read_cached({2}, 100).at(1).bytes, "3333");
+  EXPECT_THAT(log->read_cached({4}, 100), IsEmpty());
 }
 
 TEST_P(ChangeLog, BoundsTheCacheAndReadsTheRestFromTheDisk) {
   for (int i = 1; i <= 50; ++i) append(1, std::string(100, static_cast<char>('a' + i % 26)));
-  EXPECT_FALSE(log->cached({1}, 1).empty()) << "not durable yet: it can be read from nowhere else";
+  EXPECT_FALSE(log->read_cached({1}, 1).empty()) << "not durable yet: it can be read from nowhere else";
   run();
-  EXPECT_TRUE(log->cached({1}, 1).empty());
-  EXPECT_FALSE(log->cached({50}, 1).empty());
+  EXPECT_TRUE(log->read_cached({1}, 1).empty());
+  EXPECT_FALSE(log->read_cached({50}, 1).empty());
   std::uint64_t next = 1;
   while (next <= 50) {
     auto got = read(next, 300);
@@ -307,7 +307,7 @@ TEST_P(ChangeLog, TellsTheNextOwnerWhatWasInFlight) {
   run();
   EXPECT_THAT(heard, ElementsAre(2));
   EXPECT_EQ(durable, former);
-  EXPECT_TRUE(log->idle());
+  EXPECT_TRUE(log->is_idle());
 }
 
 TEST_P(ChangeLog, TellsAFormerOwnerNothing) {

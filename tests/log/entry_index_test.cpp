@@ -46,7 +46,7 @@ TEST(EntryEpochs, BeginsAfterACompactedPart) {
 }
 
 TEST(EntryPlaces, KnowsSegmentAndOffset) {
-  entry_places places;
+  entry_locations places;
   places.push({1, 96});
   places.push({1, 200});
   places.push({2, 96});
@@ -60,13 +60,13 @@ TEST(EntryPlaces, KnowsSegmentAndOffset) {
 }
 
 TEST(EntryPlaces, NamesNeighboursOfOneSegmentOnly) {
-  entry_places places;
+  entry_locations places;
   for (std::uint64_t offset : {96, 200, 304, 408}) places.push({1, offset});
   places.push({2, 96});
-  EXPECT_EQ(places.neighbours({1}, 1).size(), 1u);
-  EXPECT_EQ(places.neighbours({1}, 209).size(), 3u);
-  EXPECT_EQ(places.neighbours({2}, 1u << 20).size(), 3u);
-  EXPECT_EQ(places.neighbours({5}, 1u << 20).size(), 1u);
+  EXPECT_EQ(places.segment_offsets({1}, 1).size(), 1u);
+  EXPECT_EQ(places.segment_offsets({1}, 209).size(), 3u);
+  EXPECT_EQ(places.segment_offsets({2}, 1u << 20).size(), 3u);
+  EXPECT_EQ(places.segment_offsets({5}, 1u << 20).size(), 1u);
 }
 
 }  // namespace

@@ -22,9 +22,9 @@ struct FullDisk : testing::Test, simulated_log {
 TEST_F(FullDisk, IsNoticedOneSegmentAhead) {
   fill(1);
   image.capacity(image.used());
-  EXPECT_FALSE(log->full());
+  EXPECT_FALSE(log->is_full());
   fill(3);  // begins the second segment; the third cannot be made
-  EXPECT_TRUE(log->full());
+  EXPECT_TRUE(log->is_full());
   EXPECT_EQ(durable, 4u) << "the second one still takes entries";
   bool stored = false;
   log->store_vote({{2}, {1}}, [&] { stored = true; });
@@ -36,21 +36,21 @@ TEST_F(FullDisk, IsNoticedOneSegmentAhead) {
 TEST_F(FullDisk, KeepsEntriesWaitingUntilThereIsSpace) {
   image.capacity(8192);
   fill(10);
-  EXPECT_TRUE(log->full());
-  EXPECT_FALSE(log->idle());
+  EXPECT_TRUE(log->is_full());
+  EXPECT_FALSE(log->is_idle());
   EXPECT_EQ(durable, 6u);
-  EXPECT_THAT(log->cached({7}, 1), SizeIs(1)) << "what waits can be read from memory";
+  EXPECT_THAT(log->read_cached({7}, 1), SizeIs(1)) << "what waits can be read from memory";
   time->advance(600ms);
   run();
-  EXPECT_TRUE(log->full()) << "still no space";
+  EXPECT_TRUE(log->is_full()) << "still no space";
   image.mend();
   run();
-  EXPECT_TRUE(log->full()) << "it has not tried yet";
+  EXPECT_TRUE(log->is_full()) << "it has not tried yet";
   time->advance(600ms);
   run();
-  EXPECT_FALSE(log->full());
+  EXPECT_FALSE(log->is_full());
   EXPECT_EQ(durable, 10u);
-  EXPECT_TRUE(log->idle());
+  EXPECT_TRUE(log->is_idle());
   EXPECT_THAT(failures, IsEmpty());
 }
 
@@ -69,7 +69,7 @@ TEST_F(FullDisk, IsTriedAgainForTheNextOwner) {
   std::uint64_t heard = 0;
   log->attach(new_owner(), {[&](log_index index) { heard = index.value; }, nullptr});
   run();
-  EXPECT_FALSE(log->full());
+  EXPECT_FALSE(log->is_full());
   EXPECT_EQ(heard, 10u);
 }
 
@@ -79,7 +79,7 @@ TEST_F(FullDisk, LetsALargeEntryWaitInOrder) {
   append(1, std::string(20'000, 'y'));
   append(1, "small");
   run();
-  EXPECT_TRUE(log->full());
+  EXPECT_TRUE(log->is_full());
   EXPECT_EQ(durable, 1u);
   image.mend();
   time->advance(600ms);
@@ -94,7 +94,7 @@ TEST_F(FullDisk, AtTheVeryStartIsNoFailure) {
   open();
   append(1, "a");
   run();
-  EXPECT_TRUE(log->full());
+  EXPECT_TRUE(log->is_full());
   image.mend();
   time->advance(600ms);
   run();

@@ -114,7 +114,7 @@ class random_run : simulated_log {
     if (!chance_.chance(0.2)) return;
     auto last = chance_.between(log->first_index().value - 1, current_.last() + 50);
     ++epoch_;
-    log->begin_after({last}, {epoch_});
+    log->reset_after({last}, {epoch_});
     current_ = {last, {}};
     begun_again_ = true;
     model_.states.push_back(current_);
@@ -144,9 +144,9 @@ class random_run : simulated_log {
   void note_durable() {
     EXPECT_LE(log->durable_index().value, current_.last());
     EXPECT_EQ(log->last_index().value, current_.last());
-    EXPECT_TRUE(log->idle() || failures.empty());
+    EXPECT_TRUE(log->is_idle() || failures.empty());
     EXPECT_LE(log->synced_index(), log->durable_index());
-    if (log->synced_index().value == current_.last() && log->idle()) {
+    if (log->synced_index().value == current_.last() && log->is_idle()) {
       model_.states = {current_};  // no truncation is on its way any more
       model_.votes = {log->vote()};
       vote_durable_ = 0;
@@ -161,7 +161,7 @@ class random_run : simulated_log {
     time->advance(interval);  // for what waited for space until now
     run();
     note_durable();
-    ASSERT_TRUE(log->idle());
+    ASSERT_TRUE(log->is_idle());
     ASSERT_EQ(log->durable_index().value, current_.last());
     ASSERT_EQ(log->synced_index().value, current_.last());
     ASSERT_TRUE(current_.ends_as(held()));
@@ -235,7 +235,7 @@ class random_run : simulated_log {
       kill();
     }
     if (options.sync_interval > duration{0})
-      options.left = power_was_lost_ ? unsynced_tail::lost : unsynced_tail::cached;
+      options.tail_state = power_was_lost_ ? unsynced_tail::lost : unsynced_tail::cached;
   }
 
   void compare(const content& durable_entries) {

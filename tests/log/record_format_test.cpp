@@ -10,7 +10,7 @@
 namespace us {
 namespace {
 
-std::vector<std::byte> encoded(const std::string& payload, const log_record_place& where) {
+std::vector<std::byte> encoded(const std::string& payload, const log_record_location& where) {
   log_record r{record_kind::entry, 7, {3}, {5}, std::as_bytes(std::span{payload})};
   std::vector<std::byte> bytes(log_record_bytes(payload.size()));
   encode_record(r, where, bytes.data());
@@ -22,13 +22,13 @@ TEST(RecordFormat, GivesBackWhatWasWritten) {
   EXPECT_EQ(bytes.size(), 56u);
   auto found = decode_record(bytes, 11, 96);
   ASSERT_TRUE(found);
-  EXPECT_EQ(found->values.kind, record_kind::entry);
-  EXPECT_EQ(found->values.index, 7u);
-  EXPECT_EQ(found->values.epoch.value, 3u);
-  EXPECT_EQ(found->values.commit.value, 5u);
-  EXPECT_EQ(found->group, 48u);
-  EXPECT_EQ(found->values.payload.size(), 5u);
-  EXPECT_EQ(std::memcmp(found->values.payload.data(), "hello", 5), 0);
+  EXPECT_EQ(found->record.kind, record_kind::entry);
+  EXPECT_EQ(found->record.index, 7u);
+  EXPECT_EQ(found->record.epoch.value, 3u);
+  EXPECT_EQ(found->record.commit.value, 5u);
+  EXPECT_EQ(found->group_offset, 48u);
+  EXPECT_EQ(found->record.payload.size(), 5u);
+  EXPECT_EQ(std::memcmp(found->record.payload.data(), "hello", 5), 0);
 }
 
 TEST(RecordFormat, NoticesEveryFlippedBit) {

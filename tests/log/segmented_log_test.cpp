@@ -77,7 +77,7 @@ TEST_F(SegmentedLog, CarriesTheVoteIntoEachSegment) {
   open();
   EXPECT_EQ(log->vote().epoch.value, 3u);
   EXPECT_EQ(log->vote().candidate.value, 8u);
-  EXPECT_EQ(log->stored_commit().value, 1u);
+  EXPECT_EQ(log->stored_commit_index().value, 1u);
   EXPECT_GT(log->first_index().value, 1u);
   EXPECT_EQ(log->epoch_at(log->first_index().previous()), epoch{3});
   EXPECT_EQ(log->last_index().value, 11u);

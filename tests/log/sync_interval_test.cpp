@@ -19,7 +19,7 @@ struct SyncInterval : testing::Test, simulated_log {
   }
   std::uint64_t syncs() const { return image.counts().syncs; }
   void come_back(unsynced_tail left) {
-    options.left = left;
+    options.tail_state = left;
     open();
   }
 };
@@ -200,7 +200,7 @@ TEST(SyncIntervalPowerLoss, KeepsABeginningOfWhatWasWritten) {
     const auto synced = at.log->synced_index().value;
     ASSERT_GE(synced, 7u);
     at.lose_power();
-    at.options.left = unsynced_tail::lost;
+    at.options.tail_state = unsynced_tail::lost;
     at.open();
     const auto found = at.texts();
     ASSERT_GE(found.size(), synced) << "seed " << seed;
@@ -228,7 +228,7 @@ TEST(SyncIntervalPowerLoss, IsNotBelievedWhenReadsDiffer) {
     at.time->advance(100ms);
     at.run();
     at.lose_power();
-    at.options.left = unsynced_tail::lost;
+    at.options.tail_state = unsynced_tail::lost;
     at.image.flip_bits_on_read(0.3);
     auto opened = at.try_open();
     at.image.mend();

@@ -149,7 +149,7 @@ TEST_F(ThreadedLog, ChangesOwnersWhileJobsRun) {
     jobs_->answer();
   }
   wait_for(log_->last_index());
-  EXPECT_TRUE(log_->idle() || log_->durable_index() == log_->last_index());
+  EXPECT_TRUE(log_->is_idle() || log_->durable_index() == log_->last_index());
 }
 
 TEST_F(ThreadedLog, IsOpenedAnewWhileJobsOfTheFormerOneRun) {

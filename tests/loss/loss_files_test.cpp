@@ -40,11 +40,11 @@ TEST_P(LossFiles, HaveAListOfConflictsBesideThem) {
   const auto list = [this] { return *read_conflict_list(*port, "kv/losses"); };
   EXPECT_TRUE(list().empty());
   ASSERT_TRUE(write_conflict_list(*port, "kv/losses", {1, {{"x", 7, true}, {"y", 2, false}}}));
-  EXPECT_EQ(list().contested, 1u);
+  EXPECT_EQ(list().unresolved_count, 1u);
   ASSERT_EQ(list().records.size(), 2u);
   EXPECT_EQ(list().records[0].key, "x");
   EXPECT_EQ(list().records[0].conflicts, 7u);
-  EXPECT_TRUE(list().records[0].contested);
+  EXPECT_TRUE(list().records[0].unresolved);
   EXPECT_EQ(read(), lines{}) << "no loss";
   ASSERT_TRUE(write_conflict_list(*port, "kv/losses", {}));
   EXPECT_EQ(names(), lines{});
@@ -52,15 +52,15 @@ TEST_P(LossFiles, HaveAListOfConflictsBesideThem) {
 
 // The busiest record of thousands that met once each.
 TEST(ConflictCounts, KnowTheRecordsWithTheMostConflicts) {
-  conflict_counts counts;
+  conflict_counter counts;
   for (int i = 0; i < 5000; ++i) {
-    counts.met(std::to_string(i));
-    if (i % 10 == 0) counts.met("busy");
+    counts.add(std::to_string(i));
+    if (i % 10 == 0) counts.add("busy");
   }
-  const auto all = counts.busiest([](const std::string& key) { return key == "busy"; });
-  EXPECT_LE(all.size(), conflict_counts::listed_max);
+  const auto all = counts.top_records([](const std::string& key) { return key == "busy"; });
+  EXPECT_LE(all.size(), conflict_counter::listed_keys_max);
   EXPECT_EQ(all.front().key, "busy");
-  EXPECT_TRUE(all.front().contested);
+  EXPECT_TRUE(all.front().unresolved);
   EXPECT_GT(all.front().conflicts, 10u);
 }
 
@@ -70,17 +70,17 @@ TEST_P(LossFiles, GiveBackEverythingOfALoss) {
   std::vector<loss> found;
   ASSERT_TRUE(read_loss_files(
       *port, "kv/losses",
-      {[&](loss what) { found.push_back(std::move(what)); }, [](const loss_mark&) {}}));
+      {[&](loss what) { found.push_back(std::move(what)); }, [](const loss_update&) {}}));
   ASSERT_EQ(found.size(), 1u);
   const auto expected = sample_loss(3, 9, 2);
   EXPECT_EQ(found[0].key, expected.key);
   EXPECT_EQ(found[0].kind, expected.kind);
   EXPECT_EQ(found[0].service, expected.service);
-  EXPECT_EQ(found[0].from, expected.from);
+  EXPECT_EQ(found[0].origin_node, expected.origin_node);
   EXPECT_EQ(found[0].node, expected.node);
   EXPECT_EQ(found[0].reason, expected.reason);
-  EXPECT_EQ(found[0].made_ms, expected.made_ms);
-  EXPECT_EQ(found[0].lost_ms, expected.lost_ms);
+  EXPECT_EQ(found[0].executed_at_ms, expected.executed_at_ms);
+  EXPECT_EQ(found[0].lost_at_ms, expected.lost_at_ms);
   EXPECT_EQ(found[0].session, expected.session);
   EXPECT_EQ(found[0].sequence, expected.sequence);
   EXPECT_EQ(found[0].keys, expected.keys);
@@ -100,7 +100,7 @@ TEST_P(LossFiles, EachRunWritesAFileOfItsOwn) {
 
 TEST_P(LossFiles, ReplaysAreReadAfterTheLosses) {
   auto replays = writer(plenty, loss_file_kind::replays);
-  const std::vector<std::string> mark{encode(loss_mark{{{1}, {1}, 0}, loss_state::REPLAYED, 5})};
+  const std::vector<std::string> mark{encode(loss_update{{{1}, {1}, 0}, loss_state::REPLAYED, 5})};
   ASSERT_TRUE(replays.append(mark));
   auto to = writer();
   ASSERT_TRUE(append(to, sample_loss(1, 1)));
@@ -115,7 +115,7 @@ TEST_P(LossFiles, AnOlderCopyOfTheReplaysAloneIsNoticed) {
   auto replays = writer(plenty, loss_file_kind::replays);
   const auto replayed = [&](std::uint64_t index) {
     const std::vector<std::string> mark{
-        encode(loss_mark{{{1}, {index}, 0}, loss_state::REPLAYED, 5})};
+        encode(loss_update{{{1}, {index}, 0}, loss_state::REPLAYED, 5})};
     ASSERT_TRUE(replays.append(mark));
   };
   replayed(1);
@@ -130,14 +130,14 @@ TEST_P(LossFiles, AnOlderCopyOfTheReplaysAloneIsNoticed) {
     ASSERT_TRUE((*opened)->read_at(0, backup));
   }
   replayed(2);
-  EXPECT_FALSE(read_losses(*port, "kv/losses").files.copied);
+  EXPECT_FALSE(read_losses(*port, "kv/losses").files.has_copied_file);
   ASSERT_TRUE(port->remove(path));
   auto restored = port->open(path, open_mode::create);
   ASSERT_TRUE(restored);
   ASSERT_TRUE((*restored)->write_at(0, backup));
   const auto seen = read_losses(*port, "kv/losses");
   EXPECT_EQ(seen.lines, (lines{"loss 1 1 0", "loss 1 2 0", "mark 1 1 replayed"}));
-  EXPECT_TRUE(seen.files.copied) << "loss 1 2 counts as uncertain";
+  EXPECT_TRUE(seen.files.has_copied_file) << "loss 1 2 counts as uncertain";
 }
 
 TEST_P(LossFiles, CountWhatACrashLeftTornAndGoOnElsewhere) {
@@ -153,7 +153,7 @@ TEST_P(LossFiles, CountWhatACrashLeftTornAndGoOnElsewhere) {
   ASSERT_TRUE(append(second, sample_loss(1, 2)));
   const auto seen = read_losses(*port, "kv/losses");
   EXPECT_EQ(seen.lines, (lines{"loss 1 1 0", "loss 1 2 0"}));
-  EXPECT_GT(seen.files.unreadable, 0u);
+  EXPECT_GT(seen.files.unreadable_bytes, 0u);
 }
 
 TEST_P(LossFiles, AChangedByteIsNoticed) {
@@ -168,7 +168,7 @@ TEST_P(LossFiles, AChangedByteIsNoticed) {
   ASSERT_TRUE((*opened)->write_at(size - 20, last));
   const auto seen = read_losses(*port, "kv/losses");
   EXPECT_EQ(seen.lines, lines{});
-  EXPECT_EQ(seen.files.unreadable, size - 48) << "all but the head";
+  EXPECT_EQ(seen.files.unreadable_bytes, size - 48) << "all but the head";
 }
 
 TEST_P(LossFiles, OfANewerFormatAreRefused) {

@@ -31,7 +31,7 @@ class Journal : public testing::Test {
     ASSERT_TRUE(opened) << opened.error().text;
     journal = std::move(*opened);
     journal->attach(new_owner(),
-                    [this](const loss_journal& now) { lost = now.lost(loss_kind::ACKNOWLEDGED); });
+                    [this](const loss_journal& now) { lost = now.lost_count(loss_kind::ACKNOWLEDGED); });
   }
   /// The process loses power.
   void crash() {
@@ -73,14 +73,14 @@ class Journal : public testing::Test {
 TEST_F(Journal, TellsOnlyOnceItIsDurable) {
   EXPECT_EQ(lost, 0u) << "told when it was attached";
   add({sample_loss(1, 1), sample_loss(1, 2)});
-  EXPECT_FALSE(journal->has({{1}, {1}, 0}));
+  EXPECT_FALSE(journal->contains({{1}, {1}, 0}));
   EXPECT_EQ(answers, 0);
   jobs->run_all();
   EXPECT_EQ(answers, 1);
-  EXPECT_TRUE(journal->has({{1}, {1}, 0}));
+  EXPECT_TRUE(journal->contains({{1}, {1}, 0}));
   EXPECT_EQ(lost, 2u);
   crash();
-  EXPECT_TRUE(journal->has({{1}, {2}, 0}));
+  EXPECT_TRUE(journal->contains({{1}, {2}, 0}));
   EXPECT_EQ(lost, 2u);
 }
 
@@ -98,15 +98,15 @@ TEST_F(Journal, WhatItsFormerOwnerAskedForIsNotedOnce) {
   add({sample_loss(1, 1)});
   journal->attach(new_owner(), {});
   add({sample_loss(1, 1), sample_loss(1, 2)});
-  EXPECT_FALSE(journal->has({{1}, {1}, 0}));
+  EXPECT_FALSE(journal->contains({{1}, {1}, 0}));
   jobs->run_all();
   EXPECT_EQ(answers, 1) << "the former owner is not answered";
   EXPECT_EQ(news, 2u) << "to the one that is";
-  EXPECT_TRUE(journal->has({{1}, {1}, 0}));
+  EXPECT_TRUE(journal->contains({{1}, {1}, 0}));
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "loss 1 2 0"}));
-  EXPECT_EQ(journal->lost(loss_kind::ACKNOWLEDGED), 2u);
+  EXPECT_EQ(journal->lost_count(loss_kind::ACKNOWLEDGED), 2u);
   crash();
-  EXPECT_EQ(journal->lost(loss_kind::ACKNOWLEDGED), 2u);
+  EXPECT_EQ(journal->lost_count(loss_kind::ACKNOWLEDGED), 2u);
 }
 
 // The next owner may note no losses, and commit the entry at once.
@@ -114,13 +114,13 @@ TEST_F(Journal, AnEntryThatIsCommittedBeforeItIsNotedIsNotLost) {
   add({sample_loss(1, 1), sample_loss(1, 2)});
   ASSERT_TRUE(jobs->run_job(lane::log));
   journal->attach(new_owner(), {});
-  EXPECT_TRUE(journal->watching());
-  journal->entry_survived({1}, {1});
-  EXPECT_FALSE(journal->idle());
+  EXPECT_TRUE(journal->has_open_losses());
+  journal->on_entry_survived({1}, {1});
+  EXPECT_FALSE(journal->is_idle());
   jobs->run_all();
-  EXPECT_TRUE(journal->has({{1}, {2}, 0}));
+  EXPECT_TRUE(journal->contains({{1}, {2}, 0}));
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "loss 1 2 0", "mark 1 1 survived"}));
-  EXPECT_EQ(journal->lost(loss_kind::ACKNOWLEDGED), 1u);
+  EXPECT_EQ(journal->lost_count(loss_kind::ACKNOWLEDGED), 1u);
 }
 
 TEST_F(Journal, WhatTheDiskDidNotTakeOfItsFormerOwnerIsTold) {
@@ -133,12 +133,12 @@ TEST_F(Journal, WhatTheDiskDidNotTakeOfItsFormerOwnerIsTold) {
   jobs->run_all();
   EXPECT_EQ(answers, 1);
   EXPECT_EQ(news, 0u) << "it has to ask anew";
-  EXPECT_FALSE(journal->has({{1}, {1}, 0}));
+  EXPECT_FALSE(journal->contains({{1}, {1}, 0}));
   add({sample_loss(1, 1), sample_loss(1, 2)});
   jobs->run_all();
-  EXPECT_TRUE(journal->has({{1}, {1}, 0}));
+  EXPECT_TRUE(journal->contains({{1}, {1}, 0}));
   EXPECT_EQ(on_disk().size(), 2u);
-  EXPECT_EQ(journal->lost(loss_kind::ACKNOWLEDGED), 2u);
+  EXPECT_EQ(journal->lost_count(loss_kind::ACKNOWLEDGED), 2u);
 }
 
 TEST_F(Journal, ADiskThatFailsNotesNothing) {
@@ -147,7 +147,7 @@ TEST_F(Journal, ADiskThatFailsNotesNothing) {
   jobs->run_all();
   EXPECT_EQ(answers, 1);
   EXPECT_EQ(news, 0u);
-  EXPECT_FALSE(journal->has({{1}, {1}, 0}));
+  EXPECT_FALSE(journal->contains({{1}, {1}, 0}));
   image.fail_writes(0);
   add({sample_loss(1, 1)});
   jobs->run_all();
@@ -163,9 +163,9 @@ TEST_F(Journal, MakesDurableWhatAFailedSyncLeft) {
     add_and_fail_to_sync({sample_loss(1, 2 * i + 1)});
     journal.reset();
     open();
-    ASSERT_TRUE(journal->has({{1}, {2 * i + 1}, 0})) << "it is in the cache";
+    ASSERT_TRUE(journal->contains({{1}, {2 * i + 1}, 0})) << "it is in the cache";
     crash();
-    ASSERT_TRUE(journal->has({{1}, {2 * i + 1}, 0})) << i;
+    ASSERT_TRUE(journal->contains({{1}, {2 * i + 1}, 0})) << i;
   }
 }
 
@@ -178,7 +178,7 @@ TEST_F(Journal, MakesDurableWhatAFailedSyncLeftBeforeItGoesOnElsewhere) {
     add({sample_loss(1, 3 * i + 2)});
     jobs->run_all();
     crash();
-    ASSERT_TRUE(journal->has({{1}, {3 * i + 1}, 0})) << i;
+    ASSERT_TRUE(journal->contains({{1}, {3 * i + 1}, 0})) << i;
   }
 }
 
@@ -187,12 +187,12 @@ TEST_F(Journal, AnEntryThatIsCommittedAfterAllIsNotLost) {
   rest.kind = loss_kind::UNACKNOWLEDGED;
   add({sample_loss(1, 4, 0), sample_loss(1, 4, 1), rest, sample_loss(2, 4), sample_loss(1, 5)});
   jobs->run_all();
-  journal->entry_survived({1}, {4});
+  journal->on_entry_survived({1}, {4});
   EXPECT_EQ(lost, 2u);
-  EXPECT_EQ(journal->lost(loss_kind::UNACKNOWLEDGED), 0u);
-  EXPECT_FALSE(journal->idle());
+  EXPECT_EQ(journal->lost_count(loss_kind::UNACKNOWLEDGED), 0u);
+  EXPECT_FALSE(journal->is_idle());
   jobs->run_all();
-  EXPECT_TRUE(journal->idle());
+  EXPECT_TRUE(journal->is_idle());
   crash();
   EXPECT_EQ(lost, 2u) << "the marks are durable";
 }
@@ -202,10 +202,10 @@ TEST_F(Journal, ARequestThatIsExecutedAgainIsNotLost) {
   other.sequence = {1};
   add({sample_loss(1, 1), other, sample_loss(1, 3)});
   jobs->run_all();
-  journal->request_executed({7}, {1}, true);
+  journal->on_request_executed({7}, {1}, true);
   EXPECT_EQ(lost, 1u) << "it was lost twice and is executed now";
-  journal->request_executed({7}, {1}, true);
-  journal->request_executed({8}, {3}, true);
+  journal->on_request_executed({7}, {1}, true);
+  journal->on_request_executed({8}, {3}, true);
   EXPECT_EQ(lost, 1u);
   jobs->run_all();
   EXPECT_EQ(on_disk().size(), 5u) << "three losses, two marks";
@@ -214,7 +214,7 @@ TEST_F(Journal, ARequestThatIsExecutedAgainIsNotLost) {
 TEST_F(Journal, ARetryThatChangesNothingIsToldApart) {
   add({sample_loss(1, 1)});
   jobs->run_all();
-  journal->request_executed({7}, {1}, false);
+  journal->on_request_executed({7}, {1}, false);
   jobs->run_all();
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "mark 1 1 executed again without effect"}));
 }
@@ -222,9 +222,9 @@ TEST_F(Journal, ARetryThatChangesNothingIsToldApart) {
 TEST_F(Journal, SettlesOnlyWhatIsStillLost) {
   add({sample_loss(1, 1), sample_loss(1, 2), sample_loss(1, 3)});
   jobs->run_all();
-  journal->entry_survived({1}, {1});
+  journal->on_entry_survived({1}, {1});
   std::vector<std::uint64_t> asked;
-  journal->settle([&](const loss_key& key, session_id, request_sequence) {
+  journal->reevaluate([&](const loss_key& key, session_id, request_sequence) {
     asked.push_back(key.index.value);
     return key.index == log_index{2} ? loss_state::UNCERTAIN : loss_state::LOST;
   });
@@ -240,11 +240,11 @@ TEST_F(Journal, HearsOfWhatAnotherProcessHasReplayed) {
   using namespace std::chrono_literals;
   add({sample_loss(1, 1), sample_loss(1, 2), sample_loss(1, 3)});
   jobs->run_all();
-  journal->entry_survived({1}, {3});
+  journal->on_entry_survived({1}, {3});
   jobs->run_all();
   loss_writer replays{disk, directory, loss_file_kind::replays, UINT64_MAX};
   const auto put = [&](std::uint64_t index, loss_state state) {
-    const std::vector<std::string> one{encode(loss_mark{{{1}, {index}, 0}, state, 0})};
+    const std::vector<std::string> one{encode(loss_update{{{1}, {index}, 0}, state, 0})};
     ASSERT_TRUE(replays.append(one));
   };
   for (std::uint64_t index = 1; index <= 3; ++index) put(index, loss_state::REPLAYING);
@@ -256,7 +256,7 @@ TEST_F(Journal, HearsOfWhatAnotherProcessHasReplayed) {
   clock->advance(5s);
   jobs->run_all();
   EXPECT_EQ(lost, 1u) << "2: its replay was refused; 3 was found to be there";
-  journal->request_executed({7}, {2}, true);
+  journal->on_request_executed({7}, {2}, true);
   EXPECT_EQ(lost, 0u);
 }
 
@@ -265,7 +265,7 @@ struct JournalWithAMarkThatTheDiskDidNotTake : Journal {
     add({sample_loss(1, 1)});
     jobs->run_all();
     image.fail_writes(1);
-    journal->entry_survived({1}, {1});
+    journal->on_entry_survived({1}, {1});
     jobs->run_all();
   }
 };
@@ -277,12 +277,12 @@ TEST_F(JournalWithAMarkThatTheDiskDidNotTake, WritesItByItself) {
     clock->advance(1s);
     jobs->run_all();
   }
-  EXPECT_FALSE(journal->idle());
+  EXPECT_FALSE(journal->is_idle());
   EXPECT_LT(jobs->jobs_done(), 20u) << "less and less often";
   image.fail_writes(0);
   clock->advance(30s);
   jobs->run_all();
-  EXPECT_TRUE(journal->idle());
+  EXPECT_TRUE(journal->is_idle());
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "mark 1 1 survived"}));
   clock->advance(1h);
   EXPECT_EQ(jobs->waiting(lane::log), 0u);
@@ -294,7 +294,7 @@ TEST_F(JournalWithAMarkThatTheDiskDidNotTake, WritesItForTheNextOwnerAtOnce) {
   image.fail_writes(0);
   journal->attach(new_owner(), {});
   jobs->run_all();
-  EXPECT_TRUE(journal->idle());
+  EXPECT_TRUE(journal->is_idle());
   clock->advance(1h);
   EXPECT_EQ(jobs->waiting(lane::log), 0u);
 }
@@ -303,13 +303,13 @@ TEST_F(JournalWithAMarkThatTheDiskDidNotTake, WritesItForTheNextOwnerAtOnce) {
 TEST_F(Journal, MarksThatACrashTookAreMadeAgain) {
   add({sample_loss(1, 1)});
   jobs->run_all();
-  journal->entry_survived({1}, {1});
+  journal->on_entry_survived({1}, {1});
   crash();
   EXPECT_EQ(lost, 1u);
-  EXPECT_TRUE(journal->watching());
-  journal->entry_survived({1}, {1});
+  EXPECT_TRUE(journal->has_open_losses());
+  journal->on_entry_survived({1}, {1});
   jobs->run_all();
-  EXPECT_FALSE(journal->watching());
+  EXPECT_FALSE(journal->has_open_losses());
 }
 
 }  // namespace

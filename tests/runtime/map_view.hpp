@@ -23,7 +23,7 @@ class map_view final : public record_view {
   void erase(std::string_view key) override { records.erase(std::string{key}); }
   void clear() override { records.clear(); }
   std::uint64_t size() override { return records.size(); }
-  std::uint32_t scan(std::uint32_t from, scan_budget&, const show_record& f) override {
+  std::uint32_t scan(std::uint32_t from, scan_budget&, const record_callback& f) override {
     if (from != 0) return 0;
     for (const auto& [key, value] : records) f(key, value);
     return 0;

@@ -20,7 +20,7 @@ TEST(SlotTable, FindsEveryKeyAfterErasingHalf) {
   for (int i = 0; i < 5000; ++i)
     EXPECT_EQ(table.find(name(i), key_hash(name(i))) != nullptr, i % 2 == 1) << i;
   int seen = 0;
-  table.each([&](const slot_table::entry&) { ++seen; });
+  table.for_each([&](const slot_table::entry&) { ++seen; });
   EXPECT_EQ(seen, 2500);
 }
 

@@ -34,7 +34,7 @@ std::unique_ptr<us::state> fresh_state() {
   static const auto where = open_disk(home.path());
   static const auto engine = rocks_engine();
   static std::uint64_t number = 0;
-  auto made = engine->make({where, "records"}, ++number);
+  auto made = engine->create({where, "records"}, ++number);
   if (!made) throw std::runtime_error{made.error().text};
   return std::move(*made);
 }
@@ -47,11 +47,11 @@ class RocksState : public testing::Test {
   static constexpr std::uint64_t number = 42;
   const store_name name_{"rocksdb", number};
   const temporary_directory home_;
-  const record_place place_{open_disk(home_.path()), "lists/records"};
+  const state_location place_{open_disk(home_.path()), "lists/records"};
   const engine_ptr engine_ = rocks_engine({.memtable_bytes = 64u << 10});
 
   std::unique_ptr<us::state> make() {
-    auto made = engine_->make(place_, number);
+    auto made = engine_->create(place_, number);
     if (!made) throw std::runtime_error{made.error().text};
     return std::move(*made);
   }
@@ -82,7 +82,7 @@ class RocksState : public testing::Test {
   static bool written_up_to(us::state& which, std::uint64_t index) {
     const auto limit = std::chrono::steady_clock::now() + std::chrono::minutes{1};
     while (std::chrono::steady_clock::now() < limit) {
-      auto written = which.stored()->written();
+      auto written = which.persistence()->flushed_index();
       if (!written) return false;
       if (written->value >= index) return true;
       std::this_thread::yield();
@@ -105,7 +105,7 @@ class RocksState : public testing::Test {
   std::vector<std::filesystem::path> tables() const {
     std::vector<std::filesystem::path> found;
     for (const auto& file :
-         std::filesystem::directory_iterator{place_.where->real_path(directory_of(place_, number))})
+         std::filesystem::directory_iterator{place_.storage->real_path(state_directory(place_, number))})
       if (file.path().extension() == ".sst") found.push_back(file.path());
     return found;
   }
@@ -114,8 +114,8 @@ class RocksState : public testing::Test {
 TEST_F(RocksState, IsAfterACrashWhatItWasWhenItWasWrittenOut) {
   auto state = make();
   fill(*state, 10);
-  state->stored()->write_out();
-  ASSERT_TRUE(state->ready({10}));
+  state->persistence()->request_flush();
+  ASSERT_TRUE(state->prepare_apply({10}));
   fill(*state, 15);
   ASSERT_TRUE(written_up_to(*state, 10));
   state.reset();
@@ -132,12 +132,12 @@ TEST_F(RocksState, IsAfterACrashWhatItWasWhenItWasWrittenOut) {
 TEST_F(RocksState, IsNotReadyWhileItWaitsForTheLogToSyncWhatItHas) {
   auto state = make();
   fill(*state, 10);
-  state->stored()->write_out();
-  EXPECT_FALSE(state->ready({9}));
-  EXPECT_EQ(state->stored()->written()->value, 0u);
-  EXPECT_TRUE(state->ready({10}));
+  state->persistence()->request_flush();
+  EXPECT_FALSE(state->prepare_apply({9}));
+  EXPECT_EQ(state->persistence()->flushed_index()->value, 0u);
+  EXPECT_TRUE(state->prepare_apply({10}));
   EXPECT_TRUE(written_up_to(*state, 10));
-  EXPECT_TRUE(state->ready({0})) << "there is nothing more to write out";
+  EXPECT_TRUE(state->prepare_apply({0})) << "there is nothing more to write out";
 }
 
 // A single call to RocksDB may have to skip every deleted record before the next living one.
@@ -189,17 +189,17 @@ TEST_F(RocksWalk, PassesOverLittleOfWhatWasClearedInOnePiece) {
 TEST_F(RocksState, AsksToBeWrittenOutWhenItHoldsTooMuchInMemory) {
   auto state = make();
   std::uint64_t last = 0;
-  while (state->ready({0}) && last < 100'000) fill(*state, ++last);
+  while (state->prepare_apply({0}) && last < 100'000) fill(*state, ++last);
   EXPECT_LT(last, 1000u);
-  EXPECT_TRUE(state->ready({last}));
+  EXPECT_TRUE(state->prepare_apply({last}));
   EXPECT_TRUE(written_up_to(*state, last));
 }
 
 TEST_F(RocksState, SettlesEverythingAtOnce) {
   auto state = make();
   fill(*state, 10);
-  ASSERT_TRUE(state->stored()->settle());
-  EXPECT_EQ(state->stored()->written()->value, 10u);
+  ASSERT_TRUE(state->persistence()->flush_and_wait());
+  EXPECT_EQ(state->persistence()->flushed_index()->value, 10u);
   state.reset();
   EXPECT_EQ(reopen()->applied().index.value, 10u);
 }
@@ -215,28 +215,28 @@ TEST_F(RocksState, IsMissedWhenItIsGone) {
 }
 
 TEST_F(RocksState, OfAnotherNumberIsRefused) {
-  auto other = engine_->make(place_, number + 1);
+  auto other = engine_->create(place_, number + 1);
   ASSERT_TRUE(other);
   fill(**other, 3);
-  ASSERT_TRUE((*other)->stored()->settle());
+  ASSERT_TRUE((*other)->persistence()->flush_and_wait());
   (*other).reset();
-  ASSERT_TRUE(place_.where->rename(directory_of(place_, number + 1), directory_of(place_, number)));
+  ASSERT_TRUE(place_.storage->rename(state_directory(place_, number + 1), state_directory(place_, number)));
   EXPECT_EQ(trouble().code, errc::corrupted);
 }
 
 TEST_F(RocksState, OfANewerFormatIsRefused) {
   auto state = make();
   fill(*state, 3);
-  ASSERT_TRUE(state->stored()->settle());
+  ASSERT_TRUE(state->persistence()->flush_and_wait());
   state.reset();
-  const auto path = home_.path() + "/" + directory_of(place_, number);
+  const auto path = home_.path() + "/" + state_directory(place_, number);
   rocksdb::DB* raw = nullptr;
   ASSERT_TRUE(rocksdb::DB::Open({}, path, &raw).ok());
   const std::unique_ptr<rocksdb::DB> database{raw};
   std::string about;
-  ASSERT_TRUE(database->Get({}, rocksdb::Slice{rocks::about_key}, &about).ok());
+  ASSERT_TRUE(database->Get({}, rocksdb::Slice{rocks::metadata_key}, &about).ok());
   about[0] = 2;
-  ASSERT_TRUE(database->Put({}, rocksdb::Slice{rocks::about_key}, about).ok());
+  ASSERT_TRUE(database->Put({}, rocksdb::Slice{rocks::metadata_key}, about).ok());
   ASSERT_TRUE(database->Close().ok());
   EXPECT_EQ(trouble().code, errc::newer_format) << trouble().text;
   EXPECT_THAT(trouble().text, HasSubstr("records in format 2, this program knows up to 1; run the "
@@ -253,7 +253,7 @@ TEST_F(RocksState, OfAnotherEngineIsRefusedWithWhatToDo) {
 TEST_F(RocksState, ThatIsFoundDamagedStaysSo) {
   auto state = make();
   fill(*state, 1000);
-  ASSERT_TRUE(state->stored()->settle());
+  ASSERT_TRUE(state->persistence()->flush_and_wait());
   state.reset();
   for (const auto& table : tables()) {
     std::fstream file{table, std::ios::in | std::ios::out | std::ios::binary};
@@ -271,7 +271,7 @@ TEST_F(RocksState, ThatIsFoundDamagedStaysSo) {
 TEST_F(RocksState, ThatWasReadWronglyOnceIsNotDamaged) {
   auto state = make();
   fill(*state, 1000);
-  ASSERT_TRUE(state->stored()->settle());
+  ASSERT_TRUE(state->persistence()->flush_and_wait());
   state.reset();
   const auto table = tables().front();
   const auto whole = bytes_of(table);
@@ -289,16 +289,16 @@ TEST_F(RocksState, ThatFindsNoSpaceHasNotChangedAndTakesTheSameLater) {
   const auto path = home_.path() + "/small";
   const small_disk small{path, "2m"};
   if (!small.mounted()) GTEST_SKIP() << "mounting a tmpfs needs root";
-  const record_place place{open_disk(path), "records"};
-  auto made = engine_->make(place, number);
+  const state_location place{open_disk(path), "records"};
+  auto made = engine_->create(place, number);
   ASSERT_TRUE(made);
   auto& state = **made;
   fill(state, 500);
   std::ofstream{path + "/filler"} << std::string(4u << 20, 'x');
-  state.stored()->write_out();
-  ASSERT_TRUE(state.ready({500}));
+  state.persistence()->request_flush();
+  ASSERT_TRUE(state.prepare_apply({500}));
   EXPECT_FALSE(written_up_to(state, 500));
-  EXPECT_EQ(state.stored()->written().error().code, errc::disk_full);
+  EXPECT_EQ(state.persistence()->flushed_index().error().code, errc::disk_full);
   try {
     fill(state, 501);
     ADD_FAILURE() << "there was space";
@@ -307,14 +307,14 @@ TEST_F(RocksState, ThatFindsNoSpaceHasNotChangedAndTakesTheSameLater) {
   }
   EXPECT_EQ(state.applied(), (entry_id{{500}, {1}}));
   EXPECT_EQ(state.size(), 501u);
-  EXPECT_FALSE(state.ready({500}));
+  EXPECT_FALSE(state.prepare_apply({500}));
   EXPECT_EQ(*state.get("newest"), "500") << "reads go on";
   std::filesystem::remove(path + "/filler");
-  state.stored()->write_out();
-  ASSERT_TRUE(state.ready({500}));
+  state.persistence()->request_flush();
+  ASSERT_TRUE(state.prepare_apply({500}));
   fill(state, 501);
   EXPECT_EQ(state.size(), 502u);
-  ASSERT_TRUE(state.stored()->settle());
+  ASSERT_TRUE(state.persistence()->flush_and_wait());
   made->reset();
   auto again = engine_->open(place, name_);
   ASSERT_TRUE(again) << again.error().text;
@@ -326,8 +326,8 @@ TEST_F(RocksState, ThatFindsNoSpaceHasNotChangedAndTakesTheSameLater) {
 TEST_F(RocksState, HasNoLogOfRocksDbsOwn) {
   auto state = make();
   fill(*state, 10);
-  ASSERT_TRUE(state->stored()->settle());
-  const auto path = place_.where->real_path(directory_of(place_, number));
+  ASSERT_TRUE(state->persistence()->flush_and_wait());
+  const auto path = place_.storage->real_path(state_directory(place_, number));
   EXPECT_TRUE(std::filesystem::exists(path + "/CURRENT"));
   EXPECT_FALSE(std::filesystem::exists(path + "/LOG"));
 }
@@ -335,7 +335,7 @@ TEST_F(RocksState, HasNoLogOfRocksDbsOwn) {
 TEST_F(RocksState, WithoutOneOfItsFilesIsDamaged) {
   auto state = make();
   fill(*state, 1000);
-  ASSERT_TRUE(state->stored()->settle());
+  ASSERT_TRUE(state->persistence()->flush_and_wait());
   state.reset();
   ASSERT_FALSE(tables().empty());
   std::filesystem::remove(tables().front());
@@ -345,7 +345,7 @@ TEST_F(RocksState, WithoutOneOfItsFilesIsDamaged) {
 TEST_F(RocksState, IsWalkedAsItWasWhenTheWalkBegan) {
   auto state = make();
   fill(*state, 500);
-  auto cursor = state->stored()->cursor();
+  auto cursor = state->persistence()->open_cursor();
   fill(*state, 900);
   std::map<std::string, std::string> seen;
   std::uint32_t slot = 0;
@@ -368,8 +368,8 @@ TEST_F(RocksState, IsWalkedAsItWasWhenTheWalkBegan) {
 TEST_F(RocksState, ClosesItsFilesThoughSomebodyHasAWalkOverIt) {
   auto state = make();
   fill(*state, 10);
-  ASSERT_TRUE(state->stored()->settle());
-  auto cursor = state->stored()->cursor();
+  ASSERT_TRUE(state->persistence()->flush_and_wait());
+  auto cursor = state->persistence()->open_cursor();
   state.reset();
   auto more = cursor->read(1, [](auto, auto) {});
   ASSERT_FALSE(more);
@@ -379,11 +379,11 @@ TEST_F(RocksState, ClosesItsFilesThoughSomebodyHasAWalkOverIt) {
 
 TEST_F(RocksState, IsDeletedWhenNothingNamesIt) {
   fill(*make(), 3);
-  auto kept = engine_->make(place_, number + 1);
+  auto kept = engine_->create(place_, number + 1);
   ASSERT_TRUE(kept);
-  ASSERT_TRUE(remove_states_but(place_, number + 1));
+  ASSERT_TRUE(remove_states_except(place_, number + 1));
   EXPECT_EQ(trouble().code, errc::not_found);
-  EXPECT_EQ(place_.where->list(place_.directory)->size(), 1u);
+  EXPECT_EQ(place_.storage->list(place_.directory)->size(), 1u);
 }
 
 }  // namespace

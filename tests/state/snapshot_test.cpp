@@ -19,18 +19,18 @@ class Snapshot : public testing::Test {
   /// A head, one block of sessions, two of records, the end.
   static std::string content() {
     std::string bytes;
-    encode_snapshot_head(id, bytes);
+    encode_snapshot_header(id, bytes);
     auto at = begin_block(bytes);
     bytes += "who";
-    end_block(id, snapshot_block::sessions, bytes, at, at);
+    end_block(id, snapshot_block_kind::sessions, bytes, at, at);
     for (const auto* key : {"x", "y"}) {
       at = begin_block(bytes);
       encode_record(key, std::string(50, *key), bytes);
-      end_block(id, snapshot_block::records, bytes, at, at);
+      end_block(id, snapshot_block_kind::records, bytes, at, at);
     }
     at = begin_block(bytes);
-    encode_end({{12}, 2}, bytes);
-    end_block(id, snapshot_block::end, bytes, at, at);
+    encode_footer({{12}, 2}, bytes);
+    end_block(id, snapshot_block_kind::end, bytes, at, at);
     return bytes;
   }
   void write(const std::string& bytes) {
@@ -65,7 +65,7 @@ TEST_F(Snapshot, IsReadAsItWasWritten) {
   auto info = read();
   ASSERT_TRUE(info) << info.error().text;
   EXPECT_EQ(info->id, id);
-  EXPECT_EQ(info->complete.value, 12u);
+  EXPECT_EQ(info->consistent_index.value, 12u);
   EXPECT_EQ(info->records, 2u);
   EXPECT_EQ(info->bytes, content().size());
   EXPECT_EQ(sessions_, "who");
@@ -76,7 +76,7 @@ TEST_F(Snapshot, IsDamagedByAnyBit) {
   const auto whole = content();
   for (std::size_t at = 0; at < whole.size(); ++at) {
     // The rest of the head is zeros that mean nothing.
-    if (at >= 48 && at < snapshot_head_bytes) continue;
+    if (at >= 48 && at < snapshot_header_bytes) continue;
     auto bytes = whole;
     bytes[at] = static_cast<char>(bytes[at] ^ 4);
     write(bytes);
@@ -112,42 +112,42 @@ TEST_F(Snapshot, OfANewerFormatIsRefused) {
 
 TEST_F(Snapshot, WithItsRecordsNamesNoStore) {
   write(content());
-  EXPECT_FALSE(names_store(*disk_, path_));
-  EXPECT_TRUE(read()->whole());
+  EXPECT_FALSE(references_store(*disk_, path_));
+  EXPECT_TRUE(read()->contains_records());
 }
 
 TEST_F(Snapshot, WithoutRecordsNamesWhoHasThem) {
   std::string bytes;
-  encode_snapshot_head(id, bytes, snapshot_records::external);
+  encode_snapshot_header(id, bytes, snapshot_records::external);
   auto at = begin_block(bytes);
   encode_store({"rocksdb", 42}, bytes);
-  end_block(id, snapshot_block::store, bytes, at, at);
+  end_block(id, snapshot_block_kind::store, bytes, at, at);
   at = begin_block(bytes);
-  encode_end({{12}, 0}, bytes);
-  end_block(id, snapshot_block::end, bytes, at, at);
+  encode_footer({{12}, 0}, bytes);
+  end_block(id, snapshot_block_kind::end, bytes, at, at);
   write(bytes);
-  EXPECT_TRUE(names_store(*disk_, path_));
+  EXPECT_TRUE(references_store(*disk_, path_));
   auto info = read();
   ASSERT_TRUE(info) << info.error().text;
-  EXPECT_FALSE(info->whole());
+  EXPECT_FALSE(info->contains_records());
   EXPECT_EQ(info->store, (store_name{"rocksdb", 42}));
 }
 
 TEST_F(Snapshot, IsGoneOnWithFromItsLastWholeBlock) {
   const auto whole = content();
-  const auto second = snapshot_head_bytes + snapshot_block_head_bytes + 3;
-  const auto third = second + snapshot_block_head_bytes + 59;
-  for (std::size_t size = 0; size < third + snapshot_block_head_bytes + 59; ++size) {
+  const auto second = snapshot_header_bytes + snapshot_block_header_bytes + 3;
+  const auto third = second + snapshot_block_header_bytes + 59;
+  for (std::size_t size = 0; size < third + snapshot_block_header_bytes + 59; ++size) {
     write(whole.substr(0, size));
-    const auto expected = size < snapshot_head_bytes ? 0
-                          : size < second            ? snapshot_head_bytes
+    const auto expected = size < snapshot_header_bytes ? 0
+                          : size < second            ? snapshot_header_bytes
                           : size < third             ? second
                                                      : third;
-    auto found = verified_prefix(*disk_, path_, id);
+    auto found = verified_prefix_bytes(*disk_, path_, id);
     ASSERT_TRUE(found);
     EXPECT_EQ(*found, expected) << size;
   }
-  EXPECT_EQ(*verified_prefix(*disk_, path_, {{10}, {2}, 78}), 0u) << "another one";
+  EXPECT_EQ(*verified_prefix_bytes(*disk_, path_, {{10}, {2}, 78}), 0u) << "another one";
 }
 
 TEST(SnapshotName, IsReadBack) {

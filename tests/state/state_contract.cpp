@@ -101,7 +101,7 @@ TEST_P(State, ClearsEverything) {
 TEST_P(State, SpreadsKeysOverSlots) {
   std::map<std::uint32_t, int> used;
   for (int i = 0; i < 100'000; ++i) ++used[us::state::slot_of("key" + std::to_string(i))];
-  EXPECT_GT(used.size(), us::state::slots * 95 / 100);
+  EXPECT_GT(used.size(), us::state::slot_count * 95 / 100);
   for (const auto& [slot, count] : used) EXPECT_LT(count, 40) << slot;
 }
 
@@ -146,7 +146,7 @@ TEST_P(State, IsWalkedOverInPieces) {
       ++shown[std::string{key}];
       ++seen;
     });
-    EXPECT_TRUE(budget.spent() || at == 0);
+    EXPECT_TRUE(budget.is_exhausted() || at == 0);
     EXPECT_LE(seen, steps + 30) << "a slot is not left half way";
     ++pieces;
     put("new" + std::to_string(pieces), "v");
@@ -157,12 +157,12 @@ TEST_P(State, IsWalkedOverInPieces) {
 
 TEST_P(State, EndsAWalkWhenToldOrWhenThereIsNothing) {
   scan_budget none{0};
-  EXPECT_EQ(state->scan(us::state::slots, none, [](auto, auto) {}), 0u) << "beyond the last";
+  EXPECT_EQ(state->scan(us::state::slot_count, none, [](auto, auto) {}), 0u) << "beyond the last";
   for (int i = 0; i < 1000; ++i) put(std::to_string(i), "v");
   int seen = 0;
   scan_budget budget;
   const auto next = state->scan(0, budget, [&](auto, auto) {
-    if (++seen == 10) budget.end();
+    if (++seen == 10) budget.exhaust();
   });
   EXPECT_GT(next, 0u);
   EXPECT_LT(seen, 20);
@@ -175,9 +175,9 @@ TEST_P(State, GoesOnAtOnceAfterItWasClearedOfManyRecords) {
     clear();
     expect_equal({});
     put("x", "1");
-    const auto cleared = state->take_cleared();
-    EXPECT_EQ(cleared != nullptr, state->stored() == nullptr);
-    EXPECT_EQ(state->take_cleared(), nullptr);
+    const auto cleared = state->release_cleared();
+    EXPECT_EQ(cleared != nullptr, state->persistence() == nullptr);
+    EXPECT_EQ(state->release_cleared(), nullptr);
     expect_equal({{"x", "1"}});
   }
 }

@@ -27,15 +27,15 @@ status add_journal(loss_list& list, const service& of, live_disk& disk,
          found.emplace(key,
                        listed_loss{disk.directory() + "/" + directory, std::move(what), {}, type});
        },
-       [&](const loss_mark& mark) {
+       [&](const loss_update& mark) {
          auto at = found.find(mark.key);
-         if (at != found.end()) at->second.state = after_mark(at->second.state, mark.state);
+         if (at != found.end()) at->second.state = next_loss_state(at->second.state, mark.state);
        }});
   if (!read) return read.error();
   list.dropped += read->dropped;
-  list.unreadable += read->unreadable;
+  list.unreadable += read->unreadable_bytes;
   // What was replayed after the copy was made is not in it.
-  if (read->copied)
+  if (read->has_copied_file)
     for (auto& [key, one] : found)
       if (is_lost(one.state)) one.state = loss_state::UNCERTAIN;
   for (auto& [key, one] : found) list.losses.push_back(std::move(one));

@@ -20,7 +20,7 @@ struct listed_loss {
       nullptr;  ///< null: the program has no such request, or none is kept
 
   /// The node that executed it notes it, too, unless its disk is lost.
-  bool copy() const { return what.from != what.node; }
+  bool copy() const { return what.origin_node != what.node; }
 };
 
 struct loss_list {

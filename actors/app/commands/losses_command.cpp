@@ -46,21 +46,21 @@ void print_json(const loss_list& list) {
     for (const auto& each : conflicts.records)
       fmt::print("{}{{\"service\":{},\"key\":{},\"conflicts\":{},\"contested\":{}}}",
                  std::exchange(first, false) ? "\n" : ",\n", to_json(service),
-                 to_json(printable(each.key)), each.conflicts, each.contested);
+                 to_json(printable(each.key)), each.conflicts, each.unresolved);
   fmt::print("],\"dropped\":{},\"unreadable_bytes\":{}}}\n", list.dropped, list.unreadable);
 }
 
 void print_conflicts(const loss_list::conflicts& of) {
-  if (of.list.contested > 0)
+  if (of.list.unresolved_count > 0)
     fmt::print("{} contested in {}: whose writes are lost is decided once all nodes are there\n",
-               of.list.contested == 1 ? "1 record" : fmt::format("{} records", of.list.contested),
+               of.list.unresolved_count == 1 ? "1 record" : fmt::format("{} records", of.list.unresolved_count),
                of.service);
   constexpr std::size_t shown = 10;
   std::string records;
   for (std::size_t i = 0; i < std::min(of.list.records.size(), shown); ++i) {
     const auto& each = of.list.records[i];
     records += fmt::format("{}{} {} times{}", i == 0 ? "" : ", ", printable(each.key),
-                           each.conflicts, each.contested ? " (contested)" : "");
+                           each.conflicts, each.unresolved ? " (contested)" : "");
   }
   if (!records.empty())
     fmt::print("written at several nodes at once, since this one was started: {}\n", records);
@@ -73,9 +73,9 @@ void print_table(const loss_list& list) {
   for (const auto& one : list.losses) {
     const auto& what = one.what;
     fmt::print("{}  {}  {}  {}  epoch {} entry {}  from {} at {}{}  {}  keys {}  ({})\n",
-               time_text(what.lost_ms), group_name(what.service, what.partition),
+               time_text(what.lost_at_ms), group_name(what.service, what.partition),
                to_string(what.kind), to_string(one.state), what.key.epoch.value,
-               what.key.index.value, what.from, what.node, one.copy() ? " (copy)" : "",
+               what.key.index.value, what.origin_node, what.node, one.copy() ? " (copy)" : "",
                request_name(one), keys_text(what), what.reason);
     if (is_lost(one.state)) ++(what.kind == loss_kind::ACKNOWLEDGED ? acknowledged : others);
     if (one.state == loss_state::UNCERTAIN && what.kind == loss_kind::ACKNOWLEDGED) ++uncertain;

@@ -31,7 +31,7 @@ class replay_marks {
     return writer_->open();
   }
   status put(const loss_key& key, loss_state state) {
-    const std::vector<std::string> entry{encode(loss_mark{key, state, wall_clock_ms()})};
+    const std::vector<std::string> entry{encode(loss_update{key, state, wall_clock_ms()})};
     return writer_->append(entry);
   }
 
@@ -77,7 +77,7 @@ class expected_records {
   /// A digest; 0: not known.
   std::uint64_t of(const loss& what) const {
     const auto at = left_.find(name_of(what));
-    return at == left_.end() ? what.records_were : at->second;
+    return at == left_.end() ? what.etag : at->second;
   }
   /// `digest`: 0: the request changed nothing.
   void left(const loss& what, std::uint64_t digest) {

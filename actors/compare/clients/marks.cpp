@@ -49,7 +49,7 @@ class watched_records final : public record_view {
   }
   std::uint64_t size() override { return all_.size(); }
   bool empty() override { return all_.empty(); }
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& f) override {
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& f) override {
     return all_.scan(from, budget, f);
   }
   std::int64_t now_ms() const override { return all_.now_ms(); }

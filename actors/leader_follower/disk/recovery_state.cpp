@@ -85,12 +85,12 @@ result<recovery_state> load_recovery_state(disk& storage, const std::string& pat
   std::string bytes(fixed_bytes + initial_members_max * initial_member_bytes + boot_and_flags_bytes + 9, '\0');
   auto bytes_read = (*opened)->read_at(0, std::as_writable_bytes(std::span{bytes}));
   if (!bytes_read) return bytes_read.error();
-  return decode_recovery_state(std::string_view{bytes}.substr(0, *bytes_read), made_of(**opened) & file_identity_mask, path);
+  return decode_recovery_state(std::string_view{bytes}.substr(0, *bytes_read), file_id_of(**opened) & file_identity_mask, path);
 }
 
 status store_recovery_state(disk& storage, const std::string& path, const recovery_state& recovery) {
   return replace_file(storage, path,
-                      [&](const file& target) { return encode_recovery_state(recovery, made_of(target) & file_identity_mask); });
+                      [&](const file& target) { return encode_recovery_state(recovery, file_id_of(target) & file_identity_mask); });
 }
 
 std::optional<recovery_state> read_recovery_state(message::RecoveryStateReply::Reader reply) {

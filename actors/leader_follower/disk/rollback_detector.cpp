@@ -102,7 +102,7 @@ std::vector<durable_position> positions_from_progress(const leader_actor& self) 
 }
 
 void tick(leader_actor* self) {
-  if (self->state.transfer || self->log().full() || self->state.followers.empty()) return;
+  if (self->state.transfer || self->log().is_full() || self->state.followers.empty()) return;
   if (new_marks(*self).empty()) return;
   auto& batch = *self->state.batch;
   if (!batch.empty()) commit_pipeline::propose(self, batch.seal());  // a mark names the next index

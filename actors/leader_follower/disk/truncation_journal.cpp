@@ -42,11 +42,11 @@ std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
   base.kind = loss_kind::UNACKNOWLEDGED;
   base.service = service;
   base.partition = partition;
-  base.from = node.name_of({content.getLeader()});
+  base.origin_node = node.name_of({content.getLeader()});
   base.node = node.name;
   base.reason = reason;
-  base.made_ms = content.getCreatedMillis();
-  base.lost_ms = node.ports.clock->wall_ms();
+  base.executed_at_ms = content.getCreatedMillis();
+  base.lost_at_ms = node.ports.clock->wall_ms();
   std::vector<loss> losses;
   std::vector<bool> unclaimed(changes.size(), true);
   for (auto request : content.getAsyncRequests()) {
@@ -150,12 +150,12 @@ std::vector<loss> unjournaled_losses_after(follower_actor* self, log_index last,
     if (entry.index <= last) continue;
     for (auto& lost :
          losses_of(entry, self->group().service.name(), self->group().partition, self->node(), reason))
-      if (!store.losses->has(lost.key)) found.push_back(std::move(lost));
+      if (!store.losses->contains(lost.key)) found.push_back(std::move(lost));
   }
   if (found.empty()) return found;
   const surviving_records surviving{store, last};
   for (auto& lost : found)
-    if (!lost.body.empty()) lost.records_were = surviving.digest_of(lost.keys);
+    if (!lost.body.empty()) lost.etag = surviving.digest_of(lost.keys);
   return found;
 }
 
@@ -235,7 +235,7 @@ void journal_from(follower_actor* self, log_index first, const std::string& reas
                        for (auto& lost : losses_of(entry, self->group().service.name(),
                                                    self->group().partition, self->node(), reason)) {
                          if (entry.index <= store.commit) lost.kind = loss_kind::ACKNOWLEDGED;
-                         if (!store.losses->has(lost.key)) found.push_back(std::move(lost));
+                         if (!store.losses->contains(lost.key)) found.push_back(std::move(lost));
                        }
                      const auto next = entries->back().index.next();
                      if (found.empty()) return journal_from(self, next, reason);

@@ -70,7 +70,7 @@ duration election_timeout_min(const role_base& self) {
 }
 
 bool is_eligible(leader_actor* self, node_id node) {
-  if (node == self->node().id) return !self->log().full();
+  if (node == self->node().id) return !self->log().is_full();
   const auto* f = self->state.find(node);
   return f != nullptr && f->is_voter && !f->recovering && !f->disk_full && f->sync.in_sync &&
          self->now() - f->last_contact < election_timeout_min(*self);

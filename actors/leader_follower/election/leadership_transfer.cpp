@@ -68,7 +68,7 @@ void start(leader_actor* self, node_id target, duration timeout, bool pinned = f
 
 /// This disk has no space while that of a follower, which has everything, does: it had better lead.
 bool should_yield_for_disk_space(leader_actor* self) {
-  if (!self->log().full()) return false;
+  if (!self->log().is_full()) return false;
   const auto& followers = self->state.followers;
   return std::any_of(followers.begin(), followers.end(),
                      [&](const follower_progress& f) { return can_lead(self, f); });
@@ -80,7 +80,7 @@ bool detect_disk_stall(leader_actor* self) {
   auto& s = self->state;
   const auto& log = self->log();
   const auto durable = log.durable_index();
-  if (durable == log.last_index() || durable != s.local_disk.durable_index || log.full()) {
+  if (durable == log.last_index() || durable != s.local_disk.durable_index || log.is_full()) {
     s.local_disk.durable_index = durable;
     s.local_disk.advanced_at = self->now();
   }

@@ -79,7 +79,7 @@ conf_change_decision evaluate(leader_actor* self, const conf_change_request& req
     decision = {conf_change_verdict::retry_later, "the leader is handing over to another node", {}};
   else if (self->state.conf_changes.pending && request.round == 0)
     decision = {conf_change_verdict::retry_later, "another change of members is under way", {}};
-  else if (self->log().full())
+  else if (self->log().is_full())
     decision = {conf_change_verdict::rejected, "no space left on the leader's disk, free some", {}};
   else
     decision = rules::check_conf_change(self->configuration(), *request.change, make_context(self, request));

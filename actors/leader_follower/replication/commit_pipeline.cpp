@@ -190,7 +190,7 @@ batch_limits current_limits(leader_actor* self) {
       .entry_bytes = limits.entry_bytes,
       .request_bytes = limits.request_changes_bytes(),
       .reply_bytes = 2 * limits.frame_bytes,
-      .disk_full = self->log().full(),
+      .disk_full = self->log().is_full(),
       .reserve_bytes = has_room(2 * reserve) ? reserve : 0,
       .has_spare_reserve = has_room(limits.log.segment_bytes / 2),
       .stopping = self->state.transfer.has_value() && !mutant(bug::serves_during_transfer)};

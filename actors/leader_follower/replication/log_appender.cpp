@@ -107,7 +107,7 @@ void send_ack(follower_actor* self, node_id to, log_index match, std::uint64_t r
   self->send_to<message::AppendReply>(to, [&](message::AppendReply::Builder body) {
     body.setMatch(match.value);
     body.setRound(round);
-    body.setDiskFull(self->log().full());
+    body.setDiskFull(self->log().is_full());
     body.setQuiescent(self->state.quiescent);
     fill_replica_state(self, body);
   });

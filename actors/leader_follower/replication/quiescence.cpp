@@ -36,7 +36,7 @@ bool is_idle(leader_actor* self) {
   const auto& preferred = s.balance.preferred;
   const bool rebalancing = !preferred.none() && preferred != self->node().id && store.pinned_epoch != self->epoch();
   const bool committed = store.commit == self->log().last_index();
-  return nothing_pending && !rebalancing && !self->log().full() && self->log().idle() &&
+  return nothing_pending && !rebalancing && !self->log().is_full() && self->log().is_idle() &&
          (committed || mutant(bug::quiesces_with_uncommitted)) && store.applied == store.commit &&
          store.commit >= s.epoch_start_index && std::ranges::all_of(s.followers, [self](const follower_progress& f) {
            return is_caught_up(self, f);

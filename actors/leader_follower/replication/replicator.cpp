@@ -141,7 +141,7 @@ void send_up_to(leader_actor* self, follower_progress& follower, log_index last,
   while (follower.next <= last && follower.can_send(limits.window_bytes)) {
     const auto previous = follower.next.previous();
     if (shared.request.empty() || shared.previous != previous) {
-      auto entries = self->log().cached(follower.next, limits.append_bytes);
+      auto entries = self->log().read_cached(follower.next, limits.append_bytes);
       if (entries.empty()) {
         probe(rare::read_from_disk);
         return read_entries_from_disk(self, follower);

@@ -25,7 +25,7 @@ class read_view final : public request_records {
   void clear() override { wrote_ = true; }
   std::uint64_t size() override { return base_.size(); }
   bool empty() override { return base_.empty(); }
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& visit) override {
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) override {
     return base_.scan(from, budget, visit);
   }
 

@@ -58,15 +58,15 @@ const uncommitted_state::pending_write* uncommitted_state::find_write(std::strin
 
 /// The state decides how far it goes; without it, a part of the slots is a piece.
 std::uint32_t uncommitted_state::scan(std::uint32_t from, scan_budget& budget,
-                                const show_record& visit) const {
-  constexpr auto shard_slots = state::slots / shard_count;
-  if (from >= state::slots) return 0;
-  auto next = (from / shard_slots + 1) * shard_slots % state::slots;
+                                const record_callback& visit) const {
+  constexpr auto shard_slots = state::slot_count / shard_count;
+  if (from >= state::slot_count) return 0;
+  auto next = (from / shard_slots + 1) * shard_slots % state::slot_count;
   if (cleared_index_.none())
     next = store_.state->scan(from, budget, [&](std::string_view key, std::string_view value) {
       if (find_write(key) == nullptr) visit(key, value);
     });
-  const auto end = next == 0 ? state::slots : next;
+  const auto end = next == 0 ? state::slot_count : next;
   for (auto shard = from / shard_slots; shard * shard_slots < end; ++shard)
     for (const auto& [key, w] : writes_[shard]) {
       const auto slot = state::slot_of(key);
@@ -229,7 +229,7 @@ bool request_view::empty() {
   return changes_.empty() ? base_.empty() : size() == 0;
 }
 
-std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget, const show_record& visit) {
+std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) {
   read_all_ = true;
   std::uint32_t next = 0;
   if (!changes_.cleared())

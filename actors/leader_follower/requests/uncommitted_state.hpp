@@ -37,7 +37,7 @@ class uncommitted_state {
   std::uint64_t revision(std::string_view key, bool exists) const { return revisions_.revision(key, exists); }
   std::uint64_t size() const;  ///< costs a lookup for each key that was written ahead
   bool empty() const;
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& visit) const;
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) const;
 
   // -- the sessions as they will be
   bool has_session(session_id session) const;
@@ -90,7 +90,7 @@ class uncommitted_state {
   void add_to_index(const request_outcome& outcome);
   void add_to_index(const session_update& update, log_index index);
   static std::uint32_t shard_of(std::string_view key) {
-    return state::slot_of(key) / (state::slots / shard_count);
+    return state::slot_of(key) / (state::slot_count / shard_count);
   }
   const pending_write* find_write(std::string_view key) const;
   std::size_t write_count() const;
@@ -123,7 +123,7 @@ class request_view final : public request_records {
   void clear() override { changes_.clear(); }
   std::uint64_t size() override;
   bool empty() override;
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const show_record& visit) override;
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) override;
   std::uint64_t revision(std::string_view key) override;
 
   std::vector<change> take_changes() { return changes_.take(); }

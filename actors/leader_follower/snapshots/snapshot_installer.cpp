@@ -12,7 +12,7 @@ std::optional<status> snapshot_installer::step(const log_files& files, loaded_sn
   if (!loaded) return std::nullopt;
   if (*loaded) return finalize(files, snapshot);
   if (loaded->error().code == errc::corrupted)
-    (void)files.where->remove(path(files, snapshot_kind::incoming));
+    (void)files.storage->remove(path(files, snapshot_kind::incoming));
   return loaded;
 }
 
@@ -23,11 +23,11 @@ std::string snapshot_installer::path(const log_files& files, snapshot_kind kind)
 std::optional<status> snapshot_installer::load_next_block(const log_files& files,
                                                    loaded_snapshot& snapshot) try {
   if (!reader_) return start_loading(files, snapshot);
-  const auto read = reader_->step();
+  const auto read = reader_->read_block();
   if (!read) return std::nullopt;
   if (!*read) return read->error();
   auto info = **read;
-  if (!info.whole())
+  if (!info.contains_records())
     return failure{errc::corrupted, path(files, snapshot_kind::incoming) +
                                         ": the leader sent a snapshot without records"};
   snapshot.state->apply({}, {info.id.index, info.id.epoch});
@@ -39,27 +39,27 @@ std::optional<status> snapshot_installer::load_next_block(const log_files& files
 
 std::optional<status> snapshot_installer::start_loading(const log_files& files, loaded_snapshot& snapshot) {
   // What an earlier attempt left.
-  if (auto removed = remove_states_but(destination_.records, destination_.current_number); !removed) return removed;
-  auto created = destination_.engine->make(destination_.records, destination_.number);
+  if (auto removed = remove_states_except(destination_.records, destination_.current_number); !removed) return removed;
+  auto created = destination_.engine->create(destination_.records, destination_.number);
   if (!created) return created.error();
   snapshot.state = std::move(*created);
   const auto put = [&snapshot](std::span<const state_change> records) {
-    (void)snapshot.state->ready({UINT64_MAX});  // nothing names these yet
+    (void)snapshot.state->prepare_apply({UINT64_MAX});  // nothing names these yet
     snapshot.state->apply(records, {});
   };
-  reader_ = std::make_unique<snapshot_reading>(*files.where, path(files, snapshot_kind::incoming),
+  reader_ = std::make_unique<snapshot_reader>(*files.storage, path(files, snapshot_kind::incoming),
                                                 loading_visitor(snapshot, put));
   return std::nullopt;
 }
 
 /// The records are durable by themselves: what names them takes the place of what was sent.
-status snapshot_installer::write_metadata_snapshot(const log_files& files, stored_records& records,
+status snapshot_installer::write_metadata_snapshot(const log_files& files, persistent_state& records,
                                                loaded_snapshot& snapshot) const {
-  if (auto settled = records.settle(); !settled) return settled;
+  if (auto settled = records.flush_and_wait(); !settled) return settled;
   snapshot.info.store = records.name();
   const auto bytes =
       encode_snapshot_without_records(snapshot.info, snapshot.sessions, snapshot.epochs, snapshot.members);
-  auto& disk = *files.where;
+  auto& disk = *files.storage;
   const auto partial_path = path(files, snapshot_kind::partial);
   auto opened = disk.open(partial_path, open_mode::create);
   if (!opened) return opened.error();
@@ -72,9 +72,9 @@ status snapshot_installer::write_metadata_snapshot(const log_files& files, store
 
 status snapshot_installer::finalize(const log_files& files, loaded_snapshot& snapshot) const {
   snapshot.info.installed = true;
-  auto& disk = *files.where;
+  auto& disk = *files.storage;
   const auto incoming_path = path(files, snapshot_kind::incoming);
-  auto* stored = snapshot.state->stored();
+  auto* stored = snapshot.state->persistence();
   auto renamed = stored != nullptr ? write_metadata_snapshot(files, *stored, snapshot)
                                  : disk.rename(incoming_path, path(files, snapshot_kind::installed));
   if (!renamed) return renamed;

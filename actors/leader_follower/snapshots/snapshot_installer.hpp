@@ -15,7 +15,7 @@ namespace us {
 /// Where the state that is loaded goes, beside the present one.
 struct state_destination {
   engine_ptr engine;
-  record_place records;
+  state_location records;
   std::uint64_t number = 0;
   std::uint64_t current_number = 0;  ///< 0: it lies in memory
 };
@@ -31,13 +31,13 @@ class snapshot_installer {
   std::string path(const log_files& files, snapshot_kind kind) const;
   std::optional<status> load_next_block(const log_files& files, loaded_snapshot& snapshot);
   std::optional<status> start_loading(const log_files& files, loaded_snapshot& snapshot);
-  status write_metadata_snapshot(const log_files& files, stored_records& records,
+  status write_metadata_snapshot(const log_files& files, persistent_state& records,
                               loaded_snapshot& snapshot) const;
   status finalize(const log_files& files, loaded_snapshot& snapshot) const;
 
   snapshot_id id_;
   state_destination destination_;
-  std::unique_ptr<snapshot_reading> reader_;
+  std::unique_ptr<snapshot_reader> reader_;
 };
 
 }  // namespace us

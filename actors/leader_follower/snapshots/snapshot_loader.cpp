@@ -1,6 +1,6 @@
 #include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 
-#include "runtime/log/damage.hpp"
+#include "runtime/log/corruption.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/probe.hpp"
 
@@ -37,7 +37,7 @@ snapshot_use classify_snapshot(const snapshot_info& snapshot, log_index first_in
     return mutant(bug::gap_after_snapshot) ? snapshot_use::extends_log : snapshot_use::none;
   const bool log_matches = epoch_at_index == snapshot.id.epoch;
   if (snapshot.installed) return log_matches ? snapshot_use::extends_log : snapshot_use::resets_log;
-  return log_matches && snapshot.complete <= last_index ? snapshot_use::extends_log : snapshot_use::conflicts_with_log;
+  return log_matches && snapshot.consistent_index <= last_index ? snapshot_use::extends_log : snapshot_use::conflicts_with_log;
 }
 
 }  // namespace rules
@@ -46,7 +46,7 @@ result<std::optional<loaded_snapshot>> snapshot_loader::run() {
   auto names = list_snapshots(*ports_.disk, files_.directory);
   if (!names) return names.error();
   std::stable_partition(names->begin(), names->end(), [this](const snapshot_name& name) {
-    return names_store(*ports_.disk, path_in(files_.directory, name));
+    return references_store(*ports_.disk, path_in(files_.directory, name));
   });
   for (const auto& name : *names)
     if (auto visited = visit_file(name); !visited) return visited.error();
@@ -70,8 +70,8 @@ std::vector<snapshot_info> snapshot_loader::take_usable() {
 status snapshot_loader::clean_up(us::state& live_state) {
   for (const auto& path : obsolete_)
     if (auto removed = ports_.disk->remove(path); !removed) return removed;
-  auto* stored = live_state.stored();
-  return remove_states_but(records_, stored != nullptr ? stored->name().number : 0);
+  auto* stored = live_state.persistence();
+  return remove_states_except(records_, stored != nullptr ? stored->name().number : 0);
 }
 
 status snapshot_loader::visit_file(const snapshot_name& name) {
@@ -95,11 +95,11 @@ result<bool> snapshot_loader::load(const snapshot_name& name) {
   const auto put = [&](std::span<const state_change> records) {
     if (!is_first || !created) return;
     if (!found.state) {
-      auto fresh = engine_.make(records_, ports_.random->next() | 1);
+      auto fresh = engine_.create(records_, ports_.random->next() | 1);
       if (!fresh) return void(created = fresh.error());
       found.state = std::move(*fresh);
     }
-    (void)found.state->ready(all_synced);
+    (void)found.state->prepare_apply(all_synced);
     found.state->apply(records, {});
   };
   auto info = read_snapshot(*ports_.disk, path, loading_visitor(found, put, is_first));
@@ -126,7 +126,7 @@ result<bool> snapshot_loader::load(const snapshot_name& name) {
 
 result<bool> snapshot_loader::adopt(loaded_snapshot&& found) {
   if (!newest_) {
-    if (!found.info.whole() || !found.state) {
+    if (!found.info.contains_records() || !found.state) {
       auto created = state_of(found.info);
       if (!created && is_skippable(created.error().code)) {
         if (!unusable_reason_) unusable_reason_ = created.error();
@@ -140,7 +140,7 @@ result<bool> snapshot_loader::adopt(loaded_snapshot&& found) {
         return false;
       }
     }
-    if (found.info.whole()) found.state->apply({}, {found.info.id.index, found.info.id.epoch});
+    if (found.info.contains_records()) found.state->apply({}, {found.info.id.index, found.info.id.epoch});
     usable_.push_back(found.info);
     newest_ = std::move(found);
     return true;
@@ -151,10 +151,10 @@ result<bool> snapshot_loader::adopt(loaded_snapshot&& found) {
 
 /// The records that it names; or an empty state, when it has its records and there are none.
 result<std::unique_ptr<us::state>> snapshot_loader::state_of(const snapshot_info& info) {
-  if (info.whole()) return engine_.make(records_, ports_.random->next() | 1);
+  if (info.contains_records()) return engine_.create(records_, ports_.random->next() | 1);
   auto opened = engine_.open(records_, info.store);
   if (!opened && opened.error().code == errc::not_found)
-    return failure{errc::corrupted, directory_of(records_, info.store.number) +
+    return failure{errc::corrupted, state_directory(records_, info.store.number) +
                                         ": the records that the snapshot of entry " +
                                         to_string(info.id.index) + " belongs to are gone"};
   return opened;
@@ -163,13 +163,13 @@ result<std::unique_ptr<us::state>> snapshot_loader::state_of(const snapshot_info
 /// Records that lie on the disk by themselves are at or beyond their snapshot, and at an entry that
 /// the log has.
 status snapshot_loader::check_consistency(const snapshot_info& info, const us::state& records) const {
-  if (info.whole()) return done{};
+  if (info.contains_records()) return done{};
   const auto applied = records.applied();
   const auto snapshot_entry = entry_id{info.id.index, info.id.epoch};
   const bool extends_snapshot = applied.index > info.id.index && log_.epoch_at(applied.index) == applied.epoch &&
                        log_.epoch_at(info.id.index) == info.id.epoch;
   if (applied == snapshot_entry || extends_snapshot) return done{};
-  return failure{errc::corrupted, directory_of(records_, info.store.number) +
+  return failure{errc::corrupted, state_directory(records_, info.store.number) +
                                       ": the records are those of entry " + to_string(applied.index) +
                                       " of epoch " + to_string(applied.epoch) +
                                       ", which do not go with the snapshot of entry " +
@@ -185,7 +185,7 @@ status snapshot_loader::confirm_corruption(const failure& corruption, const std:
                              loading_visitor(
                                  unused, [](auto) {}, load_metadata));
   if (!reread && reread.error().text == corruption.text) return done{};
-  return reads_differ(corruption.text + "; " + (reread ? path + ": is whole" : reread.error().text));
+  return inconsistent_reads_error(corruption.text + "; " + (reread ? path + ": is whole" : reread.error().text));
 }
 
 status snapshot_loader::quarantine(const std::string& path) {

@@ -59,7 +59,7 @@ snapshot_visitor loading_visitor(loaded_snapshot& target,
 class snapshot_loader {
  public:
   snapshot_loader(const ports& node_ports, const log_files& files, const change_log& log,
-                  const state_engine& engine, record_place records)
+                  const state_engine& engine, state_location records)
       : ports_(node_ports), files_(files), log_(log), engine_(engine), records_(std::move(records)) {}
 
   /// nullopt: there is none, and the log begins with the first entry.
@@ -82,7 +82,7 @@ class snapshot_loader {
   const log_files& files_;
   const change_log& log_;
   const state_engine& engine_;
-  record_place records_;
+  state_location records_;
   std::optional<loaded_snapshot> newest_;
   std::vector<snapshot_info> usable_;
   std::vector<std::string> obsolete_;

@@ -26,12 +26,12 @@ snapshot_name name_of(const snapshot_info& info, snapshot_kind kind) {
 
 /// What roles that ended left half taken.
 status remove_abandoned(const log_files& files, const std::string& except) {
-  auto names = list_snapshots(*files.where, files.directory);
+  auto names = list_snapshots(*files.storage, files.directory);
   if (!names) return names.error();
   for (const auto& name : *names) {
     const auto path = path_in(files.directory, name);
     if (name.kind != snapshot_kind::partial || path == except) continue;
-    if (auto removed = files.where->remove(path); !removed) return removed;
+    if (auto removed = files.storage->remove(path); !removed) return removed;
   }
   return done{};
 }
@@ -53,12 +53,12 @@ struct snapshot_manager::chunk_writer {
   std::size_t bytes_max = 0;                 ///< with `from`
 
   void run() noexcept {
-    outcome = files->preparing.enter([this]() -> status {
+    outcome = files->allocation_gate.enter([this]() -> status {
       if (handle && cursor)
         if (auto filled = fill_chunk(); !filled) return filled;
       if (!handle) {
         if (auto removed = remove_abandoned(*files, path); !removed) return removed;
-        auto opened = files->where->open(path, open_mode::create);
+        auto opened = files->storage->open(path, open_mode::create);
         if (!opened) return opened.error();
         handle = std::move(*opened);
         if (auto truncated = handle->truncate(0); !truncated) return truncated;
@@ -76,7 +76,7 @@ struct snapshot_manager::chunk_writer {
       ++records;
     });
     if (!has_more) return has_more.error();
-    end_block(info.id, snapshot_block::records, bytes, block, offset);
+    end_block(info.id, snapshot_block_kind::records, bytes, block, offset);
     if (*has_more) return done{};
     is_last = true;
     info.records = records;
@@ -118,18 +118,18 @@ void snapshot_manager::schedule_retention_check() {
 
 std::string snapshot_manager::path_of(const log_files& files, const snapshot_info& info) {
   return path_in(files.directory,
-                 name_of(info, info.installed ? snapshot_kind::installed : snapshot_kind::taken));
+                 name_of(info, info.installed ? snapshot_kind::installed : snapshot_kind::local));
 }
 
-stored_records* snapshot_manager::stored() const {
-  return store_ != nullptr ? store_->state->stored() : nullptr;
+persistent_state* snapshot_manager::stored() const {
+  return store_ != nullptr ? store_->state->persistence() : nullptr;
 }
 
 const snapshot_info* snapshot_manager::newest_sendable() const {
   if (stored() == nullptr) return newest();
   const auto first = store_->log->first_index();
   const auto it = std::ranges::find_if(retained_, [&](const snapshot_info& each) {
-    return each.whole() && each.id.index.next() >= first;
+    return each.contains_records() && each.id.index.next() >= first;
   });
   return it == retained_.end() ? nullptr : &*it;
 }
@@ -147,17 +147,17 @@ const snapshot_info* snapshot_manager::request_sendable() {
 }
 
 bool snapshot_manager::is_redundant(const snapshot_info& info) const {
-  return stored() != nullptr && info.whole() && !pinned_.contains(info.id) && !is_requested();
+  return stored() != nullptr && info.contains_records() && !pinned_.contains(info.id) && !is_requested();
 }
 
 bool snapshot_manager::is_due() const {
   const auto* last = newest();
   // What is lost no more is told by entries that a snapshot makes needless.
-  if (store_->losses && !store_->losses->idle()) return false;
+  if (store_->losses && !store_->losses->is_idle()) return false;
   if (store_->applied < store_->consistent_index || ports_.clock->now() < not_before_) return false;
   if (last != nullptr && is_redundant(*last)) return true;
   // A disk that was full may have space again: found out by trying.
-  if (auto* on_disk = stored(); on_disk != nullptr && !on_disk->written()) return true;
+  if (auto* on_disk = stored(); on_disk != nullptr && !on_disk->flushed_index()) return true;
   if (store_->applied.none() || (last != nullptr && last->id.index >= store_->applied))
     return false;
   if (would_free_space()) return true;
@@ -168,7 +168,7 @@ bool snapshot_manager::is_due() const {
 /// A full disk gets space when the log forgets what a snapshot covers: if that takes less than it
 /// gives, going by the last one. While one is sent, the log forgets nothing behind it.
 bool snapshot_manager::would_free_space() const {
-  if (!store_->log->full() || stored() != nullptr || !pinned_.empty()) return false;
+  if (!store_->log->is_full() || stored() != nullptr || !pinned_.empty()) return false;
   const auto* last = newest();
   const auto bytes_per_record = last == nullptr || last->records == 0 ? 0 : last->bytes / last->records;
   return bytes_per_record * store_->state->size() < store_->log->older_bytes();
@@ -176,12 +176,12 @@ bool snapshot_manager::would_free_space() const {
 
 void snapshot_manager::advance() {
   if (!owner_) return;
-  if (store_->log->full()) compact();  // the log keeps more than it has to, while there is space
+  if (store_->log->is_full()) compact();  // the log keeps more than it has to, while there is space
   const bool needs_sendable = stored() != nullptr && is_requested() && newest_sendable() == nullptr;
   const bool can_start = store_->applied >= store_->consistent_index && ports_.clock->now() >= not_before_;
   if (phase_ == phase::idle && needs_sendable && can_start) return start_full();
   if (phase_ == phase::idle && is_due()) return start_periodic();
-  if (phase_ == phase::awaiting_log_sync && store_->log->synced_index() >= current_.complete) finalize();
+  if (phase_ == phase::awaiting_log_sync && store_->log->synced_index() >= current_.consistent_index) finalize();
 }
 
 void snapshot_manager::prepare(store_name records) {
@@ -206,19 +206,19 @@ void snapshot_manager::start_periodic() {
     phase_ = phase::scanning;
     return write_chunk();
   }
-  current_.complete = current_.id.index;
+  current_.consistent_index = current_.id.index;
   writer_->bytes = encode_snapshot_without_records(current_, store_->sessions, store_->history, members);
   writer_->is_last = true;
   phase_ = phase::flushing_state;
-  on_disk->write_out();
+  on_disk->request_flush();
   await_state_flush();
 }
 
 /// The records as they are at this moment, read by the jobs.
 void snapshot_manager::start_full() {
   prepare({});
-  current_.complete = current_.id.index;
-  writer_->cursor = stored()->cursor();
+  current_.consistent_index = current_.id.index;
+  writer_->cursor = stored()->open_cursor();
   writer_->info = current_;
   writer_->bytes_max = limits_.snapshot_chunk_bytes;
   writer_->bytes = encode_snapshot_prefix(current_, store_->sessions, store_->history,
@@ -228,8 +228,8 @@ void snapshot_manager::start_full() {
 }
 
 void snapshot_manager::await_state_flush() {
-  (void)store_->state->ready(store_->log->synced_index());
-  const auto written = stored()->written();
+  (void)store_->state->prepare_apply(store_->log->synced_index());
+  const auto written = stored()->flushed_index();
   if (!written) return abort(written.error());
   if (*written < current_.id.index)
     return ports_.clock->after(flush_poll_interval, owner_,
@@ -247,14 +247,14 @@ void snapshot_manager::fill_chunk() {
   next_slot_ = store_->state->scan(next_slot_, budget, [&](std::string_view key, std::string_view value) {
     encode_record(key, value, bytes);
     ++writer_->records;
-    if (bytes.size() >= limits_.snapshot_chunk_bytes) budget.end();
+    if (bytes.size() >= limits_.snapshot_chunk_bytes) budget.exhaust();
   });
-  end_block(current_.id, snapshot_block::records, bytes, block, writer_->offset);
+  end_block(current_.id, snapshot_block_kind::records, bytes, block, writer_->offset);
   if (next_slot_ != 0) return;
   writer_->is_last = true;
   current_.records = writer_->records;
-  current_.complete = store_->applied;
-  if (current_.complete > current_.id.index) probe(rare::snapshot_fuzzy);
+  current_.consistent_index = store_->applied;
+  if (current_.consistent_index > current_.id.index) probe(rare::snapshot_fuzzy);
   encode_snapshot_end(current_, bytes, writer_->offset + bytes.size());
 }
 
@@ -287,12 +287,12 @@ void snapshot_manager::on_chunk_written() {
 void snapshot_manager::finalize() {
   phase_ = phase::renaming;
   auto job = [files = files_, writer = writer_,
-              to = path_in(files_->directory, name_of(current_, snapshot_kind::taken))] {
-    writer->outcome = files->preparing.enter([&]() -> status {
+              to = path_in(files_->directory, name_of(current_, snapshot_kind::local))] {
+    writer->outcome = files->allocation_gate.enter([&]() -> status {
       writer->handle.reset();
       writer->cursor.reset();
-      if (auto renamed = files->where->rename(writer->path, to); !renamed) return renamed;
-      return files->where->sync_directory(files->directory);
+      if (auto renamed = files->storage->rename(writer->path, to); !renamed) return renamed;
+      return files->storage->sync_directory(files->directory);
     });
   };
   ports_.executor->run(lane::bulk, std::move(job), owner_,
@@ -306,7 +306,7 @@ void snapshot_manager::on_finalized() {
   writer_.reset();
   ports_.log->write(severity::info, "snapshot_taken",
                     {{"index", current_.id.index.value},
-                     {"complete", current_.complete.value},
+                     {"complete", current_.consistent_index.value},
                      {"records", current_.records},
                      {"bytes", current_.bytes}});
   retained_.insert(retained_.begin(), current_);
@@ -326,7 +326,7 @@ void snapshot_manager::abort(const failure& error) {
   ports_.executor->run(
       lane::bulk,
       [files = files_] {
-        (void)files->preparing.enter([&] { return remove_abandoned(*files, {}); });
+        (void)files->allocation_gate.enter([&] { return remove_abandoned(*files, {}); });
       },
       owner_, task{});
 }
@@ -360,7 +360,7 @@ void snapshot_manager::discard(const snapshot_id& id) {
   ports_.executor->run(
       lane::bulk,
       [files = files_, path] {
-        (void)files->preparing.enter([&] { return files->where->rename(path, path + ".damaged"); });
+        (void)files->allocation_gate.enter([&] { return files->storage->rename(path, path + ".damaged"); });
       },
       owner_, task{});
   store_->bytes_since_snapshot = force_snapshot_bytes;
@@ -374,7 +374,7 @@ void snapshot_manager::compact() {
   if (!pinned_.empty()) up_to = std::min(up_to, pinned_.begin()->index);
   if (mutant(bug::log_cut_beyond_snapshot)) up_to = store_->log->synced_index();
   store_->log->compact(std::min(up_to, store_->log->synced_index()),
-                       store_->log->full() ? log_retention{0, {}} : limits_.retention);
+                       store_->log->is_full() ? log_retention{0, {}} : limits_.retention);
   const auto first = store_->log->first_index();
   std::vector<std::string> obsolete;
   for (std::size_t i = retained_.size(); i-- > 1;) {
@@ -389,9 +389,9 @@ void snapshot_manager::compact() {
       lane::bulk,
       [files = files_, obsolete = std::move(obsolete)] {
         // What stays is deleted after the next opening.
-        (void)files->preparing.enter([&]() -> status {
-          for (const auto& path : obsolete) (void)files->where->remove(path);
-          return files->where->sync_directory(files->directory);
+        (void)files->allocation_gate.enter([&]() -> status {
+          for (const auto& path : obsolete) (void)files->storage->remove(path);
+          return files->storage->sync_directory(files->directory);
         });
       },
       owner_, task{});

@@ -10,7 +10,7 @@
 /// that ends leaves what it was taking; the next begins anew. Errors: a disk that is full or fails
 /// is reported, and tried again after a while.
 ///
-/// Of a state that lies on the disk by itself (stored_records.hpp) no records are written: once
+/// Of a state that lies on the disk by itself (persistent_state.hpp) no records are written: once
 /// they are durable there, a small file is, which names them. One with the records is taken only to
 /// be sent, off this thread, and deleted when nobody wants it any more.
 ///
@@ -71,7 +71,7 @@ class snapshot_manager {
       if (token->self != nullptr) f(*token->self);
     }};
   }
-  stored_records* stored() const;
+  persistent_state* stored() const;
   const snapshot_info* newest_sendable() const;
   bool is_due() const;
   bool would_free_space() const;

@@ -96,7 +96,7 @@ void run_disk_job(follower_actor* self, Work work, Then on_done) {
   self->node().ports.executor->run(
       lane::bulk,
       [job, files = self->store().snapshots->files(), work = std::move(work)] {
-        job->outcome = files->preparing.enter([&] { return work(*files, *job); });
+        job->outcome = files->allocation_gate.enter([&] { return work(*files, *job); });
       },
       self->handle(), after_job(self, job, std::move(on_done)));
 }
@@ -112,7 +112,7 @@ void run_stepped_job(follower_actor* self, Work work, Then on_done) {
       [job, files = self->store().snapshots->files(), work = std::move(work),
        keep_alive = std::weak_ptr{keep_alive}] {
         bool has_more = false;
-        job->outcome = files->preparing.enter([&]() -> status {
+        job->outcome = files->allocation_gate.enter([&]() -> status {
           if (keep_alive.expired()) return failure{errc::wrong_owner, "nobody waits for it any more"};
           const auto outcome = work(*files, *job);
           has_more = !outcome;
@@ -133,7 +133,7 @@ status sync_or_remove(disk& storage, const std::string& path, file& written) {
 
 /// Keeps what is there of this snapshot, and deletes what is there of others.
 status prepare_file(const log_files& files, const snapshot_id& id, job_result& job) {
-  auto& disk = *files.where;
+  auto& disk = *files.storage;
   auto names = list_snapshots(disk, files.directory);
   if (!names) return names.error();
   for (const auto& name : *names)
@@ -142,7 +142,7 @@ status prepare_file(const log_files& files, const snapshot_id& id, job_result& j
   const auto path = path_of(files, id, snapshot_kind::incoming);
   auto opened = disk.open(path, open_mode::create);
   if (!opened) return opened.error();
-  auto verified_bytes = verified_prefix(disk, path, id);
+  auto verified_bytes = verified_prefix_bytes(disk, path, id);
   if (!verified_bytes) return verified_bytes.error();
   job.written_bytes = *verified_bytes;
   if (auto truncated = (*opened)->truncate(*verified_bytes); !truncated) return truncated;
@@ -160,18 +160,18 @@ struct received_chunk {
 };
 
 status write_chunk(const log_files& files, const snapshot_id& id, const received_chunk& received) {
-  if (chunk_check(id, received.offset, received.bytes) != received.checksum)
+  if (chunk_checksum(id, received.offset, received.bytes) != received.checksum)
     return failure{errc::corrupted, "a part of a snapshot was damaged on its way"};
   const auto path = path_of(files, id, snapshot_kind::incoming);
-  auto opened = files.where->open(path, open_mode::read_write);
+  auto opened = files.storage->open(path, open_mode::read_write);
   if (!opened) return opened.error();
   auto written = (*opened)->write_at(received.offset, std::as_bytes(std::span{received.bytes}));
-  return written && received.needs_sync ? sync_or_remove(*files.where, path, **opened) : written;
+  return written && received.needs_sync ? sync_or_remove(*files.storage, path, **opened) : written;
 }
 
 /// 0: they lie in memory.
 std::uint64_t store_number_of(state& records) {
-  auto* stored = records.stored();
+  auto* stored = records.persistence();
   return stored != nullptr ? stored->name().number : 0;
 }
 

@@ -48,8 +48,8 @@ struct snapshot_read {
 result<snapshot_read> read_snapshot_chunk(log_files& files, const snapshot_info& info, std::uint64_t offset,
                        std::size_t bytes_max) {
   snapshot_read chunk;
-  auto outcome = files.preparing.enter([&]() -> status {
-    auto opened = files.where->open(snapshot_manager::path_of(files, info), open_mode::read);
+  auto outcome = files.allocation_gate.enter([&]() -> status {
+    auto opened = files.storage->open(snapshot_manager::path_of(files, info), open_mode::read);
     if (!opened) return opened.error();
     chunk.bytes.resize(std::min<std::uint64_t>(bytes_max, info.bytes - offset));
     auto bytes_read = read_fully(**opened, offset, std::as_writable_bytes(std::span{chunk.bytes}));
@@ -58,7 +58,7 @@ result<snapshot_read> read_snapshot_chunk(log_files& files, const snapshot_info&
     return done{};
   });
   if (!outcome) return outcome.error();
-  chunk.checksum = chunk_check(info.id, offset, chunk.bytes);
+  chunk.checksum = chunk_checksum(info.id, offset, chunk.bytes);
   return chunk;
 }
 
@@ -73,7 +73,7 @@ void send_next(leader_actor* self, outgoing_snapshot& transfer) {
   transfer.last_sent_at = self->now();
   if (!transfer.witness_bytes.empty()) {
     const auto bytes = std::string_view{transfer.witness_bytes}.substr(transfer.offset, limits.snapshot_chunk_bytes);
-    return send_chunk(self, transfer, bytes, chunk_check(transfer.info.id, transfer.offset, bytes));
+    return send_chunk(self, transfer, bytes, chunk_checksum(transfer.info.id, transfer.offset, bytes));
   }
   self->run_job(
       lane::bulk,
@@ -117,7 +117,7 @@ outgoing_snapshot witness_snapshot(leader_actor* self) {
   ensure(epoch.has_value(), index.value);
   outgoing_snapshot transfer;
   transfer.info.id = {index, *epoch, self->node().ports.random->next() | 1};
-  transfer.info.complete = index;
+  transfer.info.consistent_index = index;
   transfer.witness_bytes = encode_snapshot_prefix(transfer.info, client_sessions{}, store.history, store.configurations.at(index));
   encode_snapshot_end(transfer.info, transfer.witness_bytes, transfer.witness_bytes.size());
   transfer.info.bytes = transfer.witness_bytes.size();

@@ -103,9 +103,9 @@ void scan(call& c) {
   key_list found;
   std::int64_t visited = 0;
   const auto own = c.records.partition();
-  const auto before = std::uint64_t{own.index} * us::state::slots;
+  const auto before = std::uint64_t{own.index} * us::state::slot_count;
   const auto from = std::max(*cursor, before) - before;
-  const bool beyond = from >= us::state::slots;  // all partitions: it has come to the first
+  const bool beyond = from >= us::state::slot_count;  // all partitions: it has come to the first
   std::uint32_t next = 0;
   us::scan_budget budget;
   if (!beyond && !c.records.empty())
@@ -113,11 +113,11 @@ void scan(call& c) {
                           [&](std::string_view key, Value::Reader value) {
                             if (!live(c, value)) return;
                             if (options->want(key)) found.add(key);
-                            if (++visited >= options->count || !found.fits()) budget.end();
+                            if (++visited >= options->count || !found.fits()) budget.exhaust();
                           });
   auto reply = c.reply.initArray(2);
   const bool last = own.index + 1 == own.count || beyond;
-  const auto end = last ? 0 : before + us::state::slots;
+  const auto end = last ? 0 : before + us::state::slot_count;
   reply[0].setBulk(as_data(std::to_string(next == 0 ? end : before + next)));
   found.write(reply[1].initArray(found.size()));
 }
@@ -134,9 +134,9 @@ void randomkey(call& c) {
   const auto look = [&](std::string_view key, Value::Reader value) {
     if (!live(c, value)) return;
     found.add(key);
-    budget.end();
+    budget.exhaust();
   };
-  const auto begin = static_cast<std::uint32_t>(number % us::state::slots);
+  const auto begin = static_cast<std::uint32_t>(number % us::state::slot_count);
   auto next = c.records.scan(begin, budget, look);
   if (next == 0 && found.size() == 0) next = c.records.scan(0, budget, look);
   if (found.size() > 0) return c.bulk(found[static_cast<unsigned>(mix(number) % found.size())]);

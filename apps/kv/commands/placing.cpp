@@ -74,7 +74,7 @@ us::touched touched_by(std::span<const std::string_view> arguments) {
   // What is wrong with it is said by whoever executes it: any partition.
   if (what == nullptr || what->run == nullptr || !what->takes(arguments.size())) return {};
   if (what->name == "scan")
-    return {.partition = parse_cursor(arguments[1]).value_or(0) / us::state::slots};
+    return {.partition = parse_cursor(arguments[1]).value_or(0) / us::state::slot_count};
   if (what->name == "dbsize") return us::everywhere<Reply>(add_up);
   if (what->name == "randomkey") return us::everywhere<Reply>(one_of);
   if (what->name == "keys") return us::everywhere<Reply>(join);

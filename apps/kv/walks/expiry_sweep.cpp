@@ -29,7 +29,7 @@ bool expiry_sweep::run(us::records<Value>& records) {
     if (expires_at == never) return;
     met_expiring_ = true;
     if (expires_at <= now) expired.emplace_back(key);
-    if (expired.size() >= removed_max) budget.end();
+    if (expired.size() >= removed_max) budget.exhaust();
   });
   if (met_expiring_) idle_ = false;
   if (at_ == 0) idle_ = !std::exchange(met_expiring_, false);

@@ -46,13 +46,13 @@ class series final : public us::request_series {
 key_scan::key_scan(std::span<const std::string_view> arguments, options how)
     : how_(how), random_(same_word(arguments[0], "RANDOMKEY")) {
   if (random_) {
-    begun_at_ = how_.chance % (std::uint64_t{how_.partitions} * us::state::slots);
+    begun_at_ = how_.chance % (std::uint64_t{how_.partitions} * us::state::slot_count);
     wanted_.push_back(begun_at_);
     return;
   }
   pattern_ = arguments[1];
   while (partitions_begun_ < std::min(side_by_side, how_.partitions))
-    wanted_.push_back(std::uint64_t{partitions_begun_++} * us::state::slots);
+    wanted_.push_back(std::uint64_t{partitions_begun_++} * us::state::slot_count);
 }
 
 std::optional<std::span<const std::string_view>> key_scan::next() {
@@ -110,10 +110,10 @@ void key_scan::take_keys(capnp::List<Reply>::Reader keys) {
 
 /// A cursor at a partition's end is the next one's beginning, which is walked through by itself.
 void key_scan::advance(std::uint64_t cursor) {
-  if (cursor % us::state::slots != 0)
+  if (cursor % us::state::slot_count != 0)
     wanted_.push_back(cursor);
   else if (partitions_begun_ < how_.partitions)
-    wanted_.push_back(std::uint64_t{partitions_begun_++} * us::state::slots);
+    wanted_.push_back(std::uint64_t{partitions_begun_++} * us::state::slot_count);
 }
 
 /// Once around, from where it began.

@@ -142,10 +142,10 @@ class rocks_log final : public change_log {
   log_index durable_index() const override { return durable_; }
   log_index synced_index() const override { return durable_; }
   us::vote vote() const override { return vote_; }
-  log_index stored_commit() const override { return commit_; }
-  bool full() const override { return false; }
+  log_index stored_commit_index() const override { return commit_; }
+  bool is_full() const override { return false; }
   bool has_room(std::uint64_t) const override { return true; }
-  bool idle() const override { return !writing_ && pending_.Count() == 0; }
+  bool is_idle() const override { return !writing_ && pending_.Count() == 0; }
   std::uint64_t disk_bytes() const override {
     std::uint64_t bytes = 0, memory = 0;
     store_->db->GetIntProperty("rocksdb.total-sst-files-size", &bytes);
@@ -181,11 +181,11 @@ class rocks_log final : public change_log {
     ensure(up_to <= durable_, up_to.value, durable_.value);
     if (up_to < epochs_.first() || disk_bytes() <= keep.bytes) return;
     begin_at(up_to, *epochs_.at(up_to));
-    epochs_.forget_until(up_to);
-    cache_.forget_until(up_to);
+    epochs_.compact_through(up_to);
+    cache_.compact_through(up_to);
     write_next();
   }
-  void begin_after(log_index last, us::epoch epoch) override {
+  void reset_after(log_index last, us::epoch epoch) override {
     pending_.DeleteRange(key_of(1), key_of(begin_key));
     begin_at(last, epoch);
     epochs_.reset(last, epoch);
@@ -216,12 +216,12 @@ class rocks_log final : public change_log {
     if (expected <= last) return failure{errc::not_found, "not in the log"};
     return done{};
   }
-  std::vector<log_entry> cached(log_index first, std::size_t bytes_max) const override {
-    return cache_.from(first, bytes_max);
+  std::vector<log_entry> read_cached(log_index first, std::size_t bytes_max) const override {
+    return cache_.read(first, bytes_max);
   }
   void read(log_index first, std::size_t bytes_max,
             std::function<void(result<std::vector<log_entry>>)> then) override {
-    auto found = std::make_shared<result<std::vector<log_entry>>>(cache_.from(first, bytes_max));
+    auto found = std::make_shared<result<std::vector<log_entry>>>(cache_.read(first, bytes_max));
     if (first < epochs_.first()) *found = failure{errc::not_found, "not in the log"};
     jobs_->run(
         lane::bulk,
@@ -280,7 +280,7 @@ class rocks_log final : public change_log {
     auto mine = owner_;
     if (!job_->outcome.ok()) {
       failed_ = true;
-      if (mine->calls.failed) mine->calls.failed(failure_of(job_->outcome));
+      if (mine->calls.on_failure) mine->calls.on_failure(failure_of(job_->outcome));
       return;
     }
     durable_ = std::max(in_flight_, epochs_.first().previous());
@@ -291,7 +291,7 @@ class rocks_log final : public change_log {
     }
     write_next();
     cache_.trim(durable_);
-    if (mine->calls.durable) mine->calls.durable(durable_);
+    if (mine->calls.on_durable) mine->calls.on_durable(durable_);
     for (auto& then : answered)
       if (mine->log.load()) then();
   }

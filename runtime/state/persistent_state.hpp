@@ -33,20 +33,20 @@ class record_cursor {
   /// are no more. Errors: wrong_owner once the state is gone; corrupted; what the disk reports.
   virtual result<bool> read(
       std::size_t bytes_max,
-      const std::function<void(std::string_view key, std::string_view value)>& each) = 0;
+      const std::function<void(std::string_view key, std::string_view value)>& visit) = 0;
 };
 
-class stored_records {
+class persistent_state {
  public:
-  virtual ~stored_records() = default;
+  virtual ~persistent_state() = default;
   virtual const store_name& name() const = 0;
   /// Asks for everything that is applied now to be written out, as soon as state::ready may.
-  virtual void write_out() = 0;
+  virtual void request_flush() = 0;
   /// The entry up to which everything is durable; or why it never will be.
-  virtual result<log_index> written() = 0;
+  virtual result<log_index> flushed_index() = 0;
   /// Writes everything out, blocking: for a job that alone has the state.
-  virtual status settle() = 0;
-  virtual std::unique_ptr<record_cursor> cursor() = 0;
+  virtual status flush_and_wait() = 0;
+  virtual std::unique_ptr<record_cursor> open_cursor() = 0;
 };
 
 }  // namespace us

@@ -6,30 +6,30 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("us::message");
 
-enum Duty {
+enum FailoverRole {
   passive @0;              # could take over
-  claiming @1;             # is about to
+  candidate @1;             # is about to
   active @2;
-  aside @3;                # cannot: failing check, link down, maintenance, witness
+  ineligible @3;                # cannot: failing check, link down, maintenance, witness
 }
 
 struct FailoverHeartbeat {              # to every other node of the group, each interval
-  duty @0 :Duty;
+  role @0 :FailoverRole;
   priority @1 :UInt16;
   activeMicros @2 :UInt64; # how long it has been active; the envelope has its epoch then
-  hardware @3 :Data;       # of its interface: tells members from strangers
+  macAddress @3 :Data;       # of its interface: tells members from strangers
   leaving @4 :Bool;        # it ends in order: nobody need wait for its silence
-  lastActive @5 :UInt64;   # the node of the newest active that the sender knows of; 0: none
-  lastEpoch @6 :UInt64;    # that one's
-  lastInOrder @7 :Bool;    # it let go on purpose, and nothing failed
+  lastActiveNode @5 :UInt64;   # the node of the newest active that the sender knows of; 0: none
+  lastActiveEpoch @6 :UInt64;    # that one's
+  lastActiveGraceful @7 :Bool;    # it let go on purpose, and nothing failed
 }
 
-struct HandOverRequest {   # a passive that is preferred asks the active
+struct HandoverRequest {   # a passive that is preferred asks the active
 }
 
-struct HandOver {          # from the active to its successor, with the successor's epoch
+struct Handover {          # from the active to its successor, with the successor's epoch
   released @0 :Bool;       # its addresses are gone already
-  inOrder @1 :Bool;        # it lets go on purpose, and nothing failed
+  graceful @1 :Bool;        # it lets go on purpose, and nothing failed
 }
 
 struct LeaseRequest {      # for the envelope's epoch; the first, or a renewal
@@ -40,7 +40,7 @@ struct LeaseRequest {      # for the envelope's epoch; the first, or a renewal
 struct LeaseReply {
   round @0 :UInt64;
   granted @1 :Bool;
-  promised @2 :UInt64;     # refused: the newest epoch that this node has promised
+  grantedEpoch @2 :UInt64;     # refused: the newest epoch that this node has promised
   holder @3 :UInt64;       # refused: who has its grant; 0: nobody
   leaseMicros @4 :UInt64;  # refused, not 0: the lease that this node is configured with
 }
@@ -48,10 +48,10 @@ struct LeaseReply {
 struct LeaseRelease {      # the holder of this epoch is no longer active
 }
 
-struct LeasePromise {      # on a node's disk: what it promised last
+struct LeaseRecord {      # on a node's disk: what it promised last
   sequence @0 :UInt64;
   epoch @1 :UInt64;
   holder @2 :UInt64;
   maintenance @3 :Bool;
-  made @4 :UInt32;           # the file that it was written to; 0: not known
+  fileId @4 :UInt32;           # the file that it was written to; 0: not known
 }

@@ -6,7 +6,7 @@ using Cxx = import "/capnp/c++.capnp";
 using Request = import "request.capnp";
 $Cxx.namespace("us::message");
 
-struct SingletonAt {           # host to every proxy: when that changes, and now and then
+struct SingletonLocation {           # host to every proxy: when that changes, and now and then
   instance @0 :UInt64;         # a number of its own for each start
   live @1 :Bool;               # false: it has ended
 }
@@ -24,7 +24,7 @@ enum SingletonOutcome {
   done @0;
   rejected @1;                 # certainly not executed: the instance would not
   unknown @2;                  # it was begun by an instance that ended before it answered
-  notTaken @3;                 # certainly not executed by this instance, now or later: try another
+  notAccepted @3;                 # certainly not executed by this instance, now or later: try another
 }
 
 struct SingletonReply {

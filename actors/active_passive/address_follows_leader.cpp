@@ -14,23 +14,23 @@ namespace us {
 
 namespace {
 
-using active_passive::choice;
-using active_passive::choice_changed;
-using active_passive::duty_changed;
+using active_passive::selection;
+using active_passive::selection_changed;
+using active_passive::role_changed;
 
 /// Lets a node hold a service's addresses only while its replica of the service leads. Watches the
 /// service's seat on this node, and tells the seat of the group that holds the addresses who is to
 /// be active. While the service's seat is down the node is not to be active: what led may lead no
 /// more. Hears duty_changed from the group's seat: one that was started anew is told again.
-class leader_watch final : public node_actor {
+class leader_watcher final : public node_actor {
  public:
-  leader_watch(caf::actor_config& config, node_ptr node, std::string service, std::string group,
+  leader_watcher(caf::actor_config& config, node_ptr node, std::string service, std::string group,
                duration interval)
       : node_actor(config, std::move(node)),
         service_(std::move(service)),
         group_(std::move(group)),
         interval_(interval),
-        now_{false, "the replica of " + service_ + " does not run"} {
+        selection_{false, "the replica of " + service_ + " does not run"} {
     set_down_handler([this](const caf::down_msg& down) { on_down(down); });
   }
 
@@ -38,61 +38,61 @@ class leader_watch final : public node_actor {
 
   void on_exit() override {
     node_actor::on_exit();
-    watched_ = nullptr;
+    replica_ = nullptr;
   }
 
  protected:
   caf::behavior make_behavior() override {
     listen_as(actor_key_of("leader-watch/" + service_));
-    look();
+    watch_replica();
     dispatch_table table{{on<message::LeaderChanged>(
         [this](message::LeaderChanged::Reader changed, const us::sender& from) {
-          if (watched_ && from.node == node().id && from.actor == replica_key(service_))
-            choose({changed.getLeader()}, from.epoch);
+          if (replica_ && from.node == node().id && from.actor == replica_key(service_))
+            on_leader_changed({changed.getLeader()}, from.epoch);
         })}};
-    return serve(std::move(table), {[this](const duty_changed& duty) {
-                   active_passive::count_duty(*node().metrics, duty);
-                   tell();
+    return serve(std::move(table), {[this](const role_changed& change) {
+                   active_passive::update_role_metrics(*node().metrics, change);
+                   notify_supervisor();
                  }});
   }
 
  private:
-  void look() {
-    watched_ = node().directory->find(replica_key(service_));
-    if (!watched_) return after(interval_, [this] { look(); });
-    monitor(watched_);
+  void watch_replica() {
+    replica_ = node().directory->find(replica_key(service_));
+    if (!replica_) return after(interval_, [this] { watch_replica(); });
+    monitor(replica_);
     (void)send_frame<message::WatchLeader>(
         {node().id, replica_key(service_)}, {}, [](auto) {}, 4);
   }
 
   void on_down(const caf::down_msg& down) {
-    if (!watched_ || down.source != watched_.address()) return;
-    watched_ = nullptr;
-    now_ = {false, "the replica of " + service_ + " does not run"};
-    tell();
-    after(interval_, [this] { look(); });
+    if (!replica_ || down.source != replica_.address()) return;
+    replica_ = nullptr;
+    selection_ = {false, "the replica of " + service_ + " does not run"};
+    notify_supervisor();
+    after(interval_, [this] { watch_replica(); });
   }
 
-  void choose(node_id leader, us::epoch epoch) {
-    const auto leads = " leads " + service_ + ", epoch " + to_string(epoch);
+  void on_leader_changed(node_id leader, us::epoch epoch) {
+    const auto suffix = " leads " + service_ + ", epoch " + to_string(epoch);
     if (leader == node().id)
-      now_ = {true, "it" + leads};
+      selection_ = {true, "it" + suffix};
     else if (leader.none())
-      now_ = {false, "no leader of " + service_ + " is known"};
+      selection_ = {false, "no leader of " + service_ + " is known"};
     else
-      now_ = {false, node().name_of(leader) + leads};
-    tell();
+      selection_ = {false, node().name_of(leader) + suffix};
+    notify_supervisor();
   }
 
-  void tell() {
-    if (auto group_supervisor = node().directory->find(replica_key(group_))) post(group_supervisor, choice_changed{now_});
+  void notify_supervisor() {
+    if (auto group_supervisor = node().directory->find(replica_key(group_))) post(group_supervisor, selection_changed{selection_});
   }
 
   std::string service_;
   std::string group_;
   duration interval_;
-  caf::actor watched_;  ///< the service's seat; null: none runs
-  choice now_;
+  caf::actor replica_;  ///< the service's seat; null: none runs
+  selection selection_;
 };
 
 }  // namespace
@@ -102,26 +102,26 @@ std::string leader_address_name(const std::string& service) {
 }
 
 caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
-                                const std::string& service, const address_config& how,
+                                const std::string& service, const address_config& config,
                                 const std::shared_ptr<vip_manager>& vip) {
   auto group = std::make_shared<active_passive::group>(
-      active_passive::configured(leader_address_name(service), how));
-  group->timing.announce_every = how.announce_every;
-  group->chosen_by = "the leader of " + service;
-  group->release_first = true;
+      active_passive::make_group(leader_address_name(service), config));
+  group->timing.announce_interval = config.announce_every;
+  group->selector_name = "the leader of " + service;
+  group->release_before_handover = true;
   group->vip = vip;
   supervisor_spec spec;
   spec.name = group->name;
   spec.strategy = strategy::rest_for_one;
   spec.children = {{.name = "leader watch",
                     .start =
-                        [node, group, service](caf::actor_system& with) {
-                          group->listener = with.spawn<leader_watch>(node, service, group->name,
+                        [node, group, service](caf::actor_system& actors) {
+                          group->listener = actors.spawn<leader_watcher>(node, service, group->name,
                                                                      group->timing.heartbeat);
                           return group->listener;
                         }},
-                   {.name = "seat", .start = [node, group](caf::actor_system& with) {
-                      return active_passive::spawn_role_supervisor(with, node, *group);
+                   {.name = "seat", .start = [node, group](caf::actor_system& actors) {
+                      return active_passive::spawn_role_supervisor(actors, node, *group);
                     }}};
   return spawn_supervisor(system, node, std::move(spec)).root;
 }

@@ -26,7 +26,7 @@ std::string leader_address_name(const std::string& service);
 /// This node's part of it. Started after the service's seat, so that it is stopped before it: then
 /// the addresses go in order.
 caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
-                                const std::string& service, const address_config& how,
+                                const std::string& service, const address_config& config,
                                 const std::shared_ptr<vip_manager>& vip);
 
 }  // namespace us

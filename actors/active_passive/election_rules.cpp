@@ -4,10 +4,10 @@
 
 namespace us::active_passive::rules {
 
-bool outranks(const claim& one, const claim& other) {
-  if (one.epoch != other.epoch) return one.epoch > other.epoch;
-  if (one.priority != other.priority) return one.priority > other.priority;
-  return one.node < other.node;
+bool outranks(const claim& lhs, const claim& rhs) {
+  if (lhs.epoch != rhs.epoch) return lhs.epoch > rhs.epoch;
+  if (lhs.priority != rhs.priority) return lhs.priority > rhs.priority;
+  return lhs.node < rhs.node;
 }
 
 std::size_t rank(const contender& own, const std::vector<contender>& others) {
@@ -18,23 +18,23 @@ std::size_t rank(const contender& own, const std::vector<contender>& others) {
       }));
 }
 
-time_point takeover_at(const watched& known, const takeover_timing& with, std::size_t rank) {
-  if (known.active_gone) return *known.active_gone + with.skew(rank);
-  const auto heard = known.active_heard.value_or(known.listening_since);
-  return std::max(heard, known.listening_since) + with.silence() + with.skew(rank);
+time_point takeover_deadline(const active_observation& observed, const takeover_timing& timing, std::size_t rank) {
+  if (observed.left_at) return *observed.left_at + timing.skew(rank);
+  const auto last_contact = observed.last_contact.value_or(observed.listening_since);
+  return std::max(last_contact, observed.listening_since) + timing.timeout() + timing.skew(rank);
 }
 
-duration overlap(duration own_active_for, duration own_ended_ago, duration other_active_for) {
+duration overlap_duration(duration own_active_for, duration own_ended_ago, duration other_active_for) {
   return std::max(std::min(own_active_for, other_active_for - own_ended_ago), duration{0});
 }
 
-void flap_history::became_active(time_point now) {
-  times_.push_back(now);
-  if (times_.size() > most_) times_.pop_front();
+void flap_damper::record_activation(time_point now) {
+  activations_.push_back(now);
+  if (activations_.size() > activations_max_) activations_.pop_front();
 }
 
-bool flap_history::damped(time_point now) const {
-  return most_ > 0 && times_.size() >= most_ && now - times_.front() < window_;
+bool flap_damper::is_damped(time_point now) const {
+  return activations_max_ > 0 && activations_.size() >= activations_max_ && now - activations_.front() < window_;
 }
 
 }  // namespace us::active_passive::rules

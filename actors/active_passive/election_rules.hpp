@@ -23,7 +23,7 @@ struct claim {
   unsigned priority = 0;
   node_id node;
 };
-bool outranks(const claim& one, const claim& other);
+bool outranks(const claim& lhs, const claim& rhs);
 
 /// A node that could take over.
 struct contender {
@@ -35,10 +35,10 @@ std::size_t rank(const contender& own, const std::vector<contender>& others);
 
 struct takeover_timing {
   duration heartbeat;
-  unsigned missed = 3;
+  unsigned missed_heartbeats = 3;
 
   /// Silence after which an active is taken for gone.
-  duration silence() const { return heartbeat * missed; }
+  duration timeout() const { return heartbeat * missed_heartbeats; }
   /// A contender waits two intervals for each one that comes before it in rank.
   duration skew(std::size_t rank) const { return heartbeat * 2 * static_cast<int>(rank); }
   /// How late its own timer may be before a node doubts itself rather than the others.
@@ -46,30 +46,30 @@ struct takeover_timing {
 };
 
 /// What a passive knows about the active.
-struct watched {
+struct active_observation {
   time_point listening_since{};            ///< it heard nothing, or was not scheduled, before
-  std::optional<time_point> active_heard;  ///< the last beat of an active
-  std::optional<time_point> active_gone;   ///< it said goodbye, or its machine refuses it
+  std::optional<time_point> last_contact;  ///< the last beat of an active
+  std::optional<time_point> left_at;   ///< it said goodbye, or its machine refuses it
 };
 /// When to take over if nothing more is heard until then.
-time_point takeover_at(const watched& known, const takeover_timing& with, std::size_t rank);
+time_point takeover_deadline(const active_observation& observed, const takeover_timing& timing, std::size_t rank);
 
 /// How long two were active at once, when the other's claim reaches the one that yields: both have
 /// been since the later of their starts, and the one that yields until `own_ended_ago` before now.
-duration overlap(duration own_active_for, duration own_ended_ago, duration other_active_for);
+duration overlap_duration(duration own_active_for, duration own_ended_ago, duration other_active_for);
 
 /// Stops a node from preempting after it became active `most` times within the window. It still
 /// takes over when nobody is active.
-class flap_history {
+class flap_damper {
  public:
-  flap_history(unsigned most, duration window) : most_(most), window_(window) {}
-  void became_active(time_point now);
-  bool damped(time_point now) const;
+  flap_damper(unsigned activations_max, duration window) : activations_max_(activations_max), window_(window) {}
+  void record_activation(time_point now);
+  bool is_damped(time_point now) const;
 
  private:
-  unsigned most_;
+  unsigned activations_max_;
   duration window_;
-  std::deque<time_point> times_;  ///< the newest `most_`
+  std::deque<time_point> activations_;  ///< the newest `most_`
 };
 
 }  // namespace us::active_passive::rules

@@ -25,15 +25,15 @@ enum class safety : unsigned char {
 
 struct group_timing {
   duration heartbeat = std::chrono::milliseconds{20};
-  unsigned missed_max = 3;  ///< intervals without a beat: the active is taken for gone
+  unsigned missed_heartbeats = 3;  ///< intervals without a beat: the active is taken for gone
   duration lease = std::chrono::milliseconds{100};
   std::int64_t drift_ppm = 10'000;  ///< no clock runs faster or slower than that
   duration preempt_delay = std::chrono::seconds{1};
-  duration announce_every = std::chrono::seconds{60};
+  duration announce_interval = std::chrono::seconds{60};
   duration flap_window = std::chrono::seconds{60};
   unsigned flap_max = 5;
 
-  duration silence() const { return heartbeat * missed_max; }
+  duration heartbeat_timeout() const { return heartbeat * missed_heartbeats; }
 };
 
 /// "Make sure that the former active is off." Called before an address is assumed from an active
@@ -44,24 +44,24 @@ struct fence_request {
   us::epoch epoch;     ///< of the one that takes over
   std::string reason;
 };
-using fence_callback = std::function<void(bool well, const std::string& reason)>;
+using fence_callback = std::function<void(bool succeeded, const std::string& reason)>;
 using fence_function =
-    std::function<void(const fence_request&, caf::actor receiver, fence_callback then)>;
+    std::function<void(const fence_request&, caf::actor receiver, fence_callback callback)>;
 
 /// The newest active that is known of.
-struct former_active {
+struct previous_active {
   node_id node;  ///< none: nobody knows of one
   us::epoch epoch;
-  bool in_order = false;  ///< it let go on purpose, and nothing had failed
+  bool graceful = false;  ///< it let go on purpose, and nothing had failed
 
   /// Keeps the newer of the two.
-  void learn(const former_active& other);
+  void merge(const previous_active& other);
 };
 
 /// What an active begins with.
-struct term_start {
+struct activation {
   us::epoch epoch;
-  former_active former;
+  previous_active previous;
 };
 
 struct group {
@@ -74,13 +74,13 @@ struct group {
   /// The name of what decides whether this node is to be active, such as "the leader of kv". It
   /// tells the seat by choice_changed; until then the node is not active. Empty: the group chooses
   /// by priority.
-  std::string chosen_by;
+  std::string selector_name;
   /// Hands over only once the addresses are off, with heartbeats too: nobody holds them meanwhile.
-  bool release_first = false;
+  bool release_before_handover = false;
   std::shared_ptr<vip_manager> vip;  ///< null: witness
   fence_function fence;                  ///< null: none
   /// Called by an active before it assumes the addresses; may be null.
-  std::function<void(const term_start&)> on_term;
+  std::function<void(const activation&)> on_activation;
   std::shared_ptr<node_status_table> node_table;  ///< gets who is heard; may be null
   caf::actor listener;                    ///< hears duty_changed; may be null
   std::string directory;                  ///< of its promises, on the node's disk
@@ -89,15 +89,15 @@ struct group {
 using group_ptr = std::shared_ptr<const group>;
 
 /// With the safety and the times that its table of the configuration file says.
-inline group configured(std::string name, const group_config& how) {
-  group made;
-  made.name = std::move(name);
-  made.safety = how.lease ? safety::lease : safety::heartbeat;
-  made.timing.heartbeat = how.heartbeat;
-  made.timing.missed_max = how.missed_max;
-  made.timing.lease = how.lease_length;
-  made.timing.drift_ppm = how.drift_ppm;
-  return made;
+inline group make_group(std::string name, const group_config& config) {
+  group result;
+  result.name = std::move(name);
+  result.safety = config.lease ? safety::lease : safety::heartbeat;
+  result.timing.heartbeat = config.heartbeat;
+  result.timing.missed_heartbeats = config.missed_max;
+  result.timing.lease = config.lease_length;
+  result.timing.drift_ppm = config.drift_ppm;
+  return result;
 }
 
 }  // namespace us::active_passive

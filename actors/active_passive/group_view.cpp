@@ -9,45 +9,45 @@ namespace us::active_passive {
 std::string to_string(role r) {
   switch (r) {
     case role::passive: return "passive";
-    case role::claimant: return "claimant";
+    case role::candidate: return "claimant";
     case role::active: return "active";
-    case role::aside: return "aside";
+    case role::ineligible: return "aside";
   }
   return "unknown";
 }
 
-std::string conditions::problem() const {
+std::string node_conditions::ineligible_reason() const {
   if (stopping) return "the node stops";
   if (witness) return "it is a witness";
   if (maintenance) return "it is in maintenance";
-  if (!link_down.empty()) return link_down;
-  return failing;
+  if (!link_error.empty()) return link_error;
+  return health_error;
 }
 
-void count_duty(metrics& into, const duty_changed& duty) {
-  const metrics::labels labels{{"group", duty.group}};
-  into.make_gauge("understudy_vip_active", "1 when this node holds the addresses", labels)
-      .set(duty.now == role::active ? 1 : 0);
-  into.make_gauge("understudy_vip_epoch", "Newest epoch of the group", labels)
-      .set(static_cast<double>(duty.epoch.value));
-  if (duty.now == role::active)
-    into.make_counter("understudy_vip_takeovers_total", "Times this node became active", labels)
+void update_role_metrics(metrics& registry, const role_changed& change) {
+  const metrics::labels labels{{"group", change.group}};
+  registry.make_gauge("understudy_vip_active", "1 when this node holds the addresses", labels)
+      .set(change.new_role == role::active ? 1 : 0);
+  registry.make_gauge("understudy_vip_epoch", "Newest epoch of the group", labels)
+      .set(static_cast<double>(change.epoch.value));
+  if (change.new_role == role::active)
+    registry.make_counter("understudy_vip_takeovers_total", "Times this node became active", labels)
         .add();
 }
 
-void former_active::learn(const former_active& other) {
+void previous_active::merge(const previous_active& other) {
   if (other.node.none() || other.epoch < epoch) return;
   if (other.epoch > epoch || node.none())
     *this = other;
   else if (other.node == node)
-    in_order = in_order || other.in_order;
+    graceful = graceful || other.graceful;
 }
 
-node_id group_view::active(time_point now, duration silence) const {
+node_id group_view::current_active(time_point now, duration timeout) const {
   std::optional<rules::claim> best;
   for (const auto& [node, peer] : peers) {
-    if (peer.duty != message::Duty::ACTIVE || peer.gone || !peer.heard ||
-        now - *peer.heard >= silence)
+    if (peer.role != message::FailoverRole::ACTIVE || peer.left_at || !peer.last_contact ||
+        now - *peer.last_contact >= timeout)
       continue;
     const rules::claim claim{peer.epoch, peer.priority, node};
     if (!best || rules::outranks(claim, *best)) best = claim;
@@ -55,24 +55,24 @@ node_id group_view::active(time_point now, duration silence) const {
   return best ? best->node : node_id{};
 }
 
-std::vector<rules::contender> group_view::contenders(time_point now, duration silence) const {
-  std::vector<rules::contender> able;
+std::vector<rules::contender> group_view::contenders(time_point now, duration timeout) const {
+  std::vector<rules::contender> eligible;
   for (const auto& [node, peer] : peers) {
-    const bool could = peer.duty == message::Duty::PASSIVE || peer.duty == message::Duty::CLAIMING;
-    if (could && !peer.gone && peer.heard && now - *peer.heard < silence)
-      able.push_back({peer.priority, node});
+    const bool is_eligible = peer.role == message::FailoverRole::PASSIVE || peer.role == message::FailoverRole::CANDIDATE;
+    if (is_eligible && !peer.left_at && peer.last_contact && now - *peer.last_contact < timeout)
+      eligible.push_back({peer.priority, node});
   }
-  return able;
+  return eligible;
 }
 
-std::string group_view::problem() const {
-  const auto known = own.problem();
-  return known.empty() ? address_conflict : known;
+std::string group_view::ineligible_reason() const {
+  const auto local_reason = local.ineligible_reason();
+  return local_reason.empty() ? address_conflict : local_reason;
 }
 
-bool group_view::is_member_mac(const hardware_address& who) const {
+bool group_view::is_member_mac(const hardware_address& mac) const {
   return std::any_of(peers.begin(), peers.end(),
-                     [&who](const auto& peer) { return peer.second.hardware == who; });
+                     [&mac](const auto& peer) { return peer.second.mac_address == mac; });
 }
 
 }  // namespace us::active_passive

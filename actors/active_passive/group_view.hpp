@@ -14,43 +14,43 @@
 namespace us::active_passive {
 
 struct peer_view {
-  message::Duty duty = message::Duty::ASIDE;
+  message::FailoverRole role = message::FailoverRole::INELIGIBLE;
   us::epoch epoch;  ///< of its last beat
   unsigned priority = 0;
-  std::optional<time_point> heard;
+  std::optional<time_point> last_contact;
   std::optional<time_point> active_since;  ///< first heard as active, without a break
-  std::optional<time_point> gone;          ///< said goodbye, or refused
-  hardware_address hardware{};
+  std::optional<time_point> left_at;          ///< said goodbye, or refused
+  hardware_address mac_address{};
 };
 
 /// This node's last time as active, for telling how long two were.
-struct past_term {
+struct active_period {
   us::epoch epoch;
-  time_point began{};
-  time_point ended{};
+  time_point started_at{};
+  time_point ended_at{};
 };
 
 struct group_view {
-  us::epoch newest;  ///< heard or used
+  us::epoch highest_epoch;  ///< heard or used
   std::map<node_id, peer_view> peers;
-  conditions own;
+  node_conditions local;
   std::string address_conflict;  ///< who has the address and is no member, as a probe found; empty: nobody
   time_point listening_since{};
-  time_point claims_from{};  ///< not before: a claim failed, or an address could not be added
+  time_point campaign_not_before{};  ///< not before: a claim failed, or an address could not be added
   /// When one that was heard as active was first heard as something else: it holds them no more.
-  time_point let_go{};
-  bool probed = false;  ///< whether somebody has the address was found out
-  std::optional<past_term> last;
-  former_active former;  ///< the newest active known of, this node perhaps
-  rules::flap_history flaps{0, {}};
+  time_point peer_released_at{};
+  bool conflict_probe_done = false;  ///< whether somebody has the address was found out
+  std::optional<active_period> last_active_period;
+  previous_active previous;  ///< the newest active known of, this node perhaps
+  rules::flap_damper damper{0, {}};
 
   /// The active of the newest claim among those heard within `silence`; none: nobody.
-  node_id active(time_point now, duration silence) const;
+  node_id current_active(time_point now, duration timeout) const;
   /// Those that could take over, heard within `silence`.
-  std::vector<rules::contender> contenders(time_point now, duration silence) const;
-  bool is_member_mac(const hardware_address& who) const;
+  std::vector<rules::contender> contenders(time_point now, duration timeout) const;
+  bool is_member_mac(const hardware_address& mac) const;
   /// Why this node cannot be active now; empty: it can.
-  std::string problem() const;
+  std::string ineligible_reason() const;
 };
 
 }  // namespace us::active_passive

@@ -7,80 +7,80 @@ namespace us::active_passive {
 
 using std::chrono::microseconds;
 
-lease_granter::lease_granter(node_actor& host, group_ptr of, const kept_promise& kept)
+lease_granter::lease_granter(node_actor& host, group_ptr group, const lease_record& record)
     : host_(host),
-      group_(std::move(of)),
-      kept_(kept),
-      book_(kept.promise, host.now(), group_->timing.lease),
-      maintenance_(kept.maintenance) {}
+      group_(std::move(group)),
+      durable_(record),
+      ledger_(record.grant, host.now(), group_->timing.lease),
+      maintenance_(record.maintenance) {}
 
-void lease_granter::request(message::LeaseRequest::Reader request, const us::sender& from) {
-  const question q{from.where(), {from.epoch, from.node}, request.getRound()};
-  const auto asked = microseconds{request.getLeaseMicros()};
+void lease_granter::handle_request(message::LeaseRequest::Reader request, const us::sender& from) {
+  const grant_request pending{from.where(), {from.epoch, from.node}, request.getRound()};
+  const auto requested_lease = microseconds{request.getLeaseMicros()};
   // It would rely on more than is granted here.
-  if (asked > group_->timing.lease) return reply(q, false, group_->timing.lease);
+  if (requested_lease > group_->timing.lease) return send_reply(pending, false, group_->timing.lease);
   // What is being written may be somebody's promise; a grant meanwhile would not be remembered.
-  if (writing_) return reply(q, false);
-  judge(q);
+  if (writing_) return send_reply(pending, false);
+  evaluate(pending);
 }
 
-void lease_granter::judge(const question& q) {
-  switch (book_.judge(q.asked, host_.now())) {
-    case rules::grant_decision::granted: return reply(q, true);
-    case rules::grant_decision::rejected: return reply(q, false);
-    case rules::grant_decision::promise_first:
-      wanted_ = q.asked;
-      waiting_ = q;
-      return write();
+void lease_granter::evaluate(const grant_request& pending) {
+  switch (ledger_.evaluate(pending.grant, host_.now())) {
+    case rules::grant_decision::granted: return send_reply(pending, true);
+    case rules::grant_decision::rejected: return send_reply(pending, false);
+    case rules::grant_decision::persist_first:
+      unsaved_grant_ = pending.grant;
+      waiting_request_ = pending;
+      return persist();
   }
 }
 
-void lease_granter::release(const us::sender& from) {
-  book_.released({from.epoch, from.node});
+void lease_granter::handle_release(const us::sender& from) {
+  ledger_.release({from.epoch, from.node});
 }
 
-void lease_granter::remember(us::epoch epoch) {
-  if (epoch <= newest() || (wanted_ && wanted_->epoch >= epoch)) return;
-  wanted_ = rules::promise{epoch, host_.node().id};
-  write();
+void lease_granter::persist_epoch(us::epoch epoch) {
+  if (epoch <= highest_epoch() || (unsaved_grant_ && unsaved_grant_->epoch >= epoch)) return;
+  unsaved_grant_ = rules::lease_grant{epoch, host_.node().id};
+  persist();
 }
 
-void lease_granter::set_maintenance(bool on) {
-  if (std::exchange(maintenance_, on) != on) write();
+void lease_granter::set_maintenance(bool enabled) {
+  if (std::exchange(maintenance_, enabled) != enabled) persist();
 }
 
-void lease_granter::write() {
+void lease_granter::persist() {
   if (writing_) return;  // written() looks again
   writing_ = true;
-  kept_promise next{kept_.sequence + 1, wanted_.value_or(kept_.promise), maintenance_};
+  lease_record next{durable_.sequence + 1, unsaved_grant_.value_or(durable_.grant), maintenance_};
   host_.run_job(
       lane::log,
       [next, disk = host_.node().ports.disk, directory = group_->directory] {
-        return save_promise(*disk, directory, next);
+        return save_lease_record(*disk, directory, next);
       },
-      [this, next](const status& how) { written(next, how); });
+      [this, next](const status& saved) { on_persisted(next, saved); });
 }
 
-void lease_granter::written(const kept_promise& kept, const status& how) {
-  if (!how) throw std::runtime_error{"a promise cannot be kept: " + how.error().text};
+void lease_granter::on_persisted(const lease_record& record, const status& saved) {
+  if (!saved) throw std::runtime_error{"a promise cannot be kept: " + saved.error().text};
   writing_ = false;
-  kept_ = kept;
-  book_.promised(kept.promise);
-  if (wanted_ && wanted_->epoch <= kept.promise.epoch) wanted_.reset();
-  if (auto q = std::exchange(waiting_, std::nullopt)) judge(*q);
-  if (wanted_ || maintenance_ != kept_.maintenance) write();
+  durable_ = record;
+  ledger_.on_persisted(record.grant);
+  if (unsaved_grant_ && unsaved_grant_->epoch <= record.grant.epoch) unsaved_grant_.reset();
+  if (auto pending = std::exchange(waiting_request_, std::nullopt)) evaluate(*pending);
+  if (unsaved_grant_ || maintenance_ != durable_.maintenance) persist();
 }
 
-void lease_granter::reply(const question& q, bool granted, duration lease) {
+void lease_granter::send_reply(const grant_request& pending, bool granted, duration lease) {
   (void)host_.send_frame<message::LeaseReply>(
-      q.from, q.asked.epoch, [&](message::LeaseReply::Builder reply) {
-        reply.setRound(q.round);
+      pending.from, pending.grant.epoch, [&](message::LeaseReply::Builder reply) {
+        reply.setRound(pending.round);
         reply.setGranted(granted);
         reply.setLeaseMicros(
             static_cast<std::uint64_t>(std::chrono::duration_cast<microseconds>(lease).count()));
         if (granted) return;
-        reply.setPromised(book_.last().epoch.value);
-        reply.setHolder(book_.holder(host_.now()).value);
+        reply.setGrantedEpoch(ledger_.durable_grant().epoch.value);
+        reply.setHolder(ledger_.holder(host_.now()).value);
       });
 }
 

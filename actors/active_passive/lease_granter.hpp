@@ -7,7 +7,7 @@
 /// disk holds.
 
 #include "actors/active_passive/group.hpp"
-#include "actors/active_passive/promise_file.hpp"
+#include "actors/active_passive/lease_file.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <optional>
@@ -18,37 +18,37 @@ namespace us::active_passive {
 
 class lease_granter {
  public:
-  lease_granter(node_actor& host, group_ptr of, const kept_promise& kept);
+  lease_granter(node_actor& host, group_ptr group, const lease_record& record);
 
-  void request(message::LeaseRequest::Reader request, const us::sender& from);
-  void release(const us::sender& from);
+  void handle_request(message::LeaseRequest::Reader request, const us::sender& from);
+  void handle_release(const us::sender& from);
   /// Keeps an epoch that this node uses without a lease, so that it uses it only once.
-  void remember(us::epoch epoch);
-  void set_maintenance(bool on);
+  void persist_epoch(us::epoch epoch);
+  void set_maintenance(bool enabled);
 
-  us::epoch newest() const { return kept_.promise.epoch; }
-  bool maintenance() const { return maintenance_; }
+  us::epoch highest_epoch() const { return durable_.grant.epoch; }
+  bool in_maintenance() const { return maintenance_; }
 
  private:
-  struct question {
+  struct grant_request {
     us::address from;
-    rules::promise asked;
+    rules::lease_grant grant;
     std::uint64_t round;
   };
 
-  void judge(const question& q);
-  void reply(const question& q, bool granted, duration lease = {});
-  void write();
-  void written(const kept_promise& kept, const status& how);
+  void evaluate(const grant_request& pending);
+  void send_reply(const grant_request& pending, bool granted, duration lease = {});
+  void persist();
+  void on_persisted(const lease_record& record, const status& saved);
 
   node_actor& host_;
   group_ptr group_;
-  kept_promise kept_;  ///< durable
-  rules::lease_book book_;
+  lease_record durable_;  ///< durable
+  rules::lease_ledger ledger_;
   bool maintenance_;
   bool writing_ = false;
-  std::optional<rules::promise> wanted_;  ///< to be written
-  std::optional<question> waiting_;       ///< for what is being written
+  std::optional<rules::lease_grant> unsaved_grant_;  ///< to be written
+  std::optional<grant_request> waiting_request_;       ///< for what is being written
 };
 
 }  // namespace us::active_passive

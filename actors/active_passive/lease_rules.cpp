@@ -4,37 +4,37 @@
 
 namespace us::active_passive::rules {
 
-grant_decision lease_book::judge(const promise& asked, time_point now) {
-  if (asked.epoch < promise_.epoch) return grant_decision::rejected;
-  if (asked.epoch == promise_.epoch && asked.holder != promise_.holder) return grant_decision::rejected;
+grant_decision lease_ledger::evaluate(const lease_grant& requested, time_point now) {
+  if (requested.epoch < durable_.epoch) return grant_decision::rejected;
+  if (requested.epoch == durable_.epoch && requested.holder != durable_.holder) return grant_decision::rejected;
   // Another may rely on this node's grant; so may, after a start, the one it promised to last.
-  if (now < ends_ && asked.holder != granted_.holder) return grant_decision::rejected;
-  if (asked != promise_) return grant_decision::promise_first;
-  granted_ = asked;
-  ends_ = now + lease_;
+  if (now < expires_at_ && requested.holder != current_.holder) return grant_decision::rejected;
+  if (requested != durable_) return grant_decision::persist_first;
+  current_ = requested;
+  expires_at_ = now + lease_;
   return grant_decision::granted;
 }
 
-void lease_book::promised(const promise& durable) {
-  if (durable.epoch > promise_.epoch) promise_ = durable;
+void lease_ledger::on_persisted(const lease_grant& durable) {
+  if (durable.epoch > durable_.epoch) durable_ = durable;
 }
 
-void lease_book::released(const promise& by) {
-  if (by == granted_) ends_ = time_point{};
+void lease_ledger::release(const lease_grant& grant) {
+  if (grant == current_) expires_at_ = time_point{};
 }
 
-std::uint64_t lease_tally::ask(time_point now) {
-  rounds_[++round_].asked = now;
+std::uint64_t lease_tally::start_round(time_point now) {
+  rounds_[++round_].started_at = now;
   if (rounds_.size() > rounds_max) rounds_.erase(rounds_.begin());
   return round_;
 }
 
-bool lease_tally::granted(std::uint64_t number, node_id by) {
-  const auto at = rounds_.find(number);
-  if (at == rounds_.end()) return false;
-  at->second.by.insert(by);
-  if (at->second.by.size() <= member_count_ / 2) return false;
-  held_until_ = std::max(held_until_, at->second.asked + hold_);
+bool lease_tally::record_grant(std::uint64_t number, node_id granter) {
+  const auto it = rounds_.find(number);
+  if (it == rounds_.end()) return false;
+  it->second.granters.insert(granter);
+  if (it->second.granters.size() <= member_count_ / 2) return false;
+  held_until_ = std::max(held_until_, it->second.started_at + hold_time_);
   return true;
 }
 

@@ -27,41 +27,41 @@ constexpr duration hold_time(duration lease, std::int64_t drift_ppm) {
   return duration{lease.count() / (million + drift_ppm) * (million - drift_ppm)};
 }
 
-struct promise {
+struct lease_grant {
   us::epoch epoch;
   node_id holder;
-  friend bool operator==(const promise&, const promise&) = default;
+  friend bool operator==(const lease_grant&, const lease_grant&) = default;
 };
 
 enum class grant_decision : unsigned char {
   granted,
   rejected,
-  promise_first,  ///< make the promise durable, call promised(), then judge again
+  persist_first,  ///< make the promise durable, call promised(), then judge again
 };
 
 /// What one node has promised and granted.
-class lease_book {
+class lease_ledger {
  public:
   /// `kept`: from the disk; `now`: of this start.
-  lease_book(const promise& kept, time_point now, duration lease)
-      : promise_(kept), granted_(kept), lease_(lease), ends_(now + lease) {}
+  lease_ledger(const lease_grant& durable, time_point now, duration lease)
+      : durable_(durable), current_(durable), lease_(lease), expires_at_(now + lease) {}
 
   /// Judges a request for that epoch by that node; granted: the grant begins now.
-  grant_decision judge(const promise& asked, time_point now);
+  grant_decision evaluate(const lease_grant& requested, time_point now);
   /// It is durable now.
-  void promised(const promise& durable);
+  void on_persisted(const lease_grant& durable);
   /// The holder of that epoch no longer needs it.
-  void released(const promise& by);
+  void release(const lease_grant& grant);
 
-  const promise& last() const { return promise_; }
+  const lease_grant& durable_grant() const { return durable_; }
   /// Who has this node's grant at that time; none: nobody.
-  node_id holder(time_point now) const { return now < ends_ ? granted_.holder : node_id{}; }
+  node_id holder(time_point now) const { return now < expires_at_ ? current_.holder : node_id{}; }
 
  private:
-  promise promise_;
-  promise granted_;  ///< who may rely on this node until ends_
+  lease_grant durable_;
+  lease_grant current_;  ///< who may rely on this node until ends_
   duration lease_;
-  time_point ends_;
+  time_point expires_at_;
 };
 
 /// What a claimant or holder has asked for and got.
@@ -70,24 +70,24 @@ class lease_tally {
   /// `members`: of the group, all of which grant. `first_round`: by chance, so that answers to
   /// a former actor's requests are not taken for answers to this one's.
   lease_tally(std::size_t member_count, duration hold, std::uint64_t first_round)
-      : member_count_(member_count), hold_(hold), round_(first_round) {}
+      : member_count_(member_count), hold_time_(hold), round_(first_round) {}
 
   /// Begins a round; returns its number.
-  std::uint64_t ask(time_point now);
+  std::uint64_t start_round(time_point now);
   /// Counts a grant. True: a majority has granted that round.
-  bool granted(std::uint64_t round, node_id by);
+  bool record_grant(std::uint64_t round, node_id granter);
   /// Until when the lease is held; the clock's beginning when it never was.
   time_point held_until() const { return held_until_; }
 
  private:
   static constexpr std::size_t rounds_max = 64;
   struct round {
-    time_point asked;
-    std::set<node_id> by;
+    time_point started_at;
+    std::set<node_id> granters;
   };
 
   std::size_t member_count_;
-  duration hold_;
+  duration hold_time_;
   std::uint64_t round_;
   std::map<std::uint64_t, round> rounds_;
   time_point held_until_{};

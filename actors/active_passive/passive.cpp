@@ -7,7 +7,7 @@ namespace us::active_passive {
 
 namespace {
 
-std::string ms_text(duration length) {
+std::string format_ms(duration length) {
   return std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(length).count()) +
          " ms";
 }
@@ -16,17 +16,17 @@ std::string ms_text(duration length) {
 const std::pair<const node_id, peer_view>* last_active(group_view& view) {
   const std::pair<const node_id, peer_view>* newest = nullptr;
   for (const auto& peer : view.peers)
-    if (peer.second.duty == message::Duty::ACTIVE && peer.second.heard &&
-        (newest == nullptr || *peer.second.heard > *newest->second.heard))
+    if (peer.second.role == message::FailoverRole::ACTIVE && peer.second.last_contact &&
+        (newest == nullptr || *peer.second.last_contact > *newest->second.last_contact))
       newest = &peer;
   return newest;
 }
 
 /// When one that said goodbye while active, or was refused, did so.
-std::optional<time_point> gone_at(group_view& view) {
+std::optional<time_point> latest_departure(group_view& view) {
   std::optional<time_point> newest;
   for (const auto& [node, peer] : view.peers)
-    if (peer.gone && (!newest || *peer.gone > *newest)) newest = peer.gone;
+    if (peer.left_at && (!newest || *peer.left_at > *newest)) newest = peer.left_at;
   return newest;
 }
 
@@ -35,124 +35,124 @@ time_point defer_to_candidates_until(passive_actor* self) {
   const rules::contender own{self->group().priority, self->node().id};
   time_point until{};
   for (const auto& [node, peer] : self->view().peers)
-    if (peer.duty == message::Duty::CLAIMING && peer.heard && !peer.gone &&
+    if (peer.role == message::FailoverRole::CANDIDATE && peer.last_contact && !peer.left_at &&
         rules::rank(own, {{peer.priority, node}}) == 1)
-      until = std::max(until, *peer.heard + self->timing().silence());
+      until = std::max(until, *peer.last_contact + self->timing().heartbeat_timeout());
   return until;
 }
 
-time_point takeover_at(passive_actor* self) {
+time_point takeover_deadline(passive_actor* self) {
   auto& view = self->view();
-  rules::watched known{view.listening_since, std::nullopt, std::nullopt};
+  rules::active_observation observed{view.listening_since, std::nullopt, std::nullopt};
   if (const auto* active = last_active(view)) {
-    known.active_heard = active->second.heard;
-    known.active_gone = active->second.gone;
-  } else if (const auto gone = gone_at(view); gone && *gone > view.listening_since) {
-    known.active_gone = gone;
-  } else if (!self->group().chosen_by.empty() && view.let_go > view.listening_since) {
-    known.active_gone = view.let_go;  // only this node may stand: there is nobody to leave time to
+    observed.last_contact = active->second.last_contact;
+    observed.left_at = active->second.left_at;
+  } else if (const auto left_at = latest_departure(view); left_at && *left_at > view.listening_since) {
+    observed.left_at = left_at;
+  } else if (!self->group().selector_name.empty() && view.peer_released_at > view.listening_since) {
+    observed.left_at = view.peer_released_at;  // only this node may stand: there is nobody to leave time to
   }
-  return std::max({rules::takeover_at(known, self->takeover_timing(), self->own_rank()), view.claims_from,
+  return std::max({rules::takeover_deadline(observed, self->takeover_timing(), self->own_rank()), view.campaign_not_before,
                    defer_to_candidates_until(self)});
 }
 
-void look(passive_actor* self);
+void check_takeover(passive_actor* self);
 
-void look_again(passive_actor* self) {
-  if (!self->view().own.choice.here) return;
-  const auto number = ++self->state.looks;
+void schedule_takeover_check(passive_actor* self) {
+  if (!self->view().local.selection.selected) return;
+  const auto generation = ++self->state.timer_generation;
   // While another is heard or a probe is out, no time by itself is the right one.
-  const bool blocked = !self->heard_active().none() || self->state.probing;
-  const auto least = blocked ? self->timing().heartbeat : duration{0};
-  self->after(std::max(takeover_at(self) - self->now(), least), [self, number] {
-    if (!self->ending() && self->state.looks == number) look(self);
+  const bool blocked = !self->current_active().none() || self->state.probing;
+  const auto delay_min = blocked ? self->timing().heartbeat : duration{0};
+  self->after(std::max(takeover_deadline(self) - self->now(), delay_min), [self, generation] {
+    if (!self->is_exiting() && self->state.timer_generation == generation) check_takeover(self);
   });
 }
 
-void take_over(passive_actor* self) {
+void become_candidate(passive_actor* self) {
   const auto* active = last_active(self->view());
-  term with;
+  role_handoff handoff;
   std::string reason = "nobody is active";
   if (active != nullptr) {
     const auto& [node, peer] = *active;
     const auto& name = self->node().name_of(node);
-    with.former = node;
-    reason = peer.gone ? name + " is gone"
-                    : name + " was not heard for " + ms_text(self->now() - *peer.heard);
+    handoff.previous = node;
+    reason = peer.left_at ? name + " is gone"
+                    : name + " was not heard for " + format_ms(self->now() - *peer.last_contact);
   }
-  self->retire(role::claimant, self->reason(reason), with);
+  self->transition_to(role::candidate, self->takeover_reason(reason), handoff);
 }
 
-void look(passive_actor* self) {
-  if (!self->view().own.choice.here) return;
-  if (!self->heard_active().none() || self->state.probing || self->now() < takeover_at(self))
-    return look_again(self);
-  take_over(self);
+void check_takeover(passive_actor* self) {
+  if (!self->view().local.selection.selected) return;
+  if (!self->current_active().none() || self->state.probing || self->now() < takeover_deadline(self))
+    return schedule_takeover_check(self);
+  become_candidate(self);
 }
 
 /// Asks the active to hand over when this node is preferred and has been so for long enough.
-void ask_for_it(passive_actor* self) {
+void maybe_preempt(passive_actor* self) {
   auto& s = self->state;
   const auto& timing = self->timing();
   const auto now = self->now();
-  const auto active = self->heard_active();
-  if (!self->group().preempt || active.none() || !self->view().own.choice.here) return;
+  const auto active = self->current_active();
+  if (!self->group().preempt || active.none() || !self->view().local.selection.selected) return;
   const auto& peer = self->view().peers[active];
-  if (peer.priority >= self->group().priority || self->view().flaps.damped(now)) return;
-  const auto since = std::max(s.began, peer.active_since.value_or(now));
-  if (now - since < timing.preempt_delay || now - s.asked < timing.silence()) return;
-  s.asked = now;
-  self->send_to<message::HandOverRequest>(active, self->view().newest, [](auto) {});
+  if (peer.priority >= self->group().priority || self->view().damper.is_damped(now)) return;
+  const auto since = std::max(s.started_at, peer.active_since.value_or(now));
+  if (now - since < timing.preempt_delay || now - s.handover_requested_at < timing.heartbeat_timeout()) return;
+  s.handover_requested_at = now;
+  self->send_to<message::HandoverRequest>(active, self->view().highest_epoch, [](auto) {});
 }
 
-void on_tick(passive_actor* self, duration late) {
-  if (late > duration{0}) {
+void on_tick(passive_actor* self, duration lateness) {
+  if (lateness > duration{0}) {
     // This node was not scheduled: it may have missed beats that were sent.
     self->view().listening_since = self->now();
-    look_again(self);
+    schedule_takeover_check(self);
   }
-  ask_for_it(self);
+  maybe_preempt(self);
 }
 
 void on_heartbeat(passive_actor* self, node_id from, const peer_view& peer) {
-  if (peer.duty == message::Duty::ACTIVE && !peer.gone) {
+  if (peer.role == message::FailoverRole::ACTIVE && !peer.left_at) {
     self->report_overlap(from, peer);
     // When it lets go in order, its successor has this long before others claim too.
     self->view().listening_since = self->now();
   }
-  look_again(self);
+  schedule_takeover_check(self);
 }
 
-void on_hand_over(passive_actor* self, bool in_order, const us::sender& from) {
-  if (!self->node().has_node(from.node) || from.epoch <= self->view().newest) return;
-  if (!self->view().own.choice.here) return;
-  self->view().former.learn({from.node, from.epoch.previous(), in_order});
-  term with;
-  with.epoch = from.epoch;
-  with.handed_over = true;
-  with.former = from.node;
-  self->retire(role::claimant, self->reason(self->node().name_of(from.node) + " hands over"), with);
+void on_handover(passive_actor* self, bool graceful, const us::sender& from) {
+  if (!self->node().has_node(from.node) || from.epoch <= self->view().highest_epoch) return;
+  if (!self->view().local.selection.selected) return;
+  self->view().previous.merge({from.node, from.epoch.previous(), graceful});
+  role_handoff handoff;
+  handoff.epoch = from.epoch;
+  handoff.handed_over = true;
+  handoff.previous = from.node;
+  self->transition_to(role::candidate, self->takeover_reason(self->node().name_of(from.node) + " hands over"), handoff);
 }
 
 /// A machine outside of the group may have the addresses. Taking them would only make two holders.
-void judge_holders(passive_actor* self, const std::vector<hardware_address>& found) {
+void on_conflict_probe_result(passive_actor* self, const std::vector<hardware_address>& holders) {
   self->state.probing = false;
-  self->view().probed = true;
-  auto& conflict = self->view().address_conflict = self->find_address_conflict(found);
-  if (!conflict.empty()) return self->retire(role::aside, conflict);
-  look(self);
+  self->view().conflict_probe_done = true;
+  auto& conflict = self->view().address_conflict = self->find_address_conflict(holders);
+  if (!conflict.empty()) return self->transition_to(role::ineligible, conflict);
+  check_takeover(self);
 }
 
-void probe_first(passive_actor* self) {
-  if (self->view().probed) return;
+void probe_for_conflict(passive_actor* self) {
+  if (self->view().conflict_probe_done) return;
   self->state.probing = true;
-  const auto silence = self->takeover_timing().silence();
-  self->vip().probe(silence, self->handle(), [self, silence](const auto& found) {
-    if (self->ending()) return;
-    if (self->find_address_conflict(found).empty()) return judge_holders(self, found);
+  const auto timeout = self->takeover_timing().timeout();
+  self->vip().probe(timeout, self->handle(), [self, timeout](const auto& holders) {
+    if (self->is_exiting()) return;
+    if (self->find_address_conflict(holders).empty()) return on_conflict_probe_result(self, holders);
     // A member's interface may have a new hardware address: its next beats tell.
-    self->after(silence, [self, found] {
-      if (!self->ending()) judge_holders(self, found);
+    self->after(timeout, [self, holders] {
+      if (!self->is_exiting()) on_conflict_probe_result(self, holders);
     });
   });
 }
@@ -160,32 +160,32 @@ void probe_first(passive_actor* self) {
 }  // namespace
 
 caf::behavior passive(passive_actor* self) {
-  self->state.began = self->now();
+  self->state.started_at = self->now();
   self->view().listening_since = std::max(self->view().listening_since, self->now());
-  const auto check = [self] {
-    if (const auto problem = self->view().problem(); !problem.empty())
-      self->retire(role::aside, problem);
+  const auto check_eligibility = [self] {
+    if (const auto problem = self->view().ineligible_reason(); !problem.empty())
+      self->transition_to(role::ineligible, problem);
   };
-  dispatch_table table{{on<message::HandOver>([self](auto hand_over, const us::sender& from) {
-    on_hand_over(self, hand_over.getInOrder(), from);
+  dispatch_table table{{on<message::Handover>([self](auto handover, const us::sender& from) {
+    on_handover(self, handover.getGraceful(), from);
   })}};
   auto behavior = self->serve_role(
       {.on_heartbeat = [self](node_id from, const peer_view& peer) { on_heartbeat(self, from, peer); },
-       .on_tick = [self](duration late) { on_tick(self, late); },
-       .on_conditions =
-           [self, check] {
-             check();
-             if (self->ending()) return;
-             if (!self->group().chosen_by.empty()) self->broadcast_heartbeat();  // it may be the one now
-             look_again(self);
+       .on_tick = [self](duration lateness) { on_tick(self, lateness); },
+       .on_conditions_changed =
+           [self, check_eligibility] {
+             check_eligibility();
+             if (self->is_exiting()) return;
+             if (!self->group().selector_name.empty()) self->broadcast_heartbeat();  // it may be the one now
+             schedule_takeover_check(self);
            },
-       .on_hand_over = {},
-       .on_address = {}},
+       .on_handover = {},
+       .on_address_event = {}},
       std::move(table));
-  check();
-  if (self->ending()) return behavior;
-  probe_first(self);
-  look_again(self);
+  check_eligibility();
+  if (self->is_exiting()) return behavior;
+  probe_for_conflict(self);
+  schedule_takeover_check(self);
   return behavior;
 }
 

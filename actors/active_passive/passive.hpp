@@ -11,13 +11,13 @@
 namespace us::active_passive {
 
 struct passive_state {
-  time_point began{};
-  time_point asked{};       ///< the active to hand over
-  std::uint64_t looks = 0;  ///< tells the present timer from former ones
+  time_point started_at{};
+  time_point handover_requested_at{};       ///< the active to hand over
+  std::uint64_t timer_generation = 0;  ///< tells the present timer from former ones
   bool probing = false;
 };
 
-using passive_actor = role_actor<passive_state, message::Duty::PASSIVE>;
+using passive_actor = role_actor<passive_state, message::FailoverRole::PASSIVE>;
 caf::behavior passive(passive_actor* self);
 
 }  // namespace us::active_passive

@@ -10,43 +10,43 @@ namespace us::active_passive {
 using std::chrono::duration_cast;
 using std::chrono::microseconds;
 
-role_base::role_base(caf::actor_config& config, role_start start, message::Duty duty)
-    : node_actor(config, start.node),
-      start_(std::move(start)),
-      group_(start_.group),
-      view_(std::move(*start_.view)),
-      duty_(duty) {
+role_base::role_base(caf::actor_config& config, role_args args, message::FailoverRole advertised_role)
+    : node_actor(config, args.node),
+      args_(std::move(args)),
+      group_(args_.group),
+      view_(std::move(*args_.view)),
+      advertised_role_(advertised_role) {
   ensure(view_ != nullptr);
   speak_as(group_->supervisor_key);
 }
 
 void role_base::on_exit() {
   node_actor::on_exit();
-  functions_ = {};
+  callbacks_ = {};
   view_.reset();
-  start_ = {};
+  args_ = {};
 }
 
 std::size_t role_base::own_rank() {
-  return rules::rank({group_->priority, node().id}, view().contenders(now(), timing().silence()));
+  return rules::rank({group_->priority, node().id}, view().contenders(now(), timing().heartbeat_timeout()));
 }
 
-node_id role_base::successor() {
-  const auto able = view().contenders(now(), timing().silence());
-  for (const auto& each : able)
-    if (rules::rank(each, able) == 0) return each.node;
+node_id role_base::best_successor() {
+  const auto eligible = view().contenders(now(), timing().heartbeat_timeout());
+  for (const auto& each : eligible)
+    if (rules::rank(each, eligible) == 0) return each.node;
   return {};
 }
 
-std::string role_base::reason(const std::string& reason) const {
-  const auto& chosen = view_->own.choice.reason;
-  return chosen.empty() ? reason : chosen + "; " + reason;
+std::string role_base::takeover_reason(const std::string& reason) const {
+  const auto& selection_reason = view_->local.selection.reason;
+  return selection_reason.empty() ? reason : selection_reason + "; " + reason;
 }
 
-std::string role_base::find_address_conflict(const std::vector<hardware_address>& found) {
-  for (const auto& who : found) {
-    if (who == vip().hardware()) return "another program has set the address on this machine";
-    if (!view().is_member_mac(who)) return "the address is in use by a stranger, " + us::to_string(who);
+std::string role_base::find_address_conflict(const std::vector<hardware_address>& holders) {
+  for (const auto& mac : holders) {
+    if (mac == vip().hardware()) return "another program has set the address on this machine";
+    if (!view().is_member_mac(mac)) return "the address is in use by a stranger, " + us::to_string(mac);
   }
   return {};
 }
@@ -56,26 +56,26 @@ void role_base::log_event(const std::string& text) {
 }
 
 void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bool leaving) {
-  const bool waits = duty_ == message::Duty::PASSIVE && !view_->own.choice.here;
-  heartbeat.setDuty(leaving || waits ? message::Duty::ASIDE : duty_);
+  const bool is_unselected = advertised_role_ == message::FailoverRole::PASSIVE && !view_->local.selection.selected;
+  heartbeat.setRole(leaving || is_unselected ? message::FailoverRole::INELIGIBLE : advertised_role_);
   heartbeat.setPriority(static_cast<std::uint16_t>(group_->priority));
   heartbeat.setLeaving(leaving);
   if (active_since_ && !leaving)
     heartbeat.setActiveMicros(
         static_cast<std::uint64_t>(duration_cast<microseconds>(now() - *active_since_).count()));
-  const auto& former = view_->former;
-  heartbeat.setLastActive(former.node.value);
-  heartbeat.setLastEpoch(former.epoch.value);
-  heartbeat.setLastInOrder(former.in_order);
+  const auto& previous = view_->previous;
+  heartbeat.setLastActiveNode(previous.node.value);
+  heartbeat.setLastActiveEpoch(previous.epoch.value);
+  heartbeat.setLastActiveGraceful(previous.graceful);
   if (group_->vip) {
-    const auto hardware = group_->vip->hardware();
-    heartbeat.setHardware(kj::arrayPtr(hardware.data(), hardware.size()));
+    const auto mac = group_->vip->hardware();
+    heartbeat.setMacAddress(kj::arrayPtr(mac.data(), mac.size()));
   }
 }
 
 // An active's beats carry its own epoch; the others' the newest that they know of.
 us::epoch role_base::heartbeat_epoch() const {
-  return duty_ == message::Duty::ACTIVE ? epoch_ : view_->newest;
+  return advertised_role_ == message::FailoverRole::ACTIVE ? epoch_ : view_->highest_epoch;
 }
 
 void role_base::send_heartbeat(node_id to) {
@@ -86,56 +86,56 @@ void role_base::broadcast_heartbeat(bool leaving) {
   broadcast<message::FailoverHeartbeat>(heartbeat_epoch(), [&](auto heartbeat) { fill_heartbeat(heartbeat, leaving); });
 }
 
-void role_base::hear(message::FailoverHeartbeat::Reader heartbeat, const us::sender& from) {
+void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat, const us::sender& from) {
   if (from.node == node().id || !node().has_node(from.node)) return;
   auto& peer = view().peers[from.node];
-  const bool was_active = peer.duty == message::Duty::ACTIVE && !peer.gone;
+  const bool was_active = peer.role == message::FailoverRole::ACTIVE && !peer.left_at;
   // Datagrams may overtake each other: an active's older claim does not undo its newer one.
   if (was_active && from.epoch < peer.epoch) return;
-  peer.duty = heartbeat.getDuty();
+  peer.role = heartbeat.getRole();
   peer.epoch = from.epoch;
   peer.priority = heartbeat.getPriority();
-  peer.heard = now();
-  peer.gone.reset();
-  if (heartbeat.getLeaving()) peer.gone = now();
-  if (was_active && peer.duty != message::Duty::ACTIVE) view().let_go = now();
-  const auto hardware = heartbeat.getHardware();
-  if (hardware.size() == peer.hardware.size())
-    std::copy(hardware.begin(), hardware.end(), peer.hardware.begin());
-  if (peer.duty != message::Duty::ACTIVE)
+  peer.last_contact = now();
+  peer.left_at.reset();
+  if (heartbeat.getLeaving()) peer.left_at = now();
+  if (was_active && peer.role != message::FailoverRole::ACTIVE) view().peer_released_at = now();
+  const auto mac = heartbeat.getMacAddress();
+  if (mac.size() == peer.mac_address.size())
+    std::copy(mac.begin(), mac.end(), peer.mac_address.begin());
+  if (peer.role != message::FailoverRole::ACTIVE)
     peer.active_since.reset();
   else if (!was_active || !peer.active_since)
     peer.active_since = now() - microseconds{heartbeat.getActiveMicros()};
-  view().newest = std::max(view().newest, from.epoch);
-  view().former.learn({{heartbeat.getLastActive()}, {heartbeat.getLastEpoch()}, heartbeat.getLastInOrder()});
-  view().newest = std::max(view().newest, view().former.epoch);
-  const auto heard = peer;  // what is done about it may change the view
-  if (functions_.on_heartbeat) functions_.on_heartbeat(from.node, heard);
+  view().highest_epoch = std::max(view().highest_epoch, from.epoch);
+  view().previous.merge({{heartbeat.getLastActiveNode()}, {heartbeat.getLastActiveEpoch()}, heartbeat.getLastActiveGraceful()});
+  view().highest_epoch = std::max(view().highest_epoch, view().previous.epoch);
+  const auto peer_state = peer;  // what is done about it may change the view
+  if (callbacks_.on_heartbeat) callbacks_.on_heartbeat(from.node, peer_state);
 }
 
 void role_base::on_connection_refused(node_id node) {
-  const auto at = view().peers.find(node);
-  if (at == view().peers.end() || at->second.gone) return;
+  const auto it = view().peers.find(node);
+  if (it == view().peers.end() || it->second.left_at) return;
   // One that came up again is heard before long, and that takes this back.
-  at->second.gone = now();
-  const auto heard = at->second;
-  if (functions_.on_heartbeat) functions_.on_heartbeat(node, heard);
+  it->second.left_at = now();
+  const auto peer_state = it->second;
+  if (callbacks_.on_heartbeat) callbacks_.on_heartbeat(node, peer_state);
 }
 
 void role_base::tick() {
-  if (ending_) return;
-  const auto late = now() - tick_due_;
-  tick_due_ = std::max(tick_due_ + timing().heartbeat, now());
-  after(tick_due_ - now(), [this] { tick(); });
-  if (functions_.on_tick) functions_.on_tick(late > takeover_timing().pause_max() ? late : duration{0});
-  if (!ending_) broadcast_heartbeat();
+  if (exiting_) return;
+  const auto lateness = now() - next_tick_at_;
+  next_tick_at_ = std::max(next_tick_at_ + timing().heartbeat, now());
+  after(next_tick_at_ - now(), [this] { tick(); });
+  if (callbacks_.on_tick) callbacks_.on_tick(lateness > takeover_timing().pause_max() ? lateness : duration{0});
+  if (!exiting_) broadcast_heartbeat();
 }
 
-void role_base::report_overlap(node_id rival, const peer_view& heard) {
-  auto& last = view().last;
-  if (!last || !heard.active_since || heard.epoch < last->epoch) return;
+void role_base::report_overlap(node_id rival, const peer_view& peer_state) {
+  auto& last = view().last_active_period;
+  if (!last || !peer_state.active_since || peer_state.epoch < last->epoch) return;
   const auto length =
-      rules::overlap(last->ended - last->began, now() - last->ended, now() - *heard.active_since);
+      rules::overlap_duration(last->ended_at - last->started_at, now() - last->ended_at, now() - *peer_state.active_since);
   last.reset();
   if (length <= duration{0}) return;
   const auto ms = std::to_string(duration_cast<microseconds>(length).count() / 1000);
@@ -151,49 +151,49 @@ void role_base::report_overlap(node_id rival, const peer_view& heard) {
       .add();
 }
 
-void role_base::retire(role next, std::string reason, us::active_passive::term with) {
+void role_base::transition_to(role next, std::string reason, us::active_passive::role_handoff next_handoff) {
   if (!view_) return;
-  begin_ending();
+  begin_exit();
   auto box = std::make_shared<std::unique_ptr<group_view>>(std::move(view_));
-  post(start_.supervisor, retired{next, std::move(reason), with, std::move(box), unheard_});
+  post(args_.supervisor, role_finished{next, std::move(reason), next_handoff, std::move(box), deferred_});
 }
 
-void role_base::begin_ending() {
-  if (std::exchange(ending_, true)) return;
-  become(ending_behavior());
+void role_base::begin_exit() {
+  if (std::exchange(exiting_, true)) return;
+  become(exiting_behavior());
 }
 
-caf::behavior role_base::ending_behavior() {
+caf::behavior role_base::exiting_behavior() {
   receive_directly(false);
   return {[this](const task& completion) {
             if (view_) completion();
           },
-          [this](const local_message& news) {
-            if (news.get<dismissed>() != nullptr) return quit();
+          [this](const local_message& msg) {
+            if (msg.get<exit_permitted>() != nullptr) return quit();
             // The seat keeps the conditions for the next role.
-            if (news.get<conditions>() == nullptr) keep(*unheard_, news);
+            if (msg.get<node_conditions>() == nullptr) append_bounded(*deferred_, msg);
           }};
 }
 
-caf::behavior role_base::serve_role(role_functions functions, dispatch_table more) {
-  functions_ = std::move(functions);
-  tick_due_ = now();
+caf::behavior role_base::serve_role(role_callbacks callbacks, dispatch_table extra_handlers) {
+  callbacks_ = std::move(callbacks);
+  next_tick_at_ = now();
   tick();
-  more.add(on<message::FailoverHeartbeat>(std::bind_front(&role_base::hear, this)));
-  const auto call = [](const std::function<void()>& f) {
+  extra_handlers.add(on<message::FailoverHeartbeat>(std::bind_front(&role_base::handle_heartbeat, this)));
+  const auto invoke_if_set = [](const std::function<void()>& f) {
     if (f) f();
   };
-  return serve(std::move(more),
+  return serve(std::move(extra_handlers),
                {[this](const frame& f) { receive(f); },
-                [this, call](const conditions& now_hold) {
-                  view().own = now_hold;
-                  call(functions_.on_conditions);
+                [this, invoke_if_set](const node_conditions& current) {
+                  view().local = current;
+                  invoke_if_set(callbacks_.on_conditions_changed);
                 },
-                [this, call](hand_over_now) { call(functions_.on_hand_over); },
-                [this](const address_told& told) {
-                  if (functions_.on_address) functions_.on_address(told.event);
+                [this, invoke_if_set](handover_command) { invoke_if_set(callbacks_.on_handover); },
+                [this](const address_notification& notice) {
+                  if (callbacks_.on_address_event) callbacks_.on_address_event(notice.event);
                 },
-                [this](const peer_connection_refused& told) { on_connection_refused(told.node); }},
+                [this](const peer_connection_refused& notice) { on_connection_refused(notice.node); }},
                [](const frame&) {});  // for a role that has ended, or is yet to come
 }
 

@@ -22,7 +22,7 @@
 
 namespace us::active_passive {
 
-caf::actor spawn_role_supervisor(caf::actor_system& system, const node_ptr& node, group of);
+caf::actor spawn_role_supervisor(caf::actor_system& system, const node_ptr& node, group settings);
 
 class role_supervisor final : public node_actor {
  public:
@@ -35,31 +35,31 @@ class role_supervisor final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  void open();
-  void opened(const result<kept_promise>& kept);
-  void start(role next, view_box view, std::string reason, const term& with);
-  void on_retired(const retired& last);
+  void load_lease_file();
+  void on_lease_file_loaded(const result<lease_record>& record);
+  void start_role(role next, view_box view, std::string reason, const role_handoff& handoff);
+  void on_role_finished(const role_finished& finished);
   void on_role_down(const caf::down_msg& down);
-  void on_address(const address_event& event);
-  void change(const std::function<void(conditions&)>& how);
-  void pass(const frame& f);
-  void tell_role(local_message news);
+  void on_address_event(const address_event& event);
+  void update_conditions(const std::function<void(node_conditions&)>& update);
+  void forward_frame(const frame& f);
+  void send_to_role(local_message msg);
   void track_heartbeat(const frame& f);
   void check_node_liveness();
-  void reply_status(const us::sender& from);
-  void tell_listener(const std::string& reason);
+  void send_status(const us::sender& from);
+  void notify_listener(const std::string& reason);
 
   group_ptr group_;
   std::optional<lease_granter> granter_;
-  conditions own_;
-  caf::actor role_;
-  us::active_passive::role role_now_ = role::passive;
+  node_conditions conditions_;
+  caf::actor role_actor_;
+  us::active_passive::role current_role_ = role::passive;
   us::epoch epoch_;  ///< of the present term as active, else the newest known
-  node_id active_;   ///< as last heard from beats that passed here
+  node_id active_node_;   ///< as last heard from beats that passed here
   std::string transition_reason_;
   std::map<node_id, node_status> nodes_;
-  std::optional<retired> next_;
-  message_list kept_;  ///< for the next role
+  std::optional<role_finished> pending_transition_;
+  message_list deferred_;  ///< for the next role
 };
 
 }  // namespace us::active_passive

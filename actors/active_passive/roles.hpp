@@ -31,15 +31,15 @@ class metrics;
 
 namespace us::active_passive {
 
-enum class role : unsigned char { passive, claimant, active, aside };
+enum class role : unsigned char { passive, candidate, active, ineligible };
 std::string to_string(role r);
 
-constexpr bool legal(role from, role to) {
+constexpr bool is_legal_transition(role from, role to) {
   switch (from) {
-    case role::passive: return to == role::claimant || to == role::aside;
-    case role::claimant: return to != role::claimant;
-    case role::active: return to == role::passive || to == role::aside;
-    case role::aside: return to == role::passive;
+    case role::passive: return to == role::candidate || to == role::ineligible;
+    case role::candidate: return to != role::candidate;
+    case role::active: return to == role::passive || to == role::ineligible;
+    case role::ineligible: return to == role::passive;
   }
   return false;
 }
@@ -48,59 +48,59 @@ struct group_view;
 using view_box = std::shared_ptr<std::unique_ptr<group_view>>;
 
 /// What a role tells the one that it asks for.
-struct term {
+struct role_handoff {
   us::epoch epoch;           ///< that it stands for or has; 0: the next one
   bool handed_over = false;  ///< by the active, in order
-  node_id former;            ///< the active before
+  node_id previous;            ///< the active before
   time_point held_until{};   ///< lease: the claimant's
 };
 
 /// Messages that came while no role could handle them, in order. If there are too many, the newest
 /// are kept.
 using message_list = std::deque<local_message>;
-inline void keep(message_list& in, local_message news) {
-  constexpr std::size_t kept_max = 256;
-  in.push_back(std::move(news));
-  if (in.size() > kept_max) in.pop_front();
+inline void append_bounded(message_list& queue, local_message msg) {
+  constexpr std::size_t messages_max = 256;
+  queue.push_back(std::move(msg));
+  if (queue.size() > messages_max) queue.pop_front();
 }
 
 /// A role's last word to its seat. Whatever the seat sends before it reads this is not handled by
 /// the role any more: it is added to `unheard`, and the next role gets it.
-struct retired {
+struct role_finished {
   role next;
   std::string reason;  ///< plain words: "a was not heard for 63 ms"
-  us::active_passive::term term;
+  us::active_passive::role_handoff handoff;
   view_box view;
-  std::shared_ptr<message_list> unheard;
+  std::shared_ptr<message_list> deferred;
 };
 
 /// Whether this node is the one to be active, where something else than the group says so (see
 /// group::chosen_by).
-struct choice {
-  bool here = true;
+struct selection {
+  bool selected = true;
   std::string reason;  ///< plain words: "b leads kv, epoch 7"
-  friend bool operator==(const choice&, const choice&) = default;
+  friend bool operator==(const selection&, const selection&) = default;
 };
 
 /// Why a node cannot be active now. The seat keeps them; each role reads them when it begins, and
 /// is told when they change.
-struct conditions {
+struct node_conditions {
   bool stopping = false;  ///< the node ends in order: an active hands over, then says goodbye
   bool witness = false;
   bool maintenance = false;
-  std::string failing;    ///< what a health check says
-  std::string link_down;  ///< what the interface says
+  std::string health_error;    ///< what a health check says
+  std::string link_error;  ///< what the interface says
   /// Another is to be active: no problem, but a passive does not stand meanwhile.
-  active_passive::choice choice;
+  active_passive::selection selection;
 
   /// The first that holds; empty: it can be active.
-  std::string problem() const;
+  std::string ineligible_reason() const;
 };
 
 // From the seat to its role.
-struct dismissed {};      ///< to one that has retired: nothing more will come, it may end
-struct hand_over_now {};  ///< an operator wants another to be active
-struct address_told {
+struct exit_permitted {};      ///< to one that has retired: nothing more will come, it may end
+struct handover_command {};  ///< an operator wants another to be active
+struct address_notification {
   address_event event;
 };
 
@@ -110,23 +110,23 @@ struct peer_connection_refused {
   node_id node;
 };
 struct health_changed {
-  std::string failing;  ///< empty: all is well
+  std::string health_error;  ///< empty: all is well
 };
 struct maintenance_changed {
-  bool on = false;
+  bool enabled = false;
 };
-struct choice_changed {
-  active_passive::choice now;
+struct selection_changed {
+  active_passive::selection current;
 };
 
 /// From the seat to the group's listener, whenever the role changes.
-struct duty_changed {
+struct role_changed {
   std::string group;
-  role now = role::passive;
+  role new_role = role::passive;
   us::epoch epoch;
   std::string reason;
 };
 /// understudy_vip_active, understudy_vip_epoch and understudy_vip_takeovers_total of the group.
-void count_duty(metrics& into, const duty_changed& duty);
+void update_role_metrics(metrics& registry, const role_changed& change);
 
 }  // namespace us::active_passive

@@ -345,7 +345,7 @@ void check_services(const app& application) {
 
 std::vector<service> described(const app& application) {
   auto all = application.services;
-  for (const auto& singleton : application.singletons) all.push_back(singleton.description());
+  for (const auto& singleton : application.singletons) all.push_back(singleton.as_service());
   return all;
 }
 

@@ -19,8 +19,8 @@ std::string to_string(start_reason reason) {
   return "unknown";
 }
 
-singleton_instance::singleton_instance(caf::actor_config& config, singleton_start with)
-    : node_actor(config, with.node), start_(std::move(with)) {}
+singleton_instance::singleton_instance(caf::actor_config& config, singleton_context context)
+    : node_actor(config, context.node), context_(std::move(context)) {}
 
 void singleton_instance::on_exit() {
   node_actor::on_exit();
@@ -28,32 +28,32 @@ void singleton_instance::on_exit() {
 }
 
 caf::behavior singleton_instance::serve_requests(std::vector<request_handler> handlers,
-                                                 const caf::message_handler& more) {
+                                                 const caf::message_handler& extra_handlers) {
   handlers_ = std::move(handlers);
   for (const auto& each : handlers_)
-    if (find(each.request.getProto().getId()) != &each)
-      throw std::invalid_argument{"singleton " + start_.name + " has two handlers for " +
+    if (find_handler(each.request.getProto().getId()) != &each)
+      throw std::invalid_argument{"singleton " + context_.name + " has two handlers for " +
                                   each.request.getShortDisplayName().cStr() + ": remove one"};
-  caf::message_handler own{local_handlers{[this](const asked& request) { take(request); }},
+  caf::message_handler builtin{local_handlers{[this](const pending_request& request) { handle_request(request); }},
                            [this](const task& work) {
-                             if (may_act()) work();
+                             if (has_lease()) work();
                            }};
-  return own.or_else(more);
+  return builtin.or_else(extra_handlers);
 }
 
-const request_handler* singleton_instance::find(std::uint64_t type) const {
-  const auto at = std::ranges::find_if(
+const request_handler* singleton_instance::find_handler(std::uint64_t type) const {
+  const auto it = std::ranges::find_if(
       handlers_, [type](const auto& each) { return each.request.getProto().getId() == type; });
-  return at == handlers_.end() ? nullptr : &*at;
+  return it == handlers_.end() ? nullptr : &*it;
 }
 
 // What is dropped here unread is told to the host as not taken.
-void singleton_instance::take(const asked& request) {
-  if (!may_act()) return;
-  const auto* handler = find(request.type());
+void singleton_instance::handle_request(const pending_request& request) {
+  if (!has_lease()) return;
+  const auto* handler = find_handler(request.type());
   if (handler == nullptr)
     return request.reject(message::Reason::UNKNOWN_TYPE,
-                          "singleton " + start_.name + " has no such request");
+                          "singleton " + context_.name + " has no such request");
   try {
     handler->run(request);
   } catch (const rejected& e) {

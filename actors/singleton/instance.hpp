@@ -7,7 +7,7 @@
 /// is started again. Ends on user_shutdown: at once, unless it sets an exit handler that finishes
 /// first what it has begun (singleton_config::drain long at most).
 
-#include "actors/singleton/asked.hpp"
+#include "actors/singleton/pending_request.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <capnp/schema.h>
@@ -32,43 +32,43 @@ std::string to_string(start_reason reason);
 /// The time until which an instance may act, by its node's clock. The host writes it. The instance
 /// reads it before it handles anything, so an instance that was not scheduled in time does nothing
 /// more.
-class tenure {
+class singleton_lease {
  public:
-  explicit tenure(time_point until) : until_(until.time_since_epoch().count()) {}
+  explicit singleton_lease(time_point deadline) : expires_at_(deadline.time_since_epoch().count()) {}
 
-  bool holds(time_point now) const { return !over_ && now < until(); }
-  time_point until() const { return time_point{duration{until_.load()}}; }
+  bool is_valid(time_point now) const { return !revoked_ && now < expires_at(); }
+  time_point expires_at() const { return time_point{duration{expires_at_.load()}}; }
   /// Only ever later.
-  void extend(time_point until) {
-    if (until > this->until()) until_ = until.time_since_epoch().count();
+  void extend(time_point deadline) {
+    if (deadline > this->expires_at()) expires_at_ = deadline.time_since_epoch().count();
   }
   /// For good.
-  void end() { over_ = true; }
+  void revoke() { revoked_ = true; }
 
  private:
-  std::atomic<duration::rep> until_;
-  std::atomic<bool> over_{false};
+  std::atomic<duration::rep> expires_at_;
+  std::atomic<bool> revoked_{false};
 };
 
 /// What an instance is told at its start.
-struct singleton_start {
+struct singleton_context {
   node_ptr node;
   std::string name;  ///< of the singleton
   start_reason reason = start_reason::first;
-  node_id from;  ///< where the instance before it lived; none: first
+  node_id previous_node;  ///< where the instance before it lived; none: first
   us::epoch epoch;
-  std::shared_ptr<const us::tenure> tenure;  ///< until when it may act
+  std::shared_ptr<const us::singleton_lease> lease;  ///< until when it may act
 };
 
 struct request_handler {
   capnp::StructSchema request;
-  std::function<void(const asked&)> run;
+  std::function<void(const pending_request&)> run;
 };
 
 /// Answered at once: f(Request::Reader, Reply::Builder).
 template <class Request, class Reply, class F>
 request_handler on_request(F f) {
-  return {capnp::Schema::from<Request>(), [f = std::move(f)](const asked& request) {
+  return {capnp::Schema::from<Request>(), [f = std::move(f)](const pending_request& request) {
             request.reply<Reply>(
                 [&](typename Reply::Builder reply) { f(request.read<Request>(), reply); });
           }};
@@ -76,31 +76,31 @@ request_handler on_request(F f) {
 
 /// Answered by the handler, perhaps later: f(Request::Reader, const asked&).
 template <class Request, class F>
-request_handler takes(F f) {
+request_handler on_deferred_request(F f) {
   return {capnp::Schema::from<Request>(),
-          [f = std::move(f)](const asked& request) { f(request.read<Request>(), request); }};
+          [f = std::move(f)](const pending_request& request) { f(request.read<Request>(), request); }};
 }
 
 class singleton_instance : public node_actor {
  public:
-  singleton_instance(caf::actor_config& config, singleton_start with);
+  singleton_instance(caf::actor_config& config, singleton_context context);
 
-  const singleton_start& started() const { return start_; }
+  const singleton_context& start_context() const { return context_; }
   /// False: its time is over, another may live elsewhere.
-  bool may_act() const { return start_.tenure->holds(now()); }
+  bool has_lease() const { return context_.lease->is_valid(now()); }
 
   /// The behavior of an instance. `more`: handlers of plain CAF messages, which ask may_act().
   /// Throws std::invalid_argument when two handlers take the same request.
   caf::behavior serve_requests(std::vector<request_handler> handlers,
-                               const caf::message_handler& more = {});
-  const char* name() const override { return start_.name.c_str(); }
+                               const caf::message_handler& extra_handlers = {});
+  const char* name() const override { return context_.name.c_str(); }
   void on_exit() override;
 
  private:
-  void take(const asked& request);
-  const request_handler* find(std::uint64_t type) const;
+  void handle_request(const pending_request& request);
+  const request_handler* find_handler(std::uint64_t type) const;
 
-  singleton_start start_;
+  singleton_context context_;
   std::vector<request_handler> handlers_;
 };
 
@@ -108,18 +108,18 @@ class singleton_instance : public node_actor {
 template <class State>
 class singleton_actor final : public singleton_instance {
  public:
-  using function = std::function<caf::behavior(singleton_actor*)>;
+  using behavior_function = std::function<caf::behavior(singleton_actor*)>;
 
-  singleton_actor(caf::actor_config& config, singleton_start with, function begin)
-      : singleton_instance(config, std::move(with)), begin_(std::move(begin)) {}
+  singleton_actor(caf::actor_config& config, singleton_context context, behavior_function init)
+      : singleton_instance(config, std::move(context)), init_(std::move(init)) {}
 
   State state;
 
  protected:
-  caf::behavior make_behavior() override { return begin_(this); }
+  caf::behavior make_behavior() override { return init_(this); }
 
  private:
-  function begin_;
+  behavior_function init_;
 };
 
 }  // namespace us

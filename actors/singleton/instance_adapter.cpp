@@ -4,42 +4,42 @@
 
 namespace us::singletons {
 
-instance_adapter::instance_adapter(host* of) : host_(of), actor_(of->handle()) {}
+instance_adapter::instance_adapter(manager* target_manager) : manager_(target_manager), actor_(target_manager->handle()) {}
 
 template <class F>
-void instance_adapter::order(F f) {
-  post(actor_, task{[host = host_, f = std::move(f)] { f(*host); }});
+void instance_adapter::post_to_manager(F f) {
+  post(actor_, task{[target = manager_, f = std::move(f)] { f(*target); }});
 }
 
-void instance_adapter::begin_term(const active_passive::term_start& term) {
-  order([term](host& h) { h.begin_term(term); });
+void instance_adapter::set_activation(const active_passive::activation& activation) {
+  post_to_manager([activation](manager& m) { m.set_activation(activation); });
 }
 
 void instance_adapter::watch(caf::actor watcher, watch_function f) {
-  order([watcher = std::move(watcher), f = std::move(f)](host& h) { h.watch(watcher, f); });
+  post_to_manager([watcher = std::move(watcher), f = std::move(f)](manager& m) { m.watch(watcher, f); });
 }
 
-void instance_adapter::assume(time_point until, caf::actor receiver, status_callback then) {
-  tenure_ = std::make_shared<tenure>(until);
-  order([with = tenure_, to = host::completion{std::move(receiver), std::move(then)}](host& h) {
-    h.assume(with, to);
+void instance_adapter::assume(time_point until, caf::actor receiver, status_callback callback) {
+  lease_ = std::make_shared<singleton_lease>(until);
+  post_to_manager([lease = lease_, waiter = manager::completion{std::move(receiver), std::move(callback)}](manager& m) {
+    m.acquire(lease, waiter);
   });
 }
 
 void instance_adapter::hold_until(time_point until) {
-  if (tenure_) tenure_->extend(until);
+  if (lease_) lease_->extend(until);
 }
 
 /// Nobody waits for the answer: whoever held it is gone.
-void instance_adapter::release(caf::actor receiver, status_callback then) {
-  const bool at_once = !receiver;
-  order([at_once, to = host::completion{std::move(receiver), std::move(then)}](host& h) {
-    h.release(at_once, to);
+void instance_adapter::release(caf::actor receiver, status_callback callback) {
+  const bool force = !receiver;
+  post_to_manager([force, waiter = manager::completion{std::move(receiver), std::move(callback)}](manager& m) {
+    m.release(force, waiter);
   });
 }
 
-void instance_adapter::probe(duration, caf::actor receiver, probe_callback then) {
-  post(receiver, task{[then = std::move(then)] { then({}); }});
+void instance_adapter::probe(duration, caf::actor receiver, probe_callback callback) {
+  post(receiver, task{[callback = std::move(callback)] { callback({}); }});
 }
 
 }  // namespace us::singletons

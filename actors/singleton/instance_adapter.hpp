@@ -5,37 +5,37 @@
 /// There is nothing to announce and no stranger to find, and its link is always up.
 
 #include "actors/active_passive/group.hpp"
-#include "actors/singleton/host.hpp"
+#include "actors/singleton/manager.hpp"
 #include "runtime/ports/vip_manager.hpp"
 
 namespace us::singletons {
 
 class instance_adapter final : public vip_manager {
  public:
-  explicit instance_adapter(host* of);
+  explicit instance_adapter(manager* target_manager);
 
   /// Before assume(): what the next instance is told.
-  void begin_term(const active_passive::term_start& term);
+  void set_activation(const active_passive::activation& activation);
 
   void watch(caf::actor watcher, watch_function f) override;
-  void assume(time_point until, caf::actor receiver, status_callback then) override;
+  void assume(time_point until, caf::actor receiver, status_callback callback) override;
   void hold_until(time_point until) override;
-  void release(caf::actor receiver, status_callback then) override;
+  void release(caf::actor receiver, status_callback callback) override;
   void announce() override {}
-  void probe(duration wait, caf::actor receiver, probe_callback then) override;
+  void probe(duration wait, caf::actor receiver, probe_callback callback) override;
 
-  const std::vector<ip_prefix>& addresses() const override { return none_; }
+  const std::vector<ip_prefix>& addresses() const override { return no_addresses_; }
   hardware_address hardware() const override { return {}; }
   bool link_up() const override { return true; }
 
  private:
   template <class F>
-  void order(F f);
+  void post_to_manager(F f);
 
-  host* host_;        ///< used only in its own context, so only while it lives
+  manager* manager_;        ///< used only in its own context, so only while it lives
   caf::actor actor_;  ///< the same
-  std::shared_ptr<tenure> tenure_;
-  std::vector<ip_prefix> none_;
+  std::shared_ptr<singleton_lease> lease_;
+  std::vector<ip_prefix> no_addresses_;
 };
 
 }  // namespace us::singletons

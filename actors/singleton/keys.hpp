@@ -9,7 +9,7 @@
 
 namespace us::singletons {
 
-inline actor_key host_key(std::string_view name) {
+inline actor_key manager_key(std::string_view name) {
   return actor_key_of("singleton-host/" + std::string{name});
 }
 /// The instance, on the node where it lives.

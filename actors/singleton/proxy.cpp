@@ -2,7 +2,7 @@
 
 #include "actors/replica/client_messages.hpp"
 #include "actors/singleton/keys.hpp"
-#include "actors/singleton/request_book.hpp"
+#include "actors/singleton/pending_requests.hpp"
 #include "actors/singleton/singleton.hpp"
 
 #include <caf/actor_system.hpp>
@@ -20,12 +20,12 @@ using message::Outcome;
 using message::Reason;
 using std::chrono::milliseconds;
 
-reply_cache::cached_reply ended_as(Outcome outcome, Reason reason, std::string text) {
+reply_cache::cached_reply error_reply(Outcome outcome, Reason reason, std::string text) {
   return {outcome, reason, std::move(text), {}};
 }
 
-Outcome outcome_of(message::SingletonOutcome how) {
-  switch (how) {
+Outcome outcome_of(message::SingletonOutcome wire_outcome) {
+  switch (wire_outcome) {
     case message::SingletonOutcome::DONE: return Outcome::DONE;
     case message::SingletonOutcome::REJECTED: return Outcome::REJECTED;
     default: return Outcome::UNKNOWN;  // what a newer version may say, too
@@ -34,15 +34,15 @@ Outcome outcome_of(message::SingletonOutcome how) {
 
 class proxy final : public node_actor {
  public:
-  proxy(caf::actor_config& config, node_ptr node, singleton_config how)
+  proxy(caf::actor_config& config, node_ptr node, singleton_config settings)
       : node_actor(config, std::move(node)),
-        how_(std::move(how)),
+        config_(std::move(settings)),
         origin_(this->node().ports.random->next() | 1),
         replies_(this->node().ports.random->next()),
-        live_(how_.heartbeat * how_.missed_max),
-        book_({.requests_max = how_.requests_max,
-               .retry = how_.heartbeat,
-               .settle = how_.heartbeat * 5}) {
+        locator_(config_.heartbeat * config_.missed_max),
+        pending_({.requests_max = config_.requests_max,
+               .retry_interval = config_.heartbeat,
+               .failover_grace = config_.heartbeat * 5}) {
     when_stopped([this] { stop(); });
   }
 
@@ -50,37 +50,37 @@ class proxy final : public node_actor {
 
   void on_exit() override {
     node_actor::on_exit();
-    clients_.clear();
+    callers_.clear();
   }
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(singleton_key(how_.name));
-    look_at_time();
+    listen_as(singleton_key(config_.name));
+    check_timeouts();
     return serve(
         dispatch_table{{on<message::OpenSession>([this](auto request, const us::sender& from) {
                           open_session(*this, replies_, request, from);
                         }),
-                        on_frame<message::SubmitBatch>(std::bind_front(&proxy::take, this)),
+                        on_frame<message::SubmitBatch>(std::bind_front(&proxy::handle_submit_batch, this)),
                         on<message::WatchLeader>([this](auto, const us::sender& from) {
                           tell_leader(*this, from.where(), {.leader = node().id});
                         }),
-                        on<message::SingletonAt>(std::bind_front(&proxy::hear, this)),
+                        on<message::SingletonLocation>(std::bind_front(&proxy::handle_location, this)),
                         on<message::SingletonReply>(std::bind_front(&proxy::handle_reply, this))}});
   }
 
  private:
   /// Who waits, and what it asked: the batch as it came, and the request's place in it.
-  struct client {
-    us::address where;
+  struct caller {
+    us::address reply_to;
     session_id session;
     request_sequence sequence;
     frame batch;
-    unsigned place = 0;
+    unsigned index = 0;
   };
 
   // -- clients
-  void take(const frame& f, const us::sender& from) {
+  void handle_submit_batch(const frame& f, const us::sender& from) {
     if (from.node != node().id) return report_dropped(node(), f, "not_of_this_node");
     opened_frame opened{f};
     const auto batch = opened.body<message::SubmitBatch>();
@@ -90,72 +90,72 @@ class proxy final : public node_actor {
     const milliseconds timeout{batch.getTimeoutMillis() - batch.getTimeoutMillis() / 20};
     const auto requests = batch.getRequests();
     for (unsigned i = 0; i < requests.size(); ++i)
-      take_one({from.where(), session, {requests[i].getSequence()}, f, i}, now() + timeout);
+      accept_request({from.where(), session, {requests[i].getSequence()}, f, i}, now() + timeout);
   }
 
-  void take_one(client who, time_point deadline) {
-    const auto [fresh, known] = replies_.judge(who.session, who.sequence);
-    if (known != nullptr) send_single_reply(*this, who.where, who.session, who.sequence, *known);
-    if (!fresh) return;
-    replies_.begin(who.session, who.sequence);
+  void accept_request(caller sender, time_point deadline) {
+    const auto [is_new, cached] = replies_.judge(sender.session, sender.sequence);
+    if (cached != nullptr) send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, *cached);
+    if (!is_new) return;
+    replies_.begin(sender.session, sender.sequence);
     if (stopping())
-      return reply_to_caller(who, ended_as(Outcome::REJECTED, Reason::STOPPING, "this node stops"));
-    if (book_.full())
-      return reply_to_caller(who, ended_as(Outcome::REJECTED, Reason::OVERLOADED,
+      return reply_to_caller(sender, error_reply(Outcome::REJECTED, Reason::STOPPING, "this node stops"));
+    if (pending_.is_full())
+      return reply_to_caller(sender, error_reply(Outcome::REJECTED, Reason::OVERLOADED,
                                   "too many requests wait for an outcome"));
-    const auto sequence = next_;
-    next_ = next_.next();
-    book_.add(sequence, deadline);
-    clients_.emplace(sequence, std::move(who));
-    if (const auto to = live_.at(now()); !to.none()) send_to(sequence, to);
+    const auto sequence = next_sequence_;
+    next_sequence_ = next_sequence_.next();
+    pending_.add(sequence, deadline);
+    callers_.emplace(sequence, std::move(sender));
+    if (const auto to = locator_.live_instance(now()); !to.none()) send_to(sequence, to);
   }
 
   // -- instances
-  void send_to(request_sequence sequence, const target& to) {
-    const auto& who = clients_.at(sequence);
-    book_.sent(sequence, to, now());
-    opened_frame opened{who.batch};
-    const auto request = opened.body<message::SubmitBatch>().getRequests()[who.place];
+  void send_to(request_sequence sequence, const instance_address& to) {
+    const auto& sender = callers_.at(sequence);
+    pending_.mark_sent(sequence, to, now());
+    opened_frame opened{sender.batch};
+    const auto request = opened.body<message::SubmitBatch>().getRequests()[sender.index];
     (void)send_frame<message::SingletonRequest>(
-        to.host, to.epoch,
-        [&](message::SingletonRequest::Builder into) {
-          into.setInstance(to.instance);
-          into.setOrigin(origin_);
-          into.setSequence(sequence.value);
-          into.setFirstOpen(book_.first_open(next_).value);
-          into.setType(request.getType());
-          into.getBody().set(request.getBody());
+        to.manager, to.epoch,
+        [&](message::SingletonRequest::Builder out) {
+          out.setInstance(to.instance);
+          out.setOrigin(origin_);
+          out.setSequence(sequence.value);
+          out.setFirstOpen(pending_.first_open(next_sequence_).value);
+          out.setType(request.getType());
+          out.getBody().set(request.getBody());
         },
         request.totalSize().wordCount + 16);
   }
 
   void send_waiting() {
-    const auto to = live_.at(now());
+    const auto to = locator_.live_instance(now());
     if (to.none()) return;
-    for (const auto sequence : book_.waiting()) send_to(sequence, to);
+    for (const auto sequence : pending_.unsent()) send_to(sequence, to);
   }
 
-  void hear(message::SingletonAt::Reader at, const us::sender& from) {
-    if (!node().has_node(from.node) || at.getInstance() == 0) return;
-    const auto before = live_.newest();
-    switch (live_.hear({from.epoch, at.getInstance(), from.where()}, at.getLive(), now())) {
-      case live_view::change::none: return;
-      case live_view::change::ended: break;
-      case live_view::change::came: send_waiting(); break;
+  void handle_location(message::SingletonLocation::Reader location, const us::sender& from) {
+    if (!node().has_node(from.node) || location.getInstance() == 0) return;
+    const auto previous = locator_.newest();
+    switch (locator_.observe({from.epoch, location.getInstance(), from.where()}, location.getLive(), now())) {
+      case instance_locator::change::none: return;
+      case instance_locator::change::stopped: break;
+      case instance_locator::change::started: send_waiting(); break;
     }
     // What became of those that an instance of the past was sent, its host may know.
-    if (!before.none())
-      for (const auto sequence : book_.sent_to(before.instance))
-        if (at.getInstance() != before.instance || !at.getLive()) send_to(sequence, before);
+    if (!previous.none())
+      for (const auto sequence : pending_.sent_to(previous.instance))
+        if (location.getInstance() != previous.instance || !location.getLive()) send_to(sequence, previous);
   }
 
   void handle_reply(message::SingletonReply::Reader reply, const us::sender& from) {
     if (reply.getOrigin() != origin_ || !node().has_node(from.node)) return;
     const request_sequence sequence{reply.getSequence()};
-    switch (book_.on_reply(sequence, reply.getInstance(), reply.getOutcome())) {
-      case request_book::meaning::none: return;
-      case request_book::meaning::again: live_.lost(reply.getInstance()); return send_waiting();
-      case request_book::meaning::final: break;
+    switch (pending_.on_reply(sequence, reply.getInstance(), reply.getOutcome())) {
+      case pending_requests::reply_action::ignore: return;
+      case pending_requests::reply_action::requeue: locator_.mark_stopped(reply.getInstance()); return send_waiting();
+      case pending_requests::reply_action::complete: break;
     }
     const auto body = reply.getBody().asChars();
     finish(sequence, {outcome_of(reply.getOutcome()),
@@ -165,57 +165,57 @@ class proxy final : public node_actor {
   }
 
   // -- ends
-  void look_at_time() {
-    const auto due = book_.look(now(), live_.newest());
-    for (const auto sequence : due.resend) send_to(sequence, target{book_.whereto(sequence)});
+  void check_timeouts() {
+    const auto due = pending_.check_timeouts(now(), locator_.newest());
+    for (const auto sequence : due.resend) send_to(sequence, instance_address{pending_.destination(sequence)});
     for (const auto sequence : due.rejected)
-      finish(sequence, ended_as(Outcome::REJECTED, Reason::NO_LEADER,
+      finish(sequence, error_reply(Outcome::REJECTED, Reason::NO_LEADER,
                                 "no instance was live within the time of the request"));
     for (const auto sequence : due.unknown)
-      finish(sequence, ended_as(Outcome::UNKNOWN, Reason::TIMED_OUT,
+      finish(sequence, error_reply(Outcome::UNKNOWN, Reason::TIMED_OUT,
                                 "the instance that it was sent to did not answer"));
     send_waiting();
-    after(how_.heartbeat / 2, [this] { look_at_time(); });
+    after(config_.heartbeat / 2, [this] { check_timeouts(); });
   }
 
-  void finish(request_sequence sequence, reply_cache::cached_reply what) {
-    book_.end(sequence);
-    const auto who = clients_.extract(sequence);
-    if (what.outcome == Outcome::UNKNOWN)
+  void finish(request_sequence sequence, reply_cache::cached_reply result) {
+    pending_.erase(sequence);
+    const auto sender = callers_.extract(sequence);
+    if (result.outcome == Outcome::UNKNOWN)
       node()
           .metrics
           ->make_counter("understudy_singleton_unknown_total", "Requests of unknown outcome",
-                         {{"singleton", how_.name}})
+                         {{"singleton", config_.name}})
           .add();
-    reply_to_caller(who.mapped(), std::move(what));
+    reply_to_caller(sender.mapped(), std::move(result));
   }
 
-  void reply_to_caller(const client& who, reply_cache::cached_reply what) {
-    send_single_reply(*this, who.where, who.session, who.sequence, what);
-    replies_.end(who.session, who.sequence, std::move(what));
+  void reply_to_caller(const caller& sender, reply_cache::cached_reply result) {
+    send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, result);
+    replies_.end(sender.session, sender.sequence, std::move(result));
   }
 
   void stop() {
-    for (const auto& [sequence, sent] : book_.all())
-      finish(sequence, ended_as(sent ? Outcome::UNKNOWN : Outcome::REJECTED, Reason::STOPPING,
+    for (const auto& [sequence, sent] : pending_.all())
+      finish(sequence, error_reply(sent ? Outcome::UNKNOWN : Outcome::REJECTED, Reason::STOPPING,
                                 "this node stops"));
     // What is in the mailbox now is answered, even if only with a refusal.
     defer([this] { quit(); });
   }
 
-  singleton_config how_;
+  singleton_config config_;
   std::uint64_t origin_;
   reply_cache replies_;
-  live_view live_;
-  request_book book_;
-  request_sequence next_{1};
-  std::unordered_map<request_sequence, client> clients_;
+  instance_locator locator_;
+  pending_requests pending_;
+  request_sequence next_sequence_{1};
+  std::unordered_map<request_sequence, caller> callers_;
 };
 
 }  // namespace
 
-caf::actor spawn_proxy(caf::actor_system& system, const node_ptr& node, singleton_config how) {
-  return system.spawn<proxy>(node, std::move(how));
+caf::actor spawn_proxy(caf::actor_system& system, const node_ptr& node, singleton_config settings) {
+  return system.spawn<proxy>(node, std::move(settings));
 }
 
 }  // namespace us::singletons

@@ -17,6 +17,6 @@
 
 namespace us::singletons {
 
-caf::actor spawn_proxy(caf::actor_system& system, const node_ptr& node, singleton_config how);
+caf::actor spawn_proxy(caf::actor_system& system, const node_ptr& node, singleton_config settings);
 
 }  // namespace us::singletons

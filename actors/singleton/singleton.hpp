@@ -35,20 +35,20 @@ namespace us {
 
 struct singleton {
   /// Starts an instance. May throw: that is a crash.
-  using factory = std::function<caf::actor(caf::actor_system&, const singleton_start&)>;
+  using factory = std::function<caf::actor(caf::actor_system&, const singleton_context&)>;
 
   std::string name;  ///< of a service or a singleton: unique in its program
   factory start;
   restart_policy restarts = {};
   /// How long a node stands aside after more crashes than `restarts` allows.
-  duration cool_down = std::chrono::seconds{60};
-  std::vector<std::function<void(service&)>> offered = {};
+  duration cooldown = std::chrono::seconds{60};
+  std::vector<std::function<void(service&)>> request_registrars = {};
 
   /// A request that its instances answer: then it can be called with JSON too (the call command,
   /// HTTP). Frames need no such word.
   template <class Request, class Reply>
-  singleton& offers() {
-    offered.emplace_back([](service& to) {
+  singleton& expose() {
+    request_registrars.emplace_back([](service& to) {
       to.on<Request, Reply>([](typename Request::Reader, typename Reply::Builder) {
         throw rejected{"a singleton's instance answers this"};
       });
@@ -56,21 +56,21 @@ struct singleton {
     return *this;
   }
   /// Its name and the schemas of what it offers.
-  service description() const;
+  service as_service() const;
 };
 
 /// A singleton whose instances are made of a state and a function that returns its behavior.
 template <class State>
-singleton make_singleton(std::string name, typename singleton_actor<State>::function begin) {
-  return {std::move(name), [begin](caf::actor_system& system, const singleton_start& with) {
-            return caf::actor_cast<caf::actor>(system.spawn<singleton_actor<State>>(with, begin));
+singleton make_singleton(std::string name, typename singleton_actor<State>::behavior_function init) {
+  return {std::move(name), [init](caf::actor_system& system, const singleton_context& context) {
+            return caf::actor_cast<caf::actor>(system.spawn<singleton_actor<State>>(context, init));
           }};
 }
 
 /// A node's part of it: the proxy, and what makes the instance live here when it is this node's
 /// turn. On user_shutdown it hands over first.
-caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node, const singleton& of,
-                           const singleton_config& how);
+caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node, const singleton& definition,
+                           const singleton_config& config);
 
 /// The proxy's address, the same on every node.
 actor_key singleton_key(std::string_view name);

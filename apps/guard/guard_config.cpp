@@ -59,11 +59,11 @@ void read_vip(const toml_reader& file, config& into) {
                     : safety::heartbeat;
   auto& t = into.timing = timing_of(into.cluster.profile);
   t.heartbeat = read_ms(*from, "heartbeat_ms", t.heartbeat, 5);
-  t.missed_max = static_cast<unsigned>(from->integer_or("missed", 2, 100, t.missed_max));
+  t.missed_heartbeats = static_cast<unsigned>(from->integer_or("missed", 2, 100, t.missed_heartbeats));
   t.lease = read_ms(*from, "lease_ms", t.heartbeat * 5);
   t.drift_ppm = from->integer_or("drift_ppm", 0, 100'000, t.drift_ppm);
   t.preempt_delay = read_ms(*from, "preempt_delay_ms", t.preempt_delay, 0);
-  t.announce_every = seconds{from->integer_or("announce_every_s", 1, 86'400, 60)};
+  t.announce_interval = seconds{from->integer_or("announce_every_s", 1, 86'400, 60)};
   t.flap_max = static_cast<unsigned>(from->integer_or("flap_max", 0, 1000, t.flap_max));
   t.flap_window = seconds{from->integer_or("flap_window_s", 1, 86'400, 60)};
   into.preempt = from->boolean_or("preempt", false);

@@ -103,7 +103,7 @@ us::http_response guard_node::change(const std::string& path) const {
   const auto group_supervisor = node()->directory->find(us::replica_key(group_name));
   if (!group_supervisor) return us::error_response(503, "the node is not serving");
   if (path == "/api/v1/handover")
-    us::post(group_supervisor, ap::hand_over_now{});
+    us::post(group_supervisor, ap::handover_command{});
   else if (path == "/api/v1/maintenance/on")
     us::post(group_supervisor, ap::maintenance_changed{true});
   else if (path == "/api/v1/maintenance/off")

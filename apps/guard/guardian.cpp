@@ -15,7 +15,7 @@ namespace guard {
 
 namespace {
 
-using us::active_passive::duty_changed;
+using us::active_passive::role_changed;
 using us::active_passive::role;
 
 /// What a hook is told, as arguments and as environment: event, group, epoch, reason.
@@ -47,7 +47,7 @@ class guardian final : public us::node_actor {
 
   caf::behavior make_behavior() override {
     return serve({}, {[this](const us::check_changed& change) { on_check(change); },
-                      [this](const duty_changed& duty) { on_duty(duty); }});
+                      [this](const role_changed& duty) { on_duty(duty); }});
   }
 
  private:
@@ -65,25 +65,25 @@ class guardian final : public us::node_actor {
   void report_health() {
     us::active_passive::health_changed health;
     if (!failing_.empty())
-      health.failing = "check " + failing_.begin()->first + ": " + failing_.begin()->second;
+      health.health_error = "check " + failing_.begin()->first + ": " + failing_.begin()->second;
     if (auto group_supervisor = node().directory->find(us::replica_key(group_name)))
       us::post(group_supervisor, std::move(health));
   }
 
-  void on_duty(const duty_changed& duty) {
-    count_duty(*node().metrics, duty);
+  void on_duty(const role_changed& duty) {
+    update_role_metrics(*node().metrics, duty);
     // A seat that was started anew knows nothing of the checks.
     if (!failing_.empty()) report_health();
-    if (duty.now == role::claimant || std::exchange(told_, duty.now) == duty.now) return;
-    switch (duty.now) {
+    if (duty.new_role == role::candidate || std::exchange(told_, duty.new_role) == duty.new_role) return;
+    switch (duty.new_role) {
       case role::active: return run("active", settings_.hooks.active, duty);
-      case role::aside: return run("fault", settings_.hooks.fault, duty);
+      case role::ineligible: return run("fault", settings_.hooks.fault, duty);
       default: return run("passive", settings_.hooks.passive, duty);
     }
   }
 
   void run(const std::string& event, const std::vector<std::string>& words,
-           const duty_changed& duty) {
+           const role_changed& duty) {
     if (words.empty()) return;
     auto line = hook_line(node(), settings_, words, event, duty.epoch, duty.reason);
     auto log = node().ports.log;

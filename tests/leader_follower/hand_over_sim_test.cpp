@@ -12,7 +12,7 @@ using namespace std::chrono_literals;
 
 // Answers leave with what the leader's own disk has, and the followers have just missed some of it:
 // who takes over in order has everything that was answered all the same.
-TEST(HandOver, LosesNothingThatWasAnsweredEarly) {
+TEST(Handover, LosesNothingThatWasAnsweredEarly) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     sim_cluster run{{.seed = seed}, small_segments(), {.mode = acknowledgement::async}};
     run.watch_cuts();

@@ -42,7 +42,7 @@ TEST(SingletonOfAnApp, SharesItsNameWithNoOther) {
 
 TEST(SingletonOfAnApp, OffersEachRequestOnce) {
   auto twice = desk_app();
-  twice.singletons.front().offers<Take, Ticket>();
+  twice.singletons.front().expose<Take, Ticket>();
   EXPECT_THROW((void)make_program(twice, {}), std::invalid_argument);
 }
 

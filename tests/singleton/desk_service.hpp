@@ -17,12 +17,12 @@ inline caf::behavior desk(singleton_actor<desk_numbers>* self) {
         ticket.setRequest(take.getRequest());
         ticket.setNumber(++self->state.last);
         ticket.setNode(self->node().name);
-        ticket.setEpoch(self->started().epoch.value);
+        ticket.setEpoch(self->start_context().epoch.value);
       })});
 }
 
 inline singleton tickets() {
-  return make_singleton<desk_numbers>("tickets", desk).offers<Take, Ticket>();
+  return make_singleton<desk_numbers>("tickets", desk).expose<Take, Ticket>();
 }
 
 }  // namespace us::test

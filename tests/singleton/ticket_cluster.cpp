@@ -24,7 +24,7 @@ struct desk_state {
 using desk_actor = singleton_actor<desk_state>;
 
 void enter(desk_actor* self, const std::shared_ptr<desk_log>& log) {
-  const auto& how = self->started();
+  const auto& how = self->start_context();
   if (log->failing_starts > 0) {
     --log->failing_starts;
     throw std::runtime_error{"the desk is locked"};
@@ -32,26 +32,26 @@ void enter(desk_actor* self, const std::shared_ptr<desk_log>& log) {
   auto& state = self->state;
   state.life = log->lives.size();
   log->lives.push_back({how.node->name, log->sim->node(how.node->name).starts(), how.epoch, how.reason,
-                        how.from.none() ? "" : how.node->name_of(how.from), log->sim->now(),
-                        how.tenure});
+                        how.previous_node.none() ? "" : how.node->name_of(how.previous_node), log->sim->now(),
+                        how.lease});
   self->attach_functor([log, life = state.life] { log->lives[life].ended = true; });
 }
 
 void give(desk_actor* self, desk_log& log, std::uint64_t request, Ticket::Builder ticket) {
   auto& state = self->state;
   for (const auto& other : log.lives)
-    if (log.one_epoch_at_a_time && other.epoch > self->started().epoch)
-      log.wrong = "the instance of epoch " + to_string(self->started().epoch) +
+    if (log.one_epoch_at_a_time && other.epoch > self->start_context().epoch)
+      log.wrong = "the instance of epoch " + to_string(self->start_context().epoch) +
                   " executed a request after that of epoch " + to_string(other.epoch) + " began";
   log.executions.push_back({request, state.life});
   ticket.setRequest(request);
   ticket.setNumber(++state.given);
   ticket.setNode(self->node().name);
-  ticket.setEpoch(self->started().epoch.value);
+  ticket.setEpoch(self->start_context().epoch.value);
 }
 
 void give_later(desk_actor* self, const std::shared_ptr<desk_log>& log, TakeLater::Reader take,
-                const asked& request) {
+                const pending_request& request) {
   ++self->state.held;
   self->after(std::chrono::milliseconds{take.getAfterMillis()}, [self, log, request,
                                                                  number = take.getRequest()] {
@@ -72,7 +72,7 @@ caf::behavior serve_desk(desk_actor* self, const std::shared_ptr<desk_log>& log)
       {on_request<Take, Ticket>([self, log](Take::Reader take, Ticket::Builder ticket) {
          give(self, *log, take.getRequest(), ticket);
        }),
-       takes<TakeLater>([self, log](TakeLater::Reader take, const asked& request) {
+       on_deferred_request<TakeLater>([self, log](TakeLater::Reader take, const pending_request& request) {
          give_later(self, log, take, request);
        }),
        on_request<Refuse, Ticket>([](auto, auto) { throw rejected{"refused on purpose"}; }),
@@ -91,7 +91,7 @@ node_program program_of(const ticket_options& how, const singleton_config& setti
                         const std::shared_ptr<desk_log>& log) {
   auto of = ticket_desk(log);
   of.restarts = how.restarts;
-  of.cool_down = how.cool_down;
+  of.cooldown = how.cool_down;
   return [of, settings](caf::actor_system& system, const node_ptr& node) {
     return spawn_singleton(system, node, of, settings);
   };
@@ -125,7 +125,7 @@ std::vector<std::size_t> ticket_cluster::living() const {
     const auto& node = sim.node(life.node);
     const auto context = node.context();
     if (!context || node.starts() != life.start_of_node) continue;
-    if (life.tenure->holds(context->ports.clock->now())) found.push_back(i);
+    if (life.tenure->is_valid(context->ports.clock->now())) found.push_back(i);
   }
   return found;
 }
@@ -169,7 +169,7 @@ bool ticket_cluster::settles(const std::string& node, duration limit) {
 void ticket_cluster::hand_over() {
   auto& at = sim_.node(lives_on());
   at.call([&] {
-    post(at.context()->directory->find(replica_key("tickets")), active_passive::hand_over_now{});
+    post(at.context()->directory->find(replica_key("tickets")), active_passive::handover_command{});
   });
 }
 

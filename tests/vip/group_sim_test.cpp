@@ -66,7 +66,7 @@ TEST(ActivePassive, AStoppingActiveHandsOverInOneRoundTrip) {
 TEST(ActivePassive, AnOperatorMovesItWithACommand) {
   sim_group group{{.seed = test_seed(), .priorities = a_preferred}};
   ASSERT_TRUE(group.settles("a"));
-  group.tell("a", active_passive::hand_over_now{});
+  group.tell("a", active_passive::handover_command{});
   EXPECT_TRUE(group.settles("b"));
 }
 
@@ -244,7 +244,7 @@ TEST(ActivePassiveLease, AHandOverIsShortAndNeverTwo) {
                    .priorities = {{"a", 150}, {"b", 120}}}};
   ASSERT_TRUE(group.settles("a"));
   const auto before = group.sim().now();
-  group.tell("a", active_passive::hand_over_now{});
+  group.tell("a", active_passive::handover_command{});
   ASSERT_TRUE(group.held_by("b", 1s));
   EXPECT_LT(group.sim().now() - before, 10ms);
   EXPECT_TRUE(group.board().overlaps().empty());

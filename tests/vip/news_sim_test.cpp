@@ -72,10 +72,10 @@ TEST(ActivePassiveNews, AChoiceThatSoonComesBackIsFollowed) {
     SCOPED_TRACE("step " + std::to_string(step));
     sim_group group{{.seed = test_seed(), .chosen_by = "the test"}};
     group.sim().run_for(1s);
-    group.tell("a", choice_changed{{true, "it is chosen"}});
+    group.tell("a", selection_changed{{true, "it is chosen"}});
     ASSERT_TRUE(group.settles("a"));
-    group.at_step("a", step, [&] { group.tell_now("a", choice_changed{{true, "it is again"}}); });
-    group.tell("a", choice_changed{{false, "b is chosen"}});
+    group.at_step("a", step, [&] { group.tell_now("a", selection_changed{{true, "it is again"}}); });
+    group.tell("a", selection_changed{{false, "b is chosen"}});
     EXPECT_TRUE(group.settles("a"));
   }
 }
@@ -85,11 +85,11 @@ TEST(ActivePassiveNews, WhoIsAboutToBeActiveHandsOverWhenAskedTo) {
   at_each_step(
       {.nodes = {"a", "b", "c"}, .seed = test_seed(), .priorities = {{"a", 150}, {"b", 120}}},
       [](sim_group& group, int step) {
-        group.tell("a", hand_over_now{});
+        group.tell("a", handover_command{});
         ASSERT_TRUE(group.settles("b"));
         const auto claims = group.said("role=claimant");
         group.at_step(
-            "a", step, [&] { group.tell_now("a", hand_over_now{}); },
+            "a", step, [&] { group.tell_now("a", handover_command{}); },
             [&group, claims] { return group.said("role=claimant") > claims; });
         group.sim().node("b").crash();
         EXPECT_TRUE(group.settles("c"));
@@ -122,9 +122,9 @@ TEST(ActivePassiveNews, AHandOverToOneThatGivesUpItsClaimIsTaken) {
   how.fence = [](const auto&, const caf::actor&, const fence_callback&) {};  // takes for ever
   at_each_step(how, [](sim_group& group, int step) {
     const auto hand_over = [&group] {
-      group.tell_now("b", make_frame<message::HandOver>(
+      group.tell_now("b", make_frame<message::Handover>(
                               {0, {node_id_of("a"), replica_key("vip")}, replica_key("vip"), epoch{9}},
-                              [](message::HandOver::Builder to) { to.setInOrder(true); }, 16));
+                              [](message::Handover::Builder to) { to.setGraceful(true); }, 16));
     };
     group.sim().network().cut("a", "b");
     ASSERT_TRUE(group.sim().run_until([&] { return group.said("b has a fenced") > 0; }, 1s));

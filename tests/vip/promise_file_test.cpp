@@ -1,5 +1,5 @@
 // The file of a node's last promise, and an older copy of it that was put back alone.
-#include "actors/active_passive/promise_file.hpp"
+#include "actors/active_passive/lease_file.hpp"
 #include "tests/disk/disk_worlds.hpp"
 
 #include <gtest/gtest.h>
@@ -19,12 +19,12 @@ struct PromiseFile : testing::TestWithParam<test::disk_kind> {
   disk& port = world->port();
 
   void keep(std::uint64_t sequence, node_id holder, bool maintenance = false) {
-    ASSERT_TRUE(save_promise(port, "web", {sequence, {{sequence}, holder}, maintenance}));
+    ASSERT_TRUE(save_lease_record(port, "web", {sequence, {{sequence}, holder}, maintenance}));
   }
-  kept_promise load() {
-    auto kept = load_promise(port, "web");
+  lease_record load() {
+    auto kept = load_lease_record(port, "web");
     EXPECT_TRUE(kept) << kept.error().text;
-    return kept ? *kept : kept_promise{};
+    return kept ? *kept : lease_record{};
   }
   std::vector<std::byte> bytes() {
     auto opened = port.open("web/promise", open_mode::read);
@@ -45,7 +45,7 @@ TEST_P(PromiseFile, HasTheNewest) {
   EXPECT_EQ(load().sequence, 0u);
   keep(1, first);
   keep(2, second, true);
-  EXPECT_EQ(load().promise, (rules::promise{{2}, second}));
+  EXPECT_EQ(load().grant, (rules::lease_grant{{2}, second}));
   EXPECT_TRUE(load().maintenance);
 }
 
@@ -58,11 +58,11 @@ TEST_P(PromiseFile, OfAnOlderCopyNamesNoHolder) {
   keep(3, second);
   put_back(backup);
   const auto kept = load();
-  EXPECT_EQ(kept.promise, (rules::promise{{2}, {}}));
+  EXPECT_EQ(kept.grant, (rules::lease_grant{{2}, {}}));
   const time_point start{1h};
-  rules::lease_book book{kept.promise, start, 100ms};
-  EXPECT_EQ(book.judge({{4}, first}, start + 1ms), rules::grant_decision::rejected);
-  EXPECT_NE(book.judge({{4}, first}, start + 101ms), rules::grant_decision::rejected);
+  rules::lease_ledger book{kept.grant, start, 100ms};
+  EXPECT_EQ(book.evaluate({{4}, first}, start + 1ms), rules::grant_decision::rejected);
+  EXPECT_NE(book.evaluate({{4}, first}, start + 101ms), rules::grant_decision::rejected);
 }
 
 TEST_P(PromiseFile, IsNoCopyOnceItWasWrittenAnew) {
@@ -70,7 +70,7 @@ TEST_P(PromiseFile, IsNoCopyOnceItWasWrittenAnew) {
   keep(2, first);
   put_back(bytes());
   keep(3, second);
-  EXPECT_EQ(load().promise, (rules::promise{{3}, second}));
+  EXPECT_EQ(load().grant, (rules::lease_grant{{3}, second}));
 }
 
 INSTANTIATE_TEST_SUITE_P(On, PromiseFile,

@@ -35,37 +35,37 @@ TEST(Rank, CountsThoseThatComeBefore) {
 
 TEST(Takeover, ComesAfterThreeMissedIntervalsAndTheSkewOfTheRank) {
   const takeover_timing with{20ms, 3};
-  EXPECT_EQ(takeover_at({at(0s), at(1s), {}}, with, 0), at(1060ms));
-  EXPECT_EQ(takeover_at({at(0s), at(1s), {}}, with, 1), at(1100ms));
+  EXPECT_EQ(takeover_deadline({at(0s), at(1s), {}}, with, 0), at(1060ms));
+  EXPECT_EQ(takeover_deadline({at(0s), at(1s), {}}, with, 1), at(1100ms));
 }
 
 TEST(Takeover, OfOneThatHeardNobodyComesAfterListening) {
-  EXPECT_EQ(takeover_at({at(5s), {}, {}}, {20ms, 3}, 0), at(5060ms));
+  EXPECT_EQ(takeover_deadline({at(5s), {}, {}}, {20ms, 3}, 0), at(5060ms));
 }
 
 TEST(Takeover, OfOneThatWasNotScheduledComesAfterListeningAnew) {
-  EXPECT_EQ(takeover_at({at(9s), at(1s), {}}, {20ms, 3}, 0), at(9060ms));
+  EXPECT_EQ(takeover_deadline({at(9s), at(1s), {}}, {20ms, 3}, 0), at(9060ms));
 }
 
 TEST(Takeover, FromOneThatSaidGoodbyeWaitsForTheRankOnly) {
-  EXPECT_EQ(takeover_at({at(0s), at(1s), at(1010ms)}, {20ms, 3}, 0), at(1010ms));
-  EXPECT_EQ(takeover_at({at(0s), at(1s), at(1010ms)}, {20ms, 3}, 1), at(1050ms));
+  EXPECT_EQ(takeover_deadline({at(0s), at(1s), at(1010ms)}, {20ms, 3}, 0), at(1010ms));
+  EXPECT_EQ(takeover_deadline({at(0s), at(1s), at(1010ms)}, {20ms, 3}, 1), at(1050ms));
 }
 
 TEST(Overlap, IsTheTimeInWhichBothWereActive) {
-  EXPECT_EQ(overlap(10s, 0s, 2s), 2s) << "the other joined two seconds ago";
-  EXPECT_EQ(overlap(1s, 0s, 2s), 1s) << "this one joined after the other";
-  EXPECT_EQ(overlap(10s, 500ms, 2s), 1500ms) << "this one let go half a second ago";
-  EXPECT_EQ(overlap(10s, 3s, 2s), 0s) << "it let go before the other began";
+  EXPECT_EQ(overlap_duration(10s, 0s, 2s), 2s) << "the other joined two seconds ago";
+  EXPECT_EQ(overlap_duration(1s, 0s, 2s), 1s) << "this one joined after the other";
+  EXPECT_EQ(overlap_duration(10s, 500ms, 2s), 1500ms) << "this one let go half a second ago";
+  EXPECT_EQ(overlap_duration(10s, 3s, 2s), 0s) << "it let go before the other began";
 }
 
 TEST(FlapHistory, DampsAfterSoManyTimesInTheWindow) {
-  flap_history flaps{3, 60s};
-  for (int i = 0; i < 2; ++i) flaps.became_active(at(1s * i));
-  EXPECT_FALSE(flaps.damped(at(2s)));
-  flaps.became_active(at(2s));
-  EXPECT_TRUE(flaps.damped(at(3s)));
-  EXPECT_FALSE(flaps.damped(at(61s)));
+  flap_damper flaps{3, 60s};
+  for (int i = 0; i < 2; ++i) flaps.record_activation(at(1s * i));
+  EXPECT_FALSE(flaps.is_damped(at(2s)));
+  flaps.record_activation(at(2s));
+  EXPECT_TRUE(flaps.is_damped(at(3s)));
+  EXPECT_FALSE(flaps.is_damped(at(61s)));
 }
 
 TEST(HoldTime, IsShorterThanTheLeaseByTheDriftOfBothClocks) {
@@ -76,83 +76,83 @@ TEST(HoldTime, IsShorterThanTheLeaseByTheDriftOfBothClocks) {
   EXPECT_GT(held, 97ms);
 }
 
-constexpr promise for_a{{1}, a};
-constexpr promise for_b{{2}, b};
+constexpr lease_grant for_a{{1}, a};
+constexpr lease_grant for_b{{2}, b};
 
 /// A book that waited its lease and promised and granted to a.
-lease_book granted_to_a() {
-  lease_book book{{}, at(0s), 100ms};
-  book.promised(for_a);
-  EXPECT_EQ(book.judge(for_a, at(1s)), grant_decision::granted);
+lease_ledger granted_to_a() {
+  lease_ledger book{{}, at(0s), 100ms};
+  book.on_persisted(for_a);
+  EXPECT_EQ(book.evaluate(for_a, at(1s)), grant_decision::granted);
   return book;
 }
 
 TEST(LeaseBook, PromisesBeforeItGrants) {
-  lease_book book{{}, at(0s), 100ms};
-  EXPECT_EQ(book.judge(for_a, at(1s)), grant_decision::promise_first);
-  book.promised(for_a);
-  EXPECT_EQ(book.judge(for_a, at(1s)), grant_decision::granted);
+  lease_ledger book{{}, at(0s), 100ms};
+  EXPECT_EQ(book.evaluate(for_a, at(1s)), grant_decision::persist_first);
+  book.on_persisted(for_a);
+  EXPECT_EQ(book.evaluate(for_a, at(1s)), grant_decision::granted);
   EXPECT_EQ(book.holder(at(1099ms)), a);
   EXPECT_EQ(book.holder(at(1100ms)), node_id{});
 }
 
 TEST(LeaseBook, GrantsToNobodyElseUntilTheGrantIsOver) {
   auto book = granted_to_a();
-  EXPECT_EQ(book.judge(for_b, at(1099ms)), grant_decision::rejected);
-  EXPECT_EQ(book.judge(for_a, at(1050ms)), grant_decision::granted) << "a renewal begins anew";
-  EXPECT_EQ(book.judge(for_b, at(1149ms)), grant_decision::rejected);
-  EXPECT_EQ(book.judge(for_b, at(1150ms)), grant_decision::promise_first);
+  EXPECT_EQ(book.evaluate(for_b, at(1099ms)), grant_decision::rejected);
+  EXPECT_EQ(book.evaluate(for_a, at(1050ms)), grant_decision::granted) << "a renewal begins anew";
+  EXPECT_EQ(book.evaluate(for_b, at(1149ms)), grant_decision::rejected);
+  EXPECT_EQ(book.evaluate(for_b, at(1150ms)), grant_decision::persist_first);
 }
 
 TEST(LeaseBook, GrantsAtOnceWhenTheHolderReleased) {
   auto book = granted_to_a();
-  book.released({{9}, a});
-  EXPECT_EQ(book.judge(for_b, at(1001ms)), grant_decision::rejected) << "that was another term";
-  book.released(for_a);
-  EXPECT_EQ(book.judge(for_b, at(1001ms)), grant_decision::promise_first);
+  book.release({{9}, a});
+  EXPECT_EQ(book.evaluate(for_b, at(1001ms)), grant_decision::rejected) << "that was another term";
+  book.release(for_a);
+  EXPECT_EQ(book.evaluate(for_b, at(1001ms)), grant_decision::persist_first);
 }
 
 TEST(LeaseBook, RefusesOlderEpochsAndASecondHolderOfTheSame) {
   auto book = granted_to_a();
-  book.promised(for_b);
-  EXPECT_EQ(book.judge(for_a, at(9s)), grant_decision::rejected);
-  EXPECT_EQ(book.judge({{2}, c}, at(9s)), grant_decision::rejected);
+  book.on_persisted(for_b);
+  EXPECT_EQ(book.evaluate(for_a, at(9s)), grant_decision::rejected);
+  EXPECT_EQ(book.evaluate({{2}, c}, at(9s)), grant_decision::rejected);
 }
 
 TEST(LeaseBook, AfterAStartWaitsALeaseForAllButTheLastHolder) {
-  lease_book book{for_a, at(0s), 100ms};
-  EXPECT_EQ(book.judge(for_b, at(99ms)), grant_decision::rejected);
-  EXPECT_EQ(book.judge(for_a, at(99ms)), grant_decision::granted);
-  lease_book other{for_a, at(0s), 100ms};
-  EXPECT_EQ(other.judge(for_b, at(100ms)), grant_decision::promise_first);
+  lease_ledger book{for_a, at(0s), 100ms};
+  EXPECT_EQ(book.evaluate(for_b, at(99ms)), grant_decision::rejected);
+  EXPECT_EQ(book.evaluate(for_a, at(99ms)), grant_decision::granted);
+  lease_ledger other{for_a, at(0s), 100ms};
+  EXPECT_EQ(other.evaluate(for_b, at(100ms)), grant_decision::persist_first);
 }
 
 TEST(LeaseTally, CountsFromTheRequestAndEachNodeOnce) {
   lease_tally tally{3, 90ms, 1000};
-  const auto first = tally.ask(at(0s));
-  const auto second = tally.ask(at(20ms));
-  EXPECT_FALSE(tally.granted(first, a));
-  EXPECT_FALSE(tally.granted(first, a));
-  EXPECT_FALSE(tally.granted(second, b)) << "another round";
-  EXPECT_TRUE(tally.granted(first, b));
+  const auto first = tally.start_round(at(0s));
+  const auto second = tally.start_round(at(20ms));
+  EXPECT_FALSE(tally.record_grant(first, a));
+  EXPECT_FALSE(tally.record_grant(first, a));
+  EXPECT_FALSE(tally.record_grant(second, b)) << "another round";
+  EXPECT_TRUE(tally.record_grant(first, b));
   EXPECT_EQ(tally.held_until(), at(90ms));
-  EXPECT_TRUE(tally.granted(second, a));
+  EXPECT_TRUE(tally.record_grant(second, a));
   EXPECT_EQ(tally.held_until(), at(110ms));
-  EXPECT_TRUE(tally.granted(first, c)) << "late";
+  EXPECT_TRUE(tally.record_grant(first, c)) << "late";
   EXPECT_EQ(tally.held_until(), at(110ms)) << "and never backwards";
 }
 
 TEST(LeaseTally, KnowsOnlyItsOwnRounds) {
   lease_tally tally{1, 90ms, 1000};
-  EXPECT_FALSE(tally.granted(7, a)) << "of a former actor";
+  EXPECT_FALSE(tally.record_grant(7, a)) << "of a former actor";
 }
 
 TEST(Roles, ChangeAlongTheTableOnly) {
-  EXPECT_TRUE(legal(role::passive, role::claimant));
-  EXPECT_FALSE(legal(role::passive, role::active));
-  EXPECT_TRUE(legal(role::claimant, role::active));
-  EXPECT_FALSE(legal(role::active, role::claimant));
-  EXPECT_FALSE(legal(role::aside, role::active));
+  EXPECT_TRUE(is_legal_transition(role::passive, role::candidate));
+  EXPECT_FALSE(is_legal_transition(role::passive, role::active));
+  EXPECT_TRUE(is_legal_transition(role::candidate, role::active));
+  EXPECT_FALSE(is_legal_transition(role::active, role::candidate));
+  EXPECT_FALSE(is_legal_transition(role::ineligible, role::active));
 }
 
 }  // namespace

@@ -21,7 +21,7 @@ node_program program_of(const std::shared_ptr<const sim_group_options>& how, add
                                made.timing = how->timing;
                                made.preempt = how->preempt;
                                made.fence = how->fence;
-                               made.chosen_by = how->chosen_by;
+                               made.selector_name = how->chosen_by;
                                made.witness = node->name == how->witness;
                                if (const auto at = how->priorities.find(node->name);
                                    at != how->priorities.end())

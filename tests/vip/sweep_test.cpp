@@ -38,7 +38,7 @@ void move_now_and_then(sim_group& group) {
       const auto holder = group.holder();
       if (holder.empty()) return;
       const auto& node = group.sim().node(holder);
-      if (node.running() && !node.paused()) group.tell(holder, active_passive::hand_over_now{});
+      if (node.running() && !node.paused()) group.tell(holder, active_passive::handover_command{});
     });
 }
 

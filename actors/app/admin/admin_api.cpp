@@ -328,13 +328,13 @@ http_response admin_api::move(std::string_view target) const {
   const auto name = target.substr(0, slash);
   if (slash == std::string_view::npos || target.substr(slash + 1) != "handover")
     return error_response(404, "the path is " + std::string{singletons_path} + "NAME/handover");
-  if (!node_->directory->find(singletons::host_key(name)))
+  if (!node_->directory->find(singletons::manager_key(name)))
     return error_response(404, "there is no singleton " + std::string{name});
   if (!node_->directory->find(singletons::instance_key(name)))
     return error_response(409, std::string{name} + " does not live on this node");
   auto group_supervisor = node_->directory->find(replica_key(name));
   if (!group_supervisor) return error_response(503, "the node is not serving");
-  us::post(group_supervisor, active_passive::hand_over_now{});
+  us::post(group_supervisor, active_passive::handover_command{});
   return {202, "{\"status\":\"asked\"}"};
 }
 

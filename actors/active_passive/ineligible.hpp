@@ -9,9 +9,9 @@
 
 namespace us::active_passive {
 
-struct aside_state {};
+struct ineligible_state {};
 
-using aside_actor = role_actor<aside_state, message::Duty::ASIDE>;
-caf::behavior aside(aside_actor* self);
+using ineligible_actor = role_actor<ineligible_state, message::FailoverRole::INELIGIBLE>;
+caf::behavior ineligible(ineligible_actor* self);
 
 }  // namespace us::active_passive

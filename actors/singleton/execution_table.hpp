@@ -23,7 +23,7 @@ namespace us::singletons {
 /// A proxy, since its start.
 struct origin {
   node_id node;
-  std::uint64_t number = 0;
+  std::uint64_t incarnation = 0;
   friend auto operator<=>(const origin&, const origin&) = default;
 };
 
@@ -33,56 +33,56 @@ struct request_id {
   friend auto operator<=>(const request_id&, const request_id&) = default;
 };
 
-struct verdict {
+struct execution_result {
   message::SingletonOutcome outcome = message::SingletonOutcome::DONE;
   message::Reason reason = message::Reason::NONE;
   std::string text = {};
   std::string reply = {};
 };
 
-class execution_book {
+class execution_table {
  public:
-  struct bounds {
+  struct limits {
     std::size_t origins_max = 1024;
     std::size_t requests_max = 100'000;  ///< of one origin
     std::size_t bytes_max = 64u << 20;   ///< of answers
   };
-  enum class standing {
-    fresh,
-    under_way,  ///< its answer will come
-    ended,      ///< see find()
-    late,       ///< its origin has its outcome
+  enum class request_state {
+    unseen,
+    in_progress,  ///< its answer will come
+    completed,      ///< see find()
+    stale,       ///< its origin has its outcome
     full,       ///< no room; may be asked again
   };
 
-  execution_book() : execution_book(bounds{}) {}
-  explicit execution_book(bounds limits) : limits_(limits) {}
+  execution_table() : execution_table(limits{}) {}
+  explicit execution_table(limits table_limits) : limits_(table_limits) {}
 
   /// `first_open`: the origin waits for no outcome below it any more.
-  standing look(const request_id& id, request_sequence first_open);
+  request_state lookup(const request_id& id, request_sequence first_open);
   /// For a fresh one.
-  void begin(const request_id& id);
+  void mark_started(const request_id& id);
   /// Keeps how one that is under way ended; false: it was not.
-  bool end(const request_id& id, verdict how);
+  bool complete(const request_id& id, execution_result result);
   /// Null unless ended.
-  const verdict* find(const request_id& id) const;
+  const execution_result* find_result(const request_id& id) const;
 
   std::size_t bytes() const { return bytes_; }
 
  private:
   struct entry {
-    bool ended = false;
-    verdict how;
+    bool completed = false;
+    execution_result result;
   };
   struct window {
     request_sequence first_open{1};
     std::map<request_sequence, entry> requests;
   };
 
-  static std::size_t cost(const entry& e) { return e.how.text.size() + e.how.reply.size(); }
-  void advance(window& of, request_sequence first_open);
+  static std::size_t size_bytes(const entry& e) { return e.result.text.size() + e.result.reply.size(); }
+  void advance(window& origin_window, request_sequence first_open);
 
-  bounds limits_;
+  limits limits_;
   std::map<origin, window> origins_;
   std::size_t bytes_ = 0;
 };

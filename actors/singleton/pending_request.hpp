@@ -5,7 +5,7 @@
 /// read is then certainly not executed; otherwise its outcome is unknown. If the instance ends
 /// before the request is read, the request is withdrawn and can no longer be read.
 
-#include "actors/singleton/execution_book.hpp"
+#include "actors/singleton/execution_table.hpp"
 #include "messages/frame.hpp"
 #include "runtime/service/record.hpp"
 
@@ -21,13 +21,13 @@
 
 namespace us {
 
-enum class asked_phase : unsigned char { handed, begun, withdrawn, ended };
+enum class request_phase : unsigned char { delivered, started, withdrawn, completed };
 
-class asked {
+class pending_request {
  public:
-  asked() = default;
+  pending_request() = default;
   /// `ticket` names it to the host; `request` is a SingletonRequest.
-  asked(frame request, caf::actor host, std::uint64_t ticket);
+  pending_request(frame request, caf::actor manager, std::uint64_t ticket);
 
   /// The capnp type id of the request.
   std::uint64_t type() const;
@@ -35,36 +35,36 @@ class asked {
   /// kj::Exception when the body is not of that type, `rejected` when it is withdrawn.
   template <class Request>
   typename Request::Reader read() const {
-    take_up();
+    mark_started();
     return body().getBody().template getAs<Request>();
   }
   /// Done. `fill` gets Reply::Builder. No effect when it was answered before.
   template <class Reply, class Fill>
   void reply(Fill&& fill) const {
-    capnp::MallocMessageBuilder reply;
-    fill(reply.initRoot<Reply>());
-    settle({.reply = to_bytes(reply)});
+    capnp::MallocMessageBuilder builder;
+    fill(builder.initRoot<Reply>());
+    finish({.reply = to_bytes(builder)});
   }
   /// Rejected: the caller may rely on its not being executed.
   void reject(message::Reason reason, std::string text) const;
 
   /// For the host, which keeps no copy.
-  std::shared_ptr<std::atomic<asked_phase>> phase() const;
+  std::shared_ptr<std::atomic<request_phase>> phase() const;
 
  private:
   struct state;
 
-  void take_up() const;
+  void mark_started() const;
   message::SingletonRequest::Reader body() const;
-  void settle(singletons::verdict with) const;
+  void finish(singletons::execution_result result) const;
 
   std::shared_ptr<state> state_;
 };
 
 /// To the host, from a request that was answered or dropped.
-struct asked_ended {
+struct request_completed {
   std::uint64_t ticket = 0;
-  singletons::verdict verdict;
+  singletons::execution_result result;
 };
 
 }  // namespace us

@@ -13,15 +13,15 @@
 
 namespace us::active_passive {
 
-struct kept_promise {
+struct lease_record {
   std::uint64_t sequence = 0;  ///< 0: nothing was ever kept
-  rules::promise promise;
+  rules::lease_grant grant;
   bool maintenance = false;
 };
 
-result<kept_promise> load_promise(disk& from, const std::string& directory);
+result<lease_record> load_lease_record(disk& from, const std::string& directory);
 /// Durable when it returns. `directory` lies directly in the node's data directory. `kept.sequence`
 /// is one more than that of the last one kept.
-status save_promise(disk& to, const std::string& directory, const kept_promise& kept);
+status save_lease_record(disk& to, const std::string& directory, const lease_record& record);
 
 }  // namespace us::active_passive

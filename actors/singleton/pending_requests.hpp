@@ -25,73 +25,73 @@
 namespace us::singletons {
 
 /// An instance, as proxies know it.
-struct target {
+struct instance_address {
   us::epoch epoch;
   std::uint64_t instance = 0;  ///< 0: none
-  us::address host;
+  us::address manager;
 
   bool none() const { return instance == 0; }
-  friend bool operator==(const target&, const target&) = default;
+  friend bool operator==(const instance_address&, const instance_address&) = default;
 };
 
 /// Which instance is live, by what hosts say. Of two the one with the newer epoch, in the same
 /// epoch the first, until it has ended or was not heard for `silence`; one of an older epoch only
 /// once the newer was not heard for much longer.
-class live_view {
+class instance_locator {
  public:
-  explicit live_view(duration silence) : silence_(silence) {}
+  explicit instance_locator(duration timeout) : timeout_(timeout) {}
 
-  enum class change { none, came, ended };
-  change hear(const target& who, bool live, time_point now);
+  enum class change { none, started, stopped };
+  change observe(const instance_address& instance, bool live, time_point now);
   /// Its host says that it takes no more.
-  void lost(std::uint64_t instance);
+  void mark_stopped(std::uint64_t instance);
   /// None when none was heard lately: what is new waits for the next.
-  target at(time_point now) const;
+  instance_address live_instance(time_point now) const;
   /// The newest heard, however long ago.
-  const target& newest() const { return known_; }
+  const instance_address& newest() const { return newest_; }
 
  private:
-  duration silence_;
-  target known_;
+  duration timeout_;
+  instance_address newest_;
   bool live_ = false;
-  time_point heard_{};
+  time_point last_contact_{};
 };
 
-class request_book {
+class pending_requests {
  public:
-  struct bounds {
+  struct options {
     std::size_t requests_max = 10'000;
-    duration retry = std::chrono::milliseconds{100};  ///< the first time; then twice, three times
-    duration settle = std::chrono::milliseconds{500};
+    duration retry_interval = std::chrono::milliseconds{100};  ///< the first time; then twice, three times
+    duration failover_grace = std::chrono::milliseconds{500};
   };
-  enum class meaning {
-    none,   ///< of a request that has its outcome, or of an instance it was not sent to
-    final,  ///< the answer is its outcome; call end()
-    again,  ///< it waits anew
+  enum class reply_action {
+    ignore,   ///< of a request that has its outcome, or of an instance it was not sent to
+    complete,  ///< the answer is its outcome; call end()
+    requeue,  ///< it waits anew
   };
   /// What time brings.
-  struct due {
+  struct timeouts {
     std::vector<request_sequence> resend;    ///< to the instance they were sent to: call sent()
     std::vector<request_sequence> rejected;  ///< call end()
     std::vector<request_sequence> unknown;   ///< call end()
   };
 
-  explicit request_book(bounds limits) : limits_(limits) {}
+  explicit pending_requests(options settings) : options_(settings) {}
 
-  bool full() const { return open_.size() >= limits_.requests_max; }
+  bool is_full() const { return requests_.size() >= options_.requests_max; }
   /// Waits for an instance.
   void add(request_sequence sequence, time_point deadline);
   /// In the order in which they came.
-  std::vector<request_sequence> waiting() const;
+  std::vector<request_sequence> unsent() const;
   std::vector<request_sequence> sent_to(std::uint64_t instance) const;
-  void sent(request_sequence sequence, const target& to, time_point now);
+  void mark_sent(request_sequence sequence, const instance_address& to, time_point now);
   /// Of one that was sent.
-  const target& whereto(request_sequence sequence) const { return *open_.at(sequence).to; }
-  meaning on_reply(request_sequence sequence, std::uint64_t instance,
-                   message::SingletonOutcome how);
+  const instance_address& destination(request_sequence sequence) const { return *requests_.at(sequence).instance; }
+  reply_action on_reply(request_sequence sequence, std::uint64_t instance,
+                   message::SingletonOutcome outcome);
   /// `newest`: the newest instance known of.
-  due look(time_point now, const target& newest);
-  void end(request_sequence sequence) { open_.erase(sequence); }
+  timeouts check_timeouts(time_point now, const instance_address& newest);
+  void erase(request_sequence sequence) { requests_.erase(sequence); }
   /// Every request, and whether it was sent.
   std::vector<std::pair<request_sequence, bool>> all() const;
   /// The lowest without outcome, or `next`.
@@ -100,14 +100,14 @@ class request_book {
  private:
   struct request {
     time_point deadline;
-    std::optional<target> to;
+    std::optional<instance_address> instance;
     time_point sent_at{};
     unsigned attempts = 0;
-    std::optional<time_point> replaced;  ///< since when another instance is live
+    std::optional<time_point> replaced_at;  ///< since when another instance is live
   };
 
-  bounds limits_;
-  std::map<request_sequence, request> open_;
+  options options_;
+  std::map<request_sequence, request> requests_;
 };
 
 }  // namespace us::singletons

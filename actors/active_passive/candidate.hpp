@@ -11,17 +11,17 @@
 
 namespace us::active_passive {
 
-struct claimant_state {
-  time_point began{};
+struct candidate_state {
+  time_point started_at{};
   std::optional<rules::lease_tally> tally;  ///< safety "lease"
   bool fencing = false;
 };
 
-using claimant_actor = role_actor<claimant_state, message::Duty::CLAIMING>;
-caf::behavior claimant(claimant_actor* self);
+using candidate_actor = role_actor<candidate_state, message::FailoverRole::CANDIDATE>;
+caf::behavior candidate(candidate_actor* self);
 
 /// One round: asks every node of the group, this one too. Also for the active, which renews.
-void ask_for_lease(role_base* self, rules::lease_tally& tally);
-rules::lease_tally new_tally(role_base* self);
+void request_lease(role_base* self, rules::lease_tally& tally);
+rules::lease_tally make_lease_tally(role_base* self);
 
 }  // namespace us::active_passive

@@ -1,0 +1,51 @@
+#include "actors/active_passive/ineligible.hpp"
+
+#include <chrono>
+
+namespace us::active_passive {
+
+namespace {
+
+constexpr std::chrono::seconds conflict_probe_interval{2};
+constexpr std::chrono::milliseconds conflict_probe_timeout{200};
+
+void check_eligibility(ineligible_actor* self) {
+  if (self->is_exiting()) return;
+  if (self->view().local.stopping) {
+    self->broadcast_heartbeat(true);
+    return self->quit();  // no role follows
+  }
+  if (self->view().ineligible_reason().empty()) self->transition_to(role::passive, "nothing is wrong any more");
+}
+
+void schedule_conflict_probe(ineligible_actor* self) {
+  if (self->view().address_conflict.empty()) return;
+  self->after(conflict_probe_interval, [self] {
+    if (self->is_exiting()) return;
+    self->vip().probe(conflict_probe_timeout, self->handle(), [self](const auto& holders) {
+      if (self->is_exiting()) return;
+      self->view().address_conflict = self->find_address_conflict(holders);
+      check_eligibility(self);
+      if (!self->is_exiting()) schedule_conflict_probe(self);
+    });
+  });
+}
+
+}  // namespace
+
+caf::behavior ineligible(ineligible_actor* self) {
+  auto behavior = self->serve_role({.on_heartbeat =
+                                        [self](node_id from, const peer_view& peer) {
+                                          if (peer.role == message::FailoverRole::ACTIVE && !peer.left_at)
+                                            self->report_overlap(from, peer);
+                                        },
+                                    .on_tick = {},
+                                    .on_conditions_changed = [self] { check_eligibility(self); },
+                                    .on_handover = {},
+                                    .on_address_event = {}});
+  check_eligibility(self);  // what was wrong may have passed while the role before this one ended
+  if (!self->is_exiting()) schedule_conflict_probe(self);
+  return behavior;
+}
+
+}  // namespace us::active_passive

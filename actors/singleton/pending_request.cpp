@@ -1,0 +1,62 @@
+#include "actors/singleton/pending_request.hpp"
+
+#include "runtime/caf/post.hpp"
+#include "runtime/service/service.hpp"
+
+#include <utility>
+
+namespace us {
+
+struct pending_request::state {
+  state(frame request, caf::actor manager_actor, std::uint64_t ticket_number)
+      : opened(std::move(request)), manager(std::move(manager_actor)), ticket(ticket_number) {}
+  ~state() {
+    const auto previous = phase->exchange(request_phase::completed);
+    if (previous == request_phase::delivered)
+      notify_manager({.outcome = message::SingletonOutcome::NOT_ACCEPTED});
+    else if (previous == request_phase::started)
+      notify_manager({message::SingletonOutcome::UNKNOWN,
+            message::Reason::FAILED,
+            "the instance let go of the request before it answered",
+            {}});
+  }
+  void notify_manager(singletons::execution_result result) { post(manager, request_completed{ticket, std::move(result)}); }
+
+  opened_frame opened;
+  caf::actor manager;
+  std::uint64_t ticket;
+  std::shared_ptr<std::atomic<request_phase>> phase =
+      std::make_shared<std::atomic<request_phase>>(request_phase::delivered);
+};
+
+pending_request::pending_request(frame request, caf::actor manager, std::uint64_t ticket)
+    : state_(std::make_shared<state>(std::move(request), std::move(manager), ticket)) {}
+
+message::SingletonRequest::Reader pending_request::body() const {
+  return state_->opened.body<message::SingletonRequest>();
+}
+
+std::uint64_t pending_request::type() const {
+  return body().getType();
+}
+
+std::shared_ptr<std::atomic<request_phase>> pending_request::phase() const {
+  return state_->phase;
+}
+
+void pending_request::mark_started() const {
+  auto expected = request_phase::delivered;
+  if (state_->phase->compare_exchange_strong(expected, request_phase::started)) return;
+  if (expected == request_phase::withdrawn) throw rejected{"the instance has ended"};
+}
+
+void pending_request::reject(message::Reason reason, std::string text) const {
+  finish({message::SingletonOutcome::REJECTED, reason, std::move(text), {}});
+}
+
+void pending_request::finish(singletons::execution_result result) const {
+  const auto previous = state_->phase->exchange(request_phase::completed);
+  if (previous == request_phase::delivered || previous == request_phase::started) state_->notify_manager(std::move(result));
+}
+
+}  // namespace us

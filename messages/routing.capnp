@@ -19,5 +19,5 @@ struct HealthReply {
 struct Draining {            # seat to routers: send no new requests, this node stops
 }
 
-struct DrainNoted {          # router to seat: after this none comes
+struct DrainAck {          # router to seat: after this none comes
 }

@@ -20,7 +20,7 @@ status claim_placement(const cluster_config& config, const service_config& servi
 status check_service_data(const service_config& service, disk& data) {
   for (const auto& other : all_patterns()) {
     if (!other.files || other.pattern == service.replication) continue;
-    const auto partitions = partitions_in(data, other.directory(service.name));
+    const auto partitions = stored_partition_count(data, other.directory(service.name));
     if (!partitions) return partitions.error();
     if (*partitions == 0) continue;
     return failure{
@@ -30,7 +30,7 @@ status check_service_data(const service_config& service, disk& data) {
             "\": set that again. If a wrong file made only this directory, empty only this one"};
   }
   if (!traits_of(service.replication).files) return done{};
-  return claim_partitions(data, service.name, service.partitions,
+  return ensure_partition_count(data, service.name, service.partitions,
                           traits_of(service.replication).directory(service.name));
 }
 

@@ -128,7 +128,7 @@ multi_writer::group group_of(const plan& plan, const service& of, const partitio
           .acknowledge = plan.acknowledge(of.name()).mode,
           .plans = plans_of(of, plan.find(of.name())),
           .existing = plan.existing,
-          .directory = log_directory(files, partition)};
+          .directory = log_directory_of(files, partition)};
 }
 
 caf::actor start_leader(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
@@ -174,7 +174,7 @@ child_spec address_child(const node_ptr& node, const plan_ptr& plan, const servi
 child_spec router_child(const node_ptr& node, const service& of) {
   return {.name = "router " + of.name(), .start = [node, of](caf::actor_system& system) {
             return spawn_router(system, node,
-                                {.service = of.name(), .idempotent = idempotent_types(of)});
+                                {.service = of.name(), .idempotent_types = idempotent_types(of)});
           }};
 }
 

@@ -14,7 +14,7 @@ constexpr std::size_t fanout_bytes_max = 64u << 10;
 void client_coordinator::update_replicas(message::LeaderChanged::Reader notice) {
   std::vector<node_id> replicas;
   for (const auto id : notice.getReplicas()) replicas.push_back({id});
-  acks_.become(replicas, channel_.now());
+  acks_.set_replicas(replicas, channel_.now());
 }
 
 node_id client_coordinator::choose_executor(node_id leader, std::size_t bytes) const {
@@ -24,7 +24,7 @@ node_id client_coordinator::choose_executor(node_id leader, std::size_t bytes) c
 bool client_coordinator::has_standby_copy(const fanout& state, node_id replica,
                                           node_id frame_executor) const {
   return !state.executor.none() && replica != state.executor && replica != frame_executor &&
-         acks_.had(replica, state.sent_at);
+         acks_.was_serving_at(replica, state.sent_at);
 }
 
 errc client_coordinator::send_to_replicas(fanout& state, node_id executor, const frame& batch) {
@@ -51,7 +51,7 @@ errc client_coordinator::execute_standby_copy(fanout& state, node_id executor, s
 bool client_coordinator::acknowledge(message::ReplyBatch::Reader replies,
                                      message::Reply::Reader reply, node_id replica) {
   return replies.getDisks() <= 1 || reply.getEntry() == 0 ||
-         acks_.enough({reply.getSequence()}, reply.getEntry(), replica, replies.getDisks());
+         acks_.record_ack({reply.getSequence()}, reply.getEntry(), replica, replies.getDisks());
 }
 
 }  // namespace us

@@ -19,65 +19,65 @@ std::shared_ptr<members_client> members_client::make(node_ptr node, caf::actor h
 
 typed_handler members_client::handler() {
   return on<message::ConfChangeReply>([weak = weak_from_this()](auto reply, const sender& from) {
-    if (auto self = weak.lock()) self->take(reply, from);
+    if (auto self = weak.lock()) self->handle_reply(reply, from);
   });
 }
 
-void members_client::ask(change what, milliseconds timeout, callback then) {
-  const auto number = ++nonces_;
-  calls_[number] = {std::move(what), node_->ports.clock->now() + timeout, std::move(then), {}, {}};
-  send(number);
+void members_client::submit(change_request change, milliseconds timeout, callback on_done) {
+  const auto id = ++last_nonce_;
+  pending_[id] = {std::move(change), node_->ports.clock->now() + timeout, std::move(on_done), {}, {}};
+  send_attempt(id);
 }
 
 /// And once more after a while.
-void members_client::send(std::uint64_t number) {
-  auto at = calls_.find(number);
-  if (at == calls_.end()) return;
-  auto& call = at->second;
-  if (node_->ports.clock->now() >= call.until) {
-    const auto reason = call.last.empty() ? std::string{"nobody has answered"} : call.last;
-    if (call.unanswered.empty())
-      return end(number, {change_outcome::kind::rejected, "not done in time: " + reason});
-    return end(number, {change_outcome::kind::unknown,
+void members_client::send_attempt(std::uint64_t id) {
+  auto it = pending_.find(id);
+  if (it == pending_.end()) return;
+  auto& pending = it->second;
+  if (node_->ports.clock->now() >= pending.deadline) {
+    const auto reason = pending.last_reply_text.empty() ? std::string{"nobody has answered"} : pending.last_reply_text;
+    if (pending.outstanding_nonces.empty())
+      return finish(id, {change_outcome::kind::rejected, "not done in time: " + reason});
+    return finish(id, {change_outcome::kind::unknown,
                         "it may or may not have been done, or be done later (" + reason +
                             "): list the members, or ask for the same again"});
   }
-  const auto nonce = ++nonces_;
-  call.unanswered.insert(nonce);
-  const auto replica = replica_key(call.what.service, call.what.partition);
+  const auto nonce = ++last_nonce_;
+  pending.outstanding_nonces.insert(nonce);
+  const auto replica = replica_key(pending.change.service, pending.change.partition);
   (void)node_->send(node_->id, make_frame<message::ConfChangeRequest>(
                                    {0, {node_->id, key_}, replica, {}},
                                    [&](message::ConfChangeRequest::Builder request) {
                                      request.setNonce(nonce);
-                                     request.setAction(call.what.action);
-                                     request.setNode(call.what.node);
-                                     request.setAddress(call.what.address);
-                                     request.setWitness(call.what.witness);
+                                     request.setAction(pending.change.action);
+                                     request.setNode(pending.change.node);
+                                     request.setAddress(pending.change.address);
+                                     request.setWitness(pending.change.witness);
                                    },
                                    64));
-  node_->ports.clock->after(retry_interval, host_, task{[weak = weak_from_this(), number] {
-                              if (auto self = weak.lock()) self->send(number);
+  node_->ports.clock->after(retry_interval, host_, task{[weak = weak_from_this(), id] {
+                              if (auto self = weak.lock()) self->send_attempt(id);
                             }});
 }
 
-void members_client::take(message::ConfChangeReply::Reader reply, const sender&) {
-  for (auto& [number, call] : calls_) {
-    if (call.unanswered.erase(reply.getNonce()) == 0) continue;
-    call.last = reply.getText();
+void members_client::handle_reply(message::ConfChangeReply::Reader reply, const sender&) {
+  for (auto& [id, pending] : pending_) {
+    if (pending.outstanding_nonces.erase(reply.getNonce()) == 0) continue;
+    pending.last_reply_text = reply.getText();
     const auto outcome = reply.getOutcome();
     if (outcome == message::ConfChangeReply::Outcome::DONE)
-      return end(number, {change_outcome::kind::done, call.last});
+      return finish(id, {change_outcome::kind::done, pending.last_reply_text});
     // A copy that was taken is in force by now, or another leader's: this answer is about neither.
-    if (outcome == message::ConfChangeReply::Outcome::REJECTED && call.unanswered.empty())
-      return end(number, {change_outcome::kind::rejected, call.last});
+    if (outcome == message::ConfChangeReply::Outcome::REJECTED && pending.outstanding_nonces.empty())
+      return finish(id, {change_outcome::kind::rejected, pending.last_reply_text});
     return;
   }
 }
 
-void members_client::end(std::uint64_t number, change_outcome outcome) {
-  auto call = std::move(calls_.at(number));
-  calls_.erase(number);
-  call.then(outcome);
+void members_client::finish(std::uint64_t id, change_outcome outcome) {
+  auto pending = std::move(pending_.at(id));
+  pending_.erase(id);
+  pending.on_done(outcome);
 }
 
 }  // namespace us

@@ -28,13 +28,13 @@ namespace us {
 
 /// What became of something that an operator asked for.
 struct change_outcome {
-  enum class kind { done, rejected, unknown } what = kind::unknown;
+  enum class kind { done, rejected, unknown } status = kind::unknown;
   std::string text;  ///< for people
 };
 
 class members_client : public std::enable_shared_from_this<members_client> {
  public:
-  struct change {
+  struct change_request {
     std::string service;
     partition_id partition = {};
     message::ConfChangeAction action = message::ConfChangeAction::ADD;
@@ -48,28 +48,28 @@ class members_client : public std::enable_shared_from_this<members_client> {
   static std::shared_ptr<members_client> make(node_ptr node, caf::actor host, actor_key key);
 
   typed_handler handler();
-  void ask(change what, std::chrono::milliseconds timeout, callback then);
+  void submit(change_request change, std::chrono::milliseconds timeout, callback on_done);
 
  private:
-  struct call {
-    change what;
-    time_point until;
-    callback then;
-    std::set<std::uint64_t> unanswered;  ///< copies under way
-    std::string last;                    ///< the newest answer's text
+  struct pending_change {
+    change_request change;
+    time_point deadline;
+    callback on_done;
+    std::set<std::uint64_t> outstanding_nonces;  ///< copies under way
+    std::string last_reply_text;                    ///< the newest answer's text
   };
 
   members_client(node_ptr node, caf::actor host, actor_key key)
       : node_(std::move(node)), host_(std::move(host)), key_(key) {}
-  void send(std::uint64_t number);
-  void take(message::ConfChangeReply::Reader reply, const sender& from);
-  void end(std::uint64_t number, change_outcome outcome);
+  void send_attempt(std::uint64_t id);
+  void handle_reply(message::ConfChangeReply::Reader reply, const sender& from);
+  void finish(std::uint64_t id, change_outcome outcome);
 
   node_ptr node_;
   caf::actor host_;
   actor_key key_;
-  std::uint64_t nonces_ = 0;
-  std::map<std::uint64_t, call> calls_;
+  std::uint64_t last_nonce_ = 0;
+  std::map<std::uint64_t, pending_change> pending_;
 };
 
 }  // namespace us

@@ -14,247 +14,247 @@ namespace us {
 namespace {
 
 /// A partition's share of what a whole batch takes, about.
-std::size_t share_of_words(std::size_t words, std::size_t part, std::size_t whole) {
+std::size_t proportional_words(std::size_t words, std::size_t part, std::size_t whole) {
   return words * part / whole + 32;
 }
 
-std::uint32_t partition_in(log_index marked) {
-  return static_cast<std::uint32_t>(marked.value % partitions_max);
+std::uint32_t partition_of_token(log_index tagged) {
+  return static_cast<std::uint32_t>(tagged.value % partitions_max);
 }
 
-log_index index_in(log_index marked) {
-  return {marked.value / partitions_max};
+log_index index_of_token(log_index tagged) {
+  return {tagged.value / partitions_max};
 }
 
 /// What was seen, behind its partition (2 bytes).
-std::string marked_seen(std::string_view seen, std::uint32_t partition) {
+std::string tag_with_partition(std::string_view seen, std::uint32_t partition) {
   if (seen.empty()) return {};
-  std::string marked{static_cast<char>(partition >> 8), static_cast<char>(partition)};
-  return marked.append(seen);
+  std::string tagged{static_cast<char>(partition >> 8), static_cast<char>(partition)};
+  return tagged.append(seen);
 }
 
 /// Empty: it is another partition's.
-std::string seen_of(std::uint32_t partition, const std::string& marked) {
-  return marked.starts_with(marked_seen("-", partition).substr(0, 2)) ? marked.substr(2)
+std::string untag_for_partition(std::uint32_t partition, const std::string& tagged) {
+  return tagged.starts_with(tag_with_partition("-", partition).substr(0, 2)) ? tagged.substr(2)
                                                                       : std::string{};
 }
 
 }  // namespace
 
-std::string seen_by_both(std::string_view first, std::string_view second) {
-  constexpr std::size_t mark = 2;
-  if (second.size() <= mark || first == second) return std::string{first};
-  if (first.substr(0, mark) != second.substr(0, mark)) return std::string{second};
-  auto first_vector = first.substr(mark);
-  auto more = second.substr(mark);
-  if (crdt::version_vector::is_successor(first_vector, more)) return std::string{second};
-  auto all = crdt::version_vector::decode(first_vector);
-  const auto other = crdt::version_vector::decode(more);
-  if (!all || !other) return std::string{second};
-  all->merge(*other);
-  std::string text{second.substr(0, mark)};
-  all->encode(text);
+std::string merge_session_tokens(std::string_view first, std::string_view second) {
+  constexpr std::size_t tag_bytes = 2;
+  if (second.size() <= tag_bytes || first == second) return std::string{first};
+  if (first.substr(0, tag_bytes) != second.substr(0, tag_bytes)) return std::string{second};
+  auto first_vector = first.substr(tag_bytes);
+  auto second_vector = second.substr(tag_bytes);
+  if (crdt::version_vector::is_successor(first_vector, second_vector)) return std::string{second};
+  auto merged = crdt::version_vector::decode(first_vector);
+  const auto other = crdt::version_vector::decode(second_vector);
+  if (!merged || !other) return std::string{second};
+  merged->merge(*other);
+  std::string text{second.substr(0, tag_bytes)};
+  merged->encode(text);
   return text;
 }
 
 std::shared_ptr<partitioned_client> partitioned_client::make(node_ptr node, caf::actor host,
                                                              actor_key key,
-                                                             service_client::options how,
+                                                             service_client::options settings,
                                                              std::uint32_t partitions,
                                                              outcome_callback on_outcome) {
   std::shared_ptr<partitioned_client> client{new partitioned_client{
-      std::move(node), std::move(host), key, std::move(how), partitions, std::move(on_outcome)}};
+      std::move(node), std::move(host), key, std::move(settings), partitions, std::move(on_outcome)}};
   // Its session is open by the time that it is needed; those of many partitions open when they are.
-  if (partitions <= 1) (void)client->of(0);
+  if (partitions <= 1) (void)client->get_or_create_partition(0);
   return client;
 }
 
 partitioned_client::partitioned_client(node_ptr node, caf::actor host, actor_key key,
-                                       service_client::options how, std::uint32_t partitions,
+                                       service_client::options settings, std::uint32_t partitions,
                                        outcome_callback f)
     : node_(std::move(node)),
       host_(std::move(host)),
       key_(key),
-      options_(std::move(how)),
+      options_(std::move(settings)),
       partitions_(std::max(partitions, 1u)),
       on_outcome_(std::move(f)) {}
 
-partitioned_client::partition_state& partitioned_client::of(std::uint32_t partition) {
-  auto [at, made] = partition_states_.try_emplace(partition);
-  auto& found = at->second;
-  if (!made) return found;
-  auto how = options_;
-  if (how.target.none()) how.target = replica_key(how.service, {partition, partitions_});
-  partition_by_replica_.emplace(how.target, partition);
+partitioned_client::partition_state& partitioned_client::get_or_create_partition(std::uint32_t partition) {
+  auto [it, inserted] = partition_states_.try_emplace(partition);
+  auto& found = it->second;
+  if (!inserted) return found;
+  auto settings = options_;
+  if (settings.target.none()) settings.target = replica_key(settings.service, {partition, partitions_});
+  partition_by_replica_.emplace(settings.target, partition);
   found.client = service_client::make(
-      node_, host_, key_, how,
-      [weak = weak_from_this(), partition](request_sequence its, const outcome& what) {
-        if (auto self = weak.lock()) self->ended(partition, its, what);
+      node_, host_, key_, settings,
+      [weak = weak_from_this(), partition](request_sequence inner_sequence, const outcome& result) {
+        if (auto self = weak.lock()) self->on_partition_outcome(partition, inner_sequence, result);
       });
   found.handlers = found.client->handlers();
   return found;
 }
 
 std::vector<typed_handler> partitioned_client::handlers() {
-  auto pass_on = [self = shared_from_this()](const frame& f, const sender& from) {
-    self->pass(f, from);
+  auto forward = [self = shared_from_this()](const frame& f, const sender& from) {
+    self->dispatch(f, from);
   };
-  std::vector<typed_handler> all{on_frame<message::SessionOpened>(pass_on),
-                                 on_frame<message::ReplyBatch>(pass_on),
-                                 on_frame<message::LeaderChanged>(pass_on)};
+  std::vector<typed_handler> all{on_frame<message::SessionOpened>(forward),
+                                 on_frame<message::ReplyBatch>(forward),
+                                 on_frame<message::LeaderChanged>(forward)};
   for (auto& each : all) each.shares = true;
   return all;
 }
 
 /// Answers of seats that this client never asked are for other clients of the same host.
-void partitioned_client::pass(const frame& f, const sender& from) {
-  const auto at = partition_by_replica_.find(from.actor);
-  if (at == partition_by_replica_.end()) return;
+void partitioned_client::dispatch(const frame& f, const sender& from) {
+  const auto it = partition_by_replica_.find(from.actor);
+  if (it == partition_by_replica_.end()) return;
   // By index: a callback may ask another partition for the first time.
-  for (std::size_t i = 0; i < partition_states_.at(at->second).handlers.size(); ++i)
-    if (const auto handler = partition_states_.at(at->second).handlers[i]; handler.type == f.type())
+  for (std::size_t i = 0; i < partition_states_.at(it->second).handlers.size(); ++i)
+    if (const auto handler = partition_states_.at(it->second).handlers[i]; handler.type == f.type())
       return handler.run(f, from);
 }
 
 request_sequence partitioned_client::submit(std::size_t count, const fill_function& fill,
-                                            const place_function& place, std::size_t words_hint,
-                                            const submit_options& what) {
-  if (partitions_ == 1) return submit_to_only(count, fill, words_hint, what);
-  const auto first = next_;
-  next_.value += count;
-  const auto number = [first](std::size_t i) { return request_sequence{first.value + i}; };
-  if (open_ + count > options_.open_max) {
+                                            const route_function& route, std::size_t words_hint,
+                                            const submit_options& request_options) {
+  if (partitions_ == 1) return submit_unpartitioned(count, fill, words_hint, request_options);
+  const auto first = next_sequence_;
+  next_sequence_.value += count;
+  const auto sequence_at = [first](std::size_t i) { return request_sequence{first.value + i}; };
+  if (pending_count_ + count > options_.pending_max) {
     for (std::size_t i = 0; i < count; ++i)
-      reject(number(i), message::Reason::OVERLOADED, "too many requests wait for an outcome");
+      reject(sequence_at(i), message::Reason::OVERLOADED, "too many requests wait for an outcome");
     return first;
   }
   std::map<std::uint32_t, std::vector<std::size_t>> batches;
   std::size_t copies = 0;
   for (std::size_t i = 0; i < count; ++i) {
-    auto where = place(i);
-    if (!where.error.empty()) {
-      reject(number(i), message::Reason::MALFORMED, std::move(where.error));
+    auto placement = route(i);
+    if (!placement.error.empty()) {
+      reject(sequence_at(i), message::Reason::MALFORMED, std::move(placement.error));
       continue;
     }
     if (mutant(bug::batch_to_one_partition) && !batches.empty())
-      where.partition = batches.begin()->first;
-    ++open_;
-    const bool all = where.everywhere != nullptr;
-    if (all) {
-      auto& entry = scatters_[number(i)];
-      entry.merge = std::move(where.everywhere);
+      placement.partition = batches.begin()->first;
+    ++pending_count_;
+    const bool is_broadcast = placement.everywhere != nullptr;
+    if (is_broadcast) {
+      auto& entry = scatters_[sequence_at(i)];
+      entry.merge = std::move(placement.everywhere);
       entry.replies.resize(partitions_);
-      entry.waiting = partitions_;
+      entry.outstanding = partitions_;
     }
-    const auto begin = all ? 0 : where.partition;
-    const auto end = all ? partitions_ : where.partition + 1;
+    const auto begin = is_broadcast ? 0 : placement.partition;
+    const auto end = is_broadcast ? partitions_ : placement.partition + 1;
     for (auto partition = begin; partition < end; ++partition) batches[partition].push_back(i);
     copies += end - begin;
   }
-  for (const auto& [partition, which] : batches)
-    submit_to(partition, which, first, fill, share_of_words(words_hint, which.size(), copies),
-              what);
+  for (const auto& [partition, positions] : batches)
+    submit_to_partition(partition, positions, first, fill, proportional_words(words_hint, positions.size(), copies),
+              request_options);
   return first;
 }
 
 /// Its client numbers the requests, and bounds them, as this one would.
-request_sequence partitioned_client::submit_to_only(std::size_t count, const fill_function& fill,
-                                                    std::size_t words_hint, submit_options what) {
-  what.reads.seen = seen_of(0, what.reads.seen);
-  return of(0).client->submit(count, fill, share_of_words(words_hint, 1, 1), what);
+request_sequence partitioned_client::submit_unpartitioned(std::size_t count, const fill_function& fill,
+                                                    std::size_t words_hint, submit_options request_options) {
+  request_options.reads.seen = untag_for_partition(0, request_options.reads.seen);
+  return get_or_create_partition(0).client->submit(count, fill, proportional_words(words_hint, 1, 1), request_options);
 }
 
-void partitioned_client::submit_to(std::uint32_t partition, const std::vector<std::size_t>& which,
+void partitioned_client::submit_to_partition(std::uint32_t partition, const std::vector<std::size_t>& positions,
                                    request_sequence first, const fill_function& fill,
-                                   std::size_t words_hint, submit_options what) {
-  auto& to = of(partition);
-  what.reads.seen = seen_of(partition, what.reads.seen);
-  auto& after = what.reads.after;
+                                   std::size_t words_hint, submit_options request_options) {
+  auto& to = get_or_create_partition(partition);
+  request_options.reads.seen = untag_for_partition(partition, request_options.reads.seen);
+  auto& after = request_options.reads.after;
   if (!after.none()) {
-    const auto theirs = partition_in(after) == partition ? index_in(after) : log_index{};
-    after = std::max(theirs, to.seen);
+    const auto requested_index = partition_of_token(after) == partition ? index_of_token(after) : log_index{};
+    after = std::max(requested_index, to.highest_index);
   }
-  const auto its = to.client->next();
-  for (std::size_t i = 0; i < which.size(); ++i)
-    to.asked.emplace(request_sequence{its.value + i}, request_sequence{first.value + which[i]});
+  const auto inner_sequence = to.client->next_sequence();
+  for (std::size_t i = 0; i < positions.size(); ++i)
+    to.sequence_map.emplace(request_sequence{inner_sequence.value + i}, request_sequence{first.value + positions[i]});
   (void)to.client->submit(
-      which.size(),
-      [&](std::size_t i, message::Request::Builder request) { fill(which[i], request); },
-      words_hint, what);
+      positions.size(),
+      [&](std::size_t i, message::Request::Builder request) { fill(positions[i], request); },
+      words_hint, request_options);
 }
 
-void partitioned_client::reject(request_sequence which, message::Reason reason, std::string text) {
+void partitioned_client::reject(request_sequence sequence, message::Reason reason, std::string text) {
   on_outcome_(
-      which,
+      sequence,
       {.kind = outcome_kind::rejected, .reason = reason, .text = std::move(text), .reply = {}});
 }
 
-void partitioned_client::ended(std::uint32_t partition, request_sequence its, const outcome& what) {
-  if (partitions_ == 1) return tell(its, what, partition);
+void partitioned_client::on_partition_outcome(std::uint32_t partition, request_sequence inner_sequence, const outcome& result) {
+  if (partitions_ == 1) return report_outcome(inner_sequence, result, partition);
   auto& from = partition_states_.at(partition);
-  const auto at = from.asked.find(its);
-  if (at == from.asked.end()) return;
-  const auto which = at->second;
-  from.asked.erase(at);
-  from.seen = std::max(from.seen, what.index);
-  const auto entry = scatters_.find(which);
+  const auto it = from.sequence_map.find(inner_sequence);
+  if (it == from.sequence_map.end()) return;
+  const auto sequence = it->second;
+  from.sequence_map.erase(it);
+  from.highest_index = std::max(from.highest_index, result.index);
+  const auto entry = scatters_.find(sequence);
   if (entry == scatters_.end()) {
-    --open_;
-    return tell(which, what, partition);
+    --pending_count_;
+    return report_outcome(sequence, result, partition);
   }
-  collect_reply(entry->second, partition, what);
-  if (entry->second.waiting > 0) return;
-  auto all = std::move(entry->second);
+  collect_reply(entry->second, partition, result);
+  if (entry->second.outstanding > 0) return;
+  auto scatter = std::move(entry->second);
   scatters_.erase(entry);
-  --open_;
-  finish(which, std::move(all));
+  --pending_count_;
+  finish_scatter(sequence, std::move(scatter));
 }
 
 /// What the answer has seen is marked with its partition.
-void partitioned_client::tell(request_sequence which, const outcome& what,
+void partitioned_client::report_outcome(request_sequence sequence, const outcome& result,
                               std::uint32_t partition) {
-  const bool indexed = partitions_ > 1 && !what.index.none();
-  if (!indexed && what.seen.empty()) return on_outcome_(which, what);
-  auto marked = what;
-  const auto seen = marked_seen(what.seen, partition);
-  marked.seen = seen;
-  if (indexed) marked.index = {what.index.value * partitions_max + partition};
-  on_outcome_(which, marked);
+  const bool indexed = partitions_ > 1 && !result.index.none();
+  if (!indexed && result.session_token.empty()) return on_outcome_(sequence, result);
+  auto tagged = result;
+  const auto seen = tag_with_partition(result.session_token, partition);
+  tagged.session_token = seen;
+  if (indexed) tagged.index = {result.index.value * partitions_max + partition};
+  on_outcome_(sequence, tagged);
 }
 
-void partitioned_client::collect_reply(scatter_request& all, std::uint32_t partition, const outcome& what) {
-  --all.waiting;
-  if (what.kind == outcome_kind::done) {
-    ++all.done;
-    all.replies[partition] = what.reply;
-    all.age = all.age && what.age ? std::optional{std::max(*all.age, *what.age)} : std::nullopt;
+void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t partition, const outcome& result) {
+  --scatter.outstanding;
+  if (result.kind == outcome_kind::done) {
+    ++scatter.succeeded;
+    scatter.replies[partition] = result.reply;
+    scatter.age = scatter.age && result.age ? std::optional{std::max(*scatter.age, *result.age)} : std::nullopt;
     return;
   }
-  if (all.worst == outcome_kind::unknown) return;
-  all.worst = what.kind;
-  all.reason = what.reason;
-  all.text = group_name(options_.service, {partition, partitions_}) + ": " + what.text;
+  if (scatter.worst_outcome == outcome_kind::unknown) return;
+  scatter.worst_outcome = result.kind;
+  scatter.reason = result.reason;
+  scatter.text = group_name(options_.service, {partition, partitions_}) + ": " + result.text;
 }
 
-void partitioned_client::finish(request_sequence which, scatter_request all) {
+void partitioned_client::finish_scatter(request_sequence sequence, scatter_request scatter) {
   std::string merged;
-  if (!all.worst) try {
-      merged = all.merge({all.replies.begin(), all.replies.end()});
+  if (!scatter.worst_outcome) try {
+      merged = scatter.merge({scatter.replies.begin(), scatter.replies.end()});
     } catch (const kj::Exception& e) {
-      all.worst = outcome_kind::unknown;
-      all.reason = message::Reason::MALFORMED;
-      all.text = std::string{"the replies cannot be read: "} + e.getDescription().cStr();
+      scatter.worst_outcome = outcome_kind::unknown;
+      scatter.reason = message::Reason::MALFORMED;
+      scatter.text = std::string{"the replies cannot be read: "} + e.getDescription().cStr();
     }
-  outcome told{.kind = outcome_kind::done, .text = {}, .reply = merged, .age = all.age};
-  if (all.worst) {
-    told = {.kind = *all.worst, .reason = all.reason, .text = all.text, .reply = {}};
-    if (all.done > 0) {
-      told.kind = outcome_kind::unknown;
-      told.text = std::to_string(all.done) + " of " + std::to_string(partitions_) +
-                  " partitions have executed it; " + all.text;
+  outcome combined{.kind = outcome_kind::done, .text = {}, .reply = merged, .age = scatter.age};
+  if (scatter.worst_outcome) {
+    combined = {.kind = *scatter.worst_outcome, .reason = scatter.reason, .text = scatter.text, .reply = {}};
+    if (scatter.succeeded > 0) {
+      combined.kind = outcome_kind::unknown;
+      combined.text = std::to_string(scatter.succeeded) + " of " + std::to_string(partitions_) +
+                  " partitions have executed it; " + scatter.text;
     }
   }
-  on_outcome_(which, told);
+  on_outcome_(sequence, combined);
 }
 
 }  // namespace us

@@ -20,18 +20,18 @@ namespace us {
 
 /// What two answers have seen (outcome::seen), as one text for read_policy::seen. Of two
 /// partitions: the second.
-std::string seen_by_both(std::string_view first, std::string_view second);
+std::string merge_session_tokens(std::string_view first, std::string_view second);
 
 class partitioned_client : public std::enable_shared_from_this<partitioned_client> {
  public:
   using outcome_callback = service_client::outcome_callback;
   /// Where the i-th request belongs; not asked when there is one partition.
-  using place_function = std::function<request_place(std::size_t i)>;
+  using route_function = std::function<request_place(std::size_t i)>;
   using fill_function = std::function<void(std::size_t i, message::Request::Builder)>;
 
   /// `how.seat`: only with one partition. `key`: see service_client::make().
   static std::shared_ptr<partitioned_client> make(node_ptr node, caf::actor host, actor_key key,
-                                                  service_client::options how,
+                                                  service_client::options settings,
                                                   std::uint32_t partitions,
                                                   outcome_callback on_outcome);
 
@@ -42,44 +42,44 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
 
   /// As service_client::submit(). An outcome may be reported before this returns only when
   /// rejected: as overloaded, or because no partition can execute it (malformed).
-  request_sequence submit(std::size_t count, const fill_function& fill, const place_function& place,
-                          std::size_t words_hint = 128, const submit_options& what = {});
+  request_sequence submit(std::size_t count, const fill_function& fill, const route_function& route,
+                          std::size_t words_hint = 128, const submit_options& request_options = {});
 
   /// Requests without outcome.
-  std::size_t open() const { return partitions_ == 1 ? partition_states_.at(0).client->open() : open_; }
+  std::size_t pending_count() const { return partitions_ == 1 ? partition_states_.at(0).client->pending_count() : pending_count_; }
 
  private:
   struct partition_state {
     std::shared_ptr<service_client> client;
     std::vector<typed_handler> handlers;
-    std::unordered_map<request_sequence, request_sequence> asked;  ///< its numbers -> ours
-    log_index seen;  ///< the newest that an answer has seen or done
+    std::unordered_map<request_sequence, request_sequence> sequence_map;  ///< its numbers -> ours
+    log_index highest_index;  ///< the newest that an answer has seen or done
   };
   /// Of a request that all partitions execute.
   struct scatter_request {
     request_place::merge_function merge;
     std::vector<std::string> replies;  ///< by partition
-    std::size_t waiting = 0;
-    std::size_t done = 0;
-    std::optional<outcome_kind> worst;
+    std::size_t outstanding = 0;
+    std::size_t succeeded = 0;
+    std::optional<outcome_kind> worst_outcome;
     message::Reason reason = message::Reason::NONE;
     std::string text;
     std::optional<duration> age = duration{0};  ///< the highest; nullopt: one is not known
   };
-  partitioned_client(node_ptr node, caf::actor host, actor_key key, service_client::options how,
+  partitioned_client(node_ptr node, caf::actor host, actor_key key, service_client::options settings,
                      std::uint32_t partitions, outcome_callback f);
-  partition_state& of(std::uint32_t partition);
-  void reject(request_sequence which, message::Reason reason, std::string text);
-  request_sequence submit_to_only(std::size_t count, const fill_function& fill,
-                                  std::size_t words_hint, submit_options what);
-  void submit_to(std::uint32_t partition, const std::vector<std::size_t>& which,
+  partition_state& get_or_create_partition(std::uint32_t partition);
+  void reject(request_sequence sequence, message::Reason reason, std::string text);
+  request_sequence submit_unpartitioned(std::size_t count, const fill_function& fill,
+                                  std::size_t words_hint, submit_options request_options);
+  void submit_to_partition(std::uint32_t partition, const std::vector<std::size_t>& positions,
                  request_sequence first, const fill_function& fill, std::size_t words_hint,
-                 submit_options what);
-  void ended(std::uint32_t partition, request_sequence its, const outcome& what);
-  void tell(request_sequence which, const outcome& what, std::uint32_t partition);
-  void collect_reply(scatter_request& all, std::uint32_t partition, const outcome& what);
-  void finish(request_sequence which, scatter_request all);
-  void pass(const frame& f, const sender& from);
+                 submit_options request_options);
+  void on_partition_outcome(std::uint32_t partition, request_sequence inner_sequence, const outcome& result);
+  void report_outcome(request_sequence sequence, const outcome& result, std::uint32_t partition);
+  void collect_reply(scatter_request& scatter, std::uint32_t partition, const outcome& result);
+  void finish_scatter(request_sequence sequence, scatter_request scatter);
+  void dispatch(const frame& f, const sender& from);
 
   node_ptr node_;
   caf::actor host_;
@@ -90,8 +90,8 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   std::unordered_map<std::uint32_t, partition_state> partition_states_;
   std::unordered_map<actor_key, std::uint32_t> partition_by_replica_;
   std::unordered_map<request_sequence, scatter_request> scatters_;
-  request_sequence next_{1};
-  std::size_t open_ = 0;
+  request_sequence next_sequence_{1};
+  std::size_t pending_count_ = 0;
 };
 
 }  // namespace us

@@ -1,7 +1,7 @@
 #include "actors/client/service_client.hpp"
 
 #include "actors/client/batch_encoding.hpp"
-#include "actors/replica/time_to_carry.hpp"
+#include "actors/replica/transfer_time.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/probe.hpp"
@@ -29,8 +29,8 @@ outcome reply_outcome(outcome_kind kind, message::ReplyBatch::Reader replies,
           .age = replies.getAgeKnown()
                      ? std::optional<duration>{std::chrono::microseconds{replies.getAgeMicros()}}
                      : std::nullopt,
-          .seen = text_of(replies.getSeen()),
-          .records_are = reply.getRecordsAre()};
+          .session_token = text_of(replies.getSeen()),
+          .etag = reply.getRecordsAre()};
 }
 
 /// Returns true if the rejection of one attempt proves that the batch has no effect. Otherwise
@@ -89,7 +89,7 @@ request_sequence service_client::submit(
     std::size_t count, const std::function<void(std::size_t, message::Request::Builder)>& fill,
     std::size_t words_hint, const submit_options& batch_options) {
   const auto first = batches_.reserve(count);
-  if (batches_.request_count() + count > options_.open_max) {
+  if (batches_.request_count() + count > options_.pending_max) {
     for (std::size_t i = 0; i < count; ++i)
       on_outcome_({first.value + i},
                   failure_outcome(outcome_kind::rejected, message::Reason::OVERLOADED,
@@ -107,7 +107,7 @@ request_sequence service_client::submit(
                             .default_acknowledge = options_.acknowledge};
   batch.encoded = encode_batch(channel_.make_envelope(/*overtakes=*/true), batch, header,
                                batch_options, fill, words_hint);
-  batch.deadline = channel_.now() + options_.timeout + time_to_carry(batch.encoded.size());
+  batch.deadline = channel_.now() + options_.timeout + transfer_time(batch.encoded.size());
   send(batches_.add(std::move(batch)));
   if (!tick_scheduled_) {
     watch_leader();
@@ -280,7 +280,7 @@ void service_client::tick() {
     auto& batch = batches_[i];
     if (now >= batch.deadline)
       time_out(batch);
-    else if (now >= batch.attempts.retry_at(retry_interval) + time_to_carry(batch.encoded.size()))
+    else if (now >= batch.attempts.retry_at(retry_interval) + transfer_time(batch.encoded.size()))
       send(batch);
   }
   batches_.drop_completed();
@@ -310,7 +310,7 @@ void service_client::time_out(pending_batch& batch) {
 /// Returns the length of the batch's timeout as text, followed by the known causes of the timeout.
 std::string service_client::describe_timeout(const pending_batch& batch) const {
   auto text =
-      std::to_string((options_.timeout + time_to_carry(batch.encoded.size())) / 1ms) + " ms";
+      std::to_string((options_.timeout + transfer_time(batch.encoded.size())) / 1ms) + " ms";
   if (batch.attempts.is_poison())
     text += "; " + std::to_string(attempt_history::leader_crashes_max) +
             " nodes that had it failed, so it was sent to no other";

@@ -65,9 +65,9 @@ struct outcome {
   /// The read saw every write that was acknowledged at least this long before the request arrived.
   std::optional<duration> age = {};
   /// Replaces `index` for services with several writers. Pass the value as `read_policy::seen`.
-  std::string_view seen = {};
+  std::string_view session_token = {};
   /// If done with `submit_options::records_were`: the current digest of the records.
-  std::uint64_t records_are = 0;
+  std::uint64_t etag = 0;
 };
 
 class service_client : public std::enable_shared_from_this<service_client> {
@@ -78,7 +78,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
     /// service's replica.
     actor_key target{};
     /// The maximum number of requests without an outcome.
-    std::size_t open_max = 100'000;
+    std::size_t pending_max = 100'000;
     /// The request timeout. 0 selects the node's `request_timeout`.
     std::chrono::milliseconds timeout{0};
     /// Set this if the receiver rejects every attempt of a request once it has rejected one attempt
@@ -106,9 +106,9 @@ class service_client : public std::enable_shared_from_this<service_client> {
                           std::size_t words_hint = 128, const submit_options& batch_options = {});
 
   /// Returns the number of requests without an outcome.
-  std::size_t open() const { return batches_.request_count(); }
+  std::size_t pending_count() const { return batches_.request_count(); }
   /// Returns the sequence number that the next request will get.
-  request_sequence next() const { return batches_.next_sequence(); }
+  request_sequence next_sequence() const { return batches_.next_sequence(); }
 
  private:
   service_client(node_ptr node, caf::actor host, actor_key key, options config,

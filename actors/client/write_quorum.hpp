@@ -21,37 +21,37 @@ class write_quorum {
  public:
   struct replica {
     node_id node;
-    time_point since;  ///< it takes requests
+    time_point serving_since;  ///< it takes requests
   };
 
   /// Those that take requests now.
-  void become(const std::vector<node_id>& nodes, time_point now);
+  void set_replicas(const std::vector<node_id>& nodes, time_point now);
   const std::vector<replica>& replicas() const { return replicas_; }
   /// Whether that one was among them before something was sent to all.
-  bool had(node_id node, time_point sent) const;
+  bool was_serving_at(node_id node, time_point sent_at) const;
 
   /// `by` has the request's entry on its disk. True: so have `needed` owners.
-  bool enough(request_sequence request, std::uint64_t entry, node_id by, std::size_t needed);
+  bool record_ack(request_sequence request, std::uint64_t entry, node_id replica_id, std::size_t needed);
   /// The request has its outcome.
-  void forget(request_sequence request) { told_.erase(request); }
+  void erase(request_sequence request) { requests_.erase(request); }
   /// "1 of 2 owners have it on their disks"; empty: none has told so.
-  std::string told_of(request_sequence request) const;
+  std::string describe_progress(request_sequence request) const;
 
  private:
   struct ack {
     std::uint64_t entry;
-    node_id by;
+    node_id replica_id;
     friend bool operator==(const ack&, const ack&) = default;
   };
-  struct counted {
+  struct request_acks {
     std::size_t needed = 0;
     std::vector<ack> acks;
 
-    std::size_t same(std::uint64_t entry) const;
+    std::size_t count_for_entry(std::uint64_t entry) const;
   };
 
   std::vector<replica> replicas_;
-  std::unordered_map<request_sequence, counted> told_;
+  std::unordered_map<request_sequence, request_acks> requests_;
 };
 
 }  // namespace us

@@ -284,7 +284,7 @@ caf::behavior leader(leader_actor* self) {
   in_sync::update_gauge(self);
   start_heartbeats(self);
   quiescence::subscribe(self);
-  keep_up(*self, self->group().service, self->group().name,
+  start_periodic_tasks(*self, self->group().service, self->group().name,
           [self](const service::periodic_task& periodic) { return run_periodic_task(self, periodic); });
   return self->serve_role(
       quiescence::unquiescing_handlers(self, leader_handlers(self)),

@@ -183,7 +183,7 @@ void role_base::attach_loss_journal() {
   store_->losses->attach(handle(),
                          [node = shared_node(), group = group_](const loss_journal& losses) {
                            if (node->metrics)
-                             measure_losses(*node->metrics, group->labels(), losses);
+                             update_loss_metrics(*node->metrics, group->labels(), losses);
                          });
 }
 
@@ -309,7 +309,7 @@ void role_base::fill_members(message::ServiceStatus::Builder status) const {
 void role_base::fill_status(message::ServiceStatus::Builder status) {
   fill_settings(status, group_->service.name(), group_->partition, group_->acknowledge.mode,
                 group_->limits.log.sync_interval);
-  fill_disk(status, log(), store_->losses.get());
+  fill_disk_status(status, log(), store_->losses.get());
   const bool recovering = !store_->recovery.counts_for_quorum() && role_ == role::follower;
   const bool witness = store_->recovery.witness && role_ == role::follower;
   status.setRole(is_removed()    ? "removed"

@@ -1,6 +1,6 @@
 #include "actors/leader_follower/role_supervisor.hpp"
 
-#include "actors/client/opening.hpp"
+#include "actors/client/replica_loading.hpp"
 #include "actors/leader_follower/candidate.hpp"
 #include "actors/leader_follower/follower.hpp"
 #include "actors/leader_follower/leader.hpp"
@@ -25,7 +25,7 @@ constexpr std::uint64_t epochs_skipped_max = 1023;
 
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group spec) {
   spec.name = group_name(spec.service.name(), spec.partition);
-  spec.directory = log_directory(spec.service.name(), spec.partition);
+  spec.directory = log_directory_of(spec.service.name(), spec.partition);
   spec.replica = replica_key(spec.service.name(), spec.partition);
   spec.limits = partition_limits(spec.limits, spec.partition.count);
   return system.spawn<role_supervisor>(node, std::make_shared<const group>(std::move(spec)));
@@ -39,7 +39,7 @@ role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group
 
 void role_supervisor::on_exit() {
   node_actor::on_exit();
-  node().directory->remove(opening_key(group_->replica), handle());
+  node().directory->remove(loading_key(group_->replica), handle());
   update_leader_gauge(false);
   if (role_) caf::anon_send_exit(role_, caf::exit_reason::kill);
   role_ = nullptr;  // it holds its seat
@@ -61,12 +61,12 @@ caf::behavior role_supervisor::make_behavior() {
 }
 
 void role_supervisor::start_opening() {
-  node().directory->add(opening_key(group_->replica), handle());
+  node().directory->add(loading_key(group_->replica), handle());
   run_job(
       lane::log,
       [ports = node().ports, spec = group_]() -> result<std::unique_ptr<replica_store>> {
         try {
-          auto checked = claim_partitions(*ports.disk, spec->service.name(), spec->partition.count);
+          auto checked = ensure_partition_count(*ports.disk, spec->service.name(), spec->partition.count);
           if (!checked) return checked.error();
           return open_store(ports, spec->directory, spec->limits, spec->engine);
         } catch (const std::exception& e) {
@@ -78,7 +78,7 @@ void role_supervisor::start_opening() {
 }
 
 void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> store) {
-  node().directory->remove(opening_key(group_->replica), handle());
+  node().directory->remove(loading_key(group_->replica), handle());
   if (stopping()) return store ? close_store(std::move(*store)) : quit();
   if (!store) {
     node().ports.log->write(severity::event, node().name + " cannot use its change log of " +
@@ -190,7 +190,7 @@ void role_supervisor::forward_to_role(const frame& msg) {
 void role_supervisor::on_leader_update(const leader_update& update) {
   leader_ = update;
   update_leader_gauge(update.leader == node().id);
-  watchers_.tell({.leader = update.leader, .epoch = update.epoch, .reason = update.reason});
+  watchers_.notify({.leader = update.leader, .epoch = update.epoch, .reason = update.reason});
 }
 
 void role_supervisor::update_leader_gauge(bool is_leader) {

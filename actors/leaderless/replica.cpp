@@ -320,7 +320,7 @@ void replica::on_executor_changed() {
 proxy::proxy(caf::actor_config& config, node_ptr node, multi_writer::group replica_group)
     : node_actor(config, std::move(node)),
       group_(std::move(replica_group)),
-      tracker_(*this, group_.replicas, group_.placement_hash, [this] { watchers_.tell(make_leader_notice()); }) {}
+      tracker_(*this, group_.replicas, group_.placement_hash, [this] { watchers_.notify(make_leader_notice()); }) {}
 
 caf::behavior proxy::make_behavior() {
   listen_as(replica_key(group_.service.name(), group_.partition));
@@ -342,11 +342,11 @@ caf::behavior proxy::make_behavior() {
       {[this](const node_status_changed& change) { tracker_.on_update(change); }});
 }
 
-known_leader proxy::make_leader_notice() const {
+leader_notice proxy::make_leader_notice() const {
   const auto executes = tracker_.executor();
   return {.leader = executes,
           .reason = executes.none() ? no_replica_text : "",
-          .unharmed = tracker_.previous_executor_alive(),
+          .graceful = tracker_.previous_executor_alive(),
           .replicas = direct_targets_of(group_, tracker_)};
 }
 

@@ -97,7 +97,7 @@ class proxy final : public node_actor {
  private:
   void forward(const frame& request_frame, const us::sender& from);
   void tick();
-  known_leader make_leader_notice() const;
+  leader_notice make_leader_notice() const;
   void send_status(const us::sender& to);
 
   multi_writer::group group_;

@@ -6,7 +6,7 @@
 
 namespace us::multi_writer {
 
-by_sequence<executed_requests::reply_range>::iterator executed_requests::session::lower_bound(
+sequence_map<executed_requests::reply_range>::iterator executed_requests::session::lower_bound(
     request_sequence sequence) const {
   const auto earlier = [sequence](const auto& each) {
     return each.first.value + (each.second.count - 1) < sequence.value;
@@ -24,7 +24,7 @@ const std::pair<request_sequence, executed_requests::reply_range>* executed_requ
 bool executed_requests::record_entry(const crdt::entry& applied, const request_metadata& metadata) {
   if (!metadata.reply || mutant(bug::executed_elsewhere_forgotten)) return false;
   const auto& reply = *metadata.reply;
-  if (last_reply_ == nullptr || last_reply_->reply != reply.reply_body)
+  if (last_reply_ == nullptr || last_reply_->body != reply.reply_body)
     last_reply_ = std::make_shared<const cached_reply>(
         cached_reply{message::Outcome::DONE, message::Reason::NONE, {}, std::string{reply.reply_body}});
   if (reply.idempotency_key != 0) put_by_idempotency_key(reply.idempotency_key, {last_reply_, applied.id, reply.fingerprint});

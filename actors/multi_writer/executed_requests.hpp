@@ -13,7 +13,7 @@
 
 #include "actors/multi_writer/request_metadata.hpp"
 #include "actors/replica/reply_cache.hpp"
-#include "actors/replica/by_sequence.hpp"
+#include "actors/replica/sequence_map.hpp"
 
 #include <algorithm>
 #include <cstddef>
@@ -86,17 +86,17 @@ class executed_requests {
   struct session {
     request_sequence first_open{1};
     crdt::hlc_timestamp latest;  ///< of all that was executed in it
-    by_sequence<reply_range> completed;  ///< by the first of each; that may be below first_open
+    sequence_map<reply_range> completed;  ///< by the first of each; that may be below first_open
     std::list<session_id>::iterator lru_position;
 
     /// The first run that has this request or later ones.
-    by_sequence<reply_range>::iterator lower_bound(request_sequence sequence) const;
+    sequence_map<reply_range>::iterator lower_bound(request_sequence sequence) const;
     /// The run that has it; null: none has.
     const std::pair<request_sequence, reply_range>* find_range(request_sequence sequence) const;
   };
 
   static std::size_t cost(const outcome& stored) {
-    return 128 + stored.reply->text.size() + stored.reply->reply.size();
+    return 128 + stored.reply->text.size() + stored.reply->body.size();
   }
   session& touch(session_id id, crdt::hlc_timestamp now);
   void advance(session& client, request_sequence first_open);

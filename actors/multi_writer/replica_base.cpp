@@ -206,7 +206,7 @@ void replica_base::bootstrap(const anti_entropy::peer_summary& peers) {
     const bool logs_event =
         group_.partition.index < (apart ? nodes : 1) && group_.replicas.front() == node().id;
     node().ports.log->write(logs_event ? severity::event : severity::info,
-                            begins_empty_text(apart ? name_ : group_.service.name()));
+                            starts_empty_text(apart ? name_ : group_.service.name()));
   } else if (group_.strict && peers.initialized_peers > 0 && majority_new) {
     node().ports.log->write(severity::event,
                             node().name + ": a majority of the disks of " + name_ +
@@ -225,7 +225,7 @@ void replica_base::start_serving() {
   anti_entropy_->set_serving(true);
   node().ports.log->write(severity::event, node().name + " takes requests of " + name_);
   if (!std::exchange(periodic_tasks_started_, true))
-    keep_up(*this, group_.service, name_,
+    start_periodic_tasks(*this, group_.service, name_,
             [this](const service::periodic_task& task) -> std::optional<periodic_task_result> {
               if (phase_ == phase::stopping) return std::nullopt;
               // Every replica would do the same work on the same records.

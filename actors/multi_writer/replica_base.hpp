@@ -101,13 +101,13 @@ class replica_base : public node_actor, private inspected {
     if (anti_entropy_) anti_entropy_->expect_status(node);
   }
   /// leader() may be another one. `unharmed`: see known_leader.
-  void notify_watchers(bool graceful = false) { watchers_.tell(make_leader_notice(graceful)); }
+  void notify_watchers(bool graceful = false) { watchers_.notify(make_leader_notice(graceful)); }
 
  private:
-  known_leader make_leader_notice(bool graceful = false) const {
+  leader_notice make_leader_notice(bool graceful = false) const {
     return {.leader = current_leader(),
             .reason = waiting_reason(),
-            .unharmed = graceful,
+            .graceful = graceful,
             .replicas = direct_targets()};
   }
 

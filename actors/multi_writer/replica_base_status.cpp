@@ -21,11 +21,11 @@ std::string replica_base::waiting_reason() const {
   if (anti_entropy_->summarize_peers().initialized_peers == 0) {
     if (missing.empty())
       return group_.existing && new_here ? no_data_text(group_.service.name()) : std::string{};
-    return new_here ? waits_text(missing)
-                    : waits_text(missing, "a restored cluster begins once all nodes were reached");
+    return new_here ? waiting_for_nodes_text(missing)
+                    : waiting_for_nodes_text(missing, "a restored cluster begins once all nodes were reached");
   }
   if (missing.empty() || !group_.strict) return {};
-  return waits_text(missing, "the directory of " + node().name +
+  return waiting_for_nodes_text(missing, "the directory of " + node().name +
                                  " is new or a copy, and they may have what the others lack");
 }
 

@@ -76,7 +76,7 @@ void fill_settings(message::ServiceStatus::Builder status, const node_context& n
 
 void fill_state(message::ServiceStatus::Builder status, const node_context& node, store& local_store,
                 const anti_entropy& replication) {
-  fill_disk(status, local_store.log(), &local_store.losses());
+  fill_disk_status(status, local_store.log(), &local_store.losses());
   const auto& applied = local_store.records().applied();
   status.setAppliedIndex(entry_count(applied));
   status.setCommitIndex(entry_count(local_store.durable_vector()));
@@ -99,7 +99,7 @@ void update_metrics(const node_context& node, const group& replica_group, store&
       .make_gauge("understudy_contested_records",
                   "Records of which it is not decided yet whose write has no effect", replica_group.labels())
       .set(static_cast<double>(unresolved));
-  measure_losses(metrics, replica_group.labels(), local_store.losses());
+  update_loss_metrics(metrics, replica_group.labels(), local_store.losses());
   for (const auto& peer : replication.peers()) update_lag_metrics(node, replica_group, local_store, peer);
 }
 

@@ -155,7 +155,7 @@ void request_executor::execute(message::SubmitBatch::Reader batch, std::size_t b
   replies.reserve(batch_requests.size());
   pending_reply pending{.to = from.where(),
               .frames = {},
-              .ack_level = when_of(batch, group_.acknowledge),
+              .ack_level = acknowledgement_of(batch, group_.acknowledge),
               .deadline = reply_deadline(batch, bytes)};
   auto known = text_of(batch.getSeen());
   batch_context batch_state{batch,
@@ -226,7 +226,7 @@ crdt::dot request_executor::execute_one(batch_context& batch_state, const reques
     }
   if (const auto* named = idempotency_key == 0 ? nullptr : known.find_by_idempotency_key(idempotency_key)) {
     if (named->fingerprint == fingerprint) return repeat_reply(batch_state, *named, reply);
-    return reject(reply, {message::Reason::MALFORMED, other_of_that_name});
+    return reject(reply, {message::Reason::MALFORMED, idempotency_conflict_text});
   }
   // A refusal for want of other owners is no answer for a client that has asked more than once.
   if (batch_state.reject_with) return reject(reply, *batch_state.reject_with);
@@ -254,7 +254,7 @@ crdt::dot request_executor::execute_one(batch_context& batch_state, const reques
 crdt::dot request_executor::repeat_reply(batch_context& batch_state, const executed_requests::outcome& before,
                                request_reply& reply) const {
   const auto& pending = *before.reply;
-  reply = {reply.sequence, pending.outcome, pending.reason, pending.text, pending.reply};
+  reply = {reply.sequence, pending.outcome, pending.reason, pending.text, pending.body};
   batch_state.required_index = store_.latest_index();
   return before.entry;
 }
@@ -291,7 +291,7 @@ crdt::dot request_executor::run_handler(batch_context& batch_state, const reques
     return reject(reply, *ran.error);
   }
   if (!may_write && (view.has_changes() || !view.reads_only()))
-    return reject(reply, {message::Reason::NOT_A_READ, not_a_read});
+    return reject(reply, {message::Reason::NOT_A_READ, not_a_read_text});
   const auto bytes = view.bytes() + ran.reply.size();
   if (bytes > bytes_max) return reject(reply, {message::Reason::FAILED, outcome_too_long(bytes, bytes_max)});
   const bool full = store_.log().is_full() || (group_.strict && anti_entropy_.quorum_disks_full());

@@ -1,7 +1,7 @@
 // When clients are answered: once enough disks have what their requests changed and saw.
 #include "actors/multi_writer/request_executor.hpp"
 #include "actors/replica/replies.hpp"
-#include "actors/replica/time_to_carry.hpp"
+#include "actors/replica/transfer_time.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
@@ -13,7 +13,7 @@ namespace us::multi_writer {
 time_point request_executor::reply_deadline(message::SubmitBatch::Reader batch, std::size_t bytes) const {
   const std::chrono::milliseconds timeout{batch.getTimeoutMillis()};
   const auto usual = self_.node().timing.request_timeout;
-  return self_.now() + (timeout.count() > 0 ? timeout : usual) * 9 / 10 + time_to_carry(bytes);
+  return self_.now() + (timeout.count() > 0 ? timeout : usual) * 9 / 10 + transfer_time(bytes);
 }
 
 void request_executor::flush_batch() {

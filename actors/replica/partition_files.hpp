@@ -16,19 +16,19 @@
 namespace us {
 
 /// Of the change log: "kv/log", or "kv/partitions/5/log".
-std::string log_directory(const std::string& service, const partition_id& of);
+std::string log_directory_of(const std::string& service, const partition_id& partition);
 
 /// The loss journals of a service in a data directory, whatever its partitions. Empty: the
 /// directory has nothing of the service.
-result<std::vector<std::string>> loss_directories(disk& where, const std::string& service);
+result<std::vector<std::string>> loss_directories(disk& storage, const std::string& service);
 
 /// Makes the number durable in a directory that has no data of the service, and compares it with
 /// that of one that has. Blocks: a job for the executor, or before anything runs. `directory`: of
 /// the service's files, if not one of its name.
-status claim_partitions(disk& where, const std::string& service, std::uint32_t count,
+status ensure_partition_count(disk& storage, const std::string& service, std::uint32_t count,
                         const std::string& directory = {});
 
 /// For how many partitions a service's directory was made; 0: it has no data.
-result<std::uint32_t> partitions_in(disk& where, const std::string& directory);
+result<std::uint32_t> stored_partition_count(disk& storage, const std::string& directory);
 
 }  // namespace us

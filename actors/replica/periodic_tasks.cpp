@@ -7,33 +7,33 @@ namespace us {
 
 namespace {
 
-struct kept_up {
-  const service::periodic_task& work;
+struct scheduled_task {
+  const service::periodic_task& definition;
   std::string group;
   std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run;
-  std::string said = {};  ///< to the log, the last time
+  std::string last_error = {};  ///< to the log, the last time
 };
 
-void schedule_next_run(node_actor& self, const std::shared_ptr<kept_up>& what, bool more) {
-  self.after(what->work.pause(more), [&self, what] {
-    const auto ended = what->run(what->work);
-    if (!ended) return;
-    auto reason = ended->error ? ended->error->text : std::string{};
-    if (!reason.empty() && reason != what->said)
+void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& scheduled, bool has_more) {
+  self.after(scheduled->definition.pause(has_more), [&self, scheduled] {
+    const auto outcome = scheduled->run(scheduled->definition);
+    if (!outcome) return;
+    auto reason = outcome->error ? outcome->error->text : std::string{};
+    if (!reason.empty() && reason != scheduled->last_error)
       self.node().ports.log->write(severity::error, self.node().name + ": the upkeep of " +
-                                                        what->group +
+                                                        scheduled->group +
                                                         " failed and changed nothing: " + reason);
-    what->said = std::move(reason);
-    schedule_next_run(self, what, ended->more);
+    scheduled->last_error = std::move(reason);
+    schedule_next_run(self, scheduled, outcome->more);
   });
 }
 
 }  // namespace
 
-void keep_up(node_actor& self, const service& of, const std::string& group,
+void start_periodic_tasks(node_actor& self, const service& svc, const std::string& group,
              std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run) {
-  for (const auto& work : of.periodic_tasks())
-    schedule_next_run(self, std::make_shared<kept_up>(kept_up{work, group, run}), false);
+  for (const auto& definition : svc.periodic_tasks())
+    schedule_next_run(self, std::make_shared<scheduled_task>(scheduled_task{definition, group, run}), false);
 }
 
 }  // namespace us

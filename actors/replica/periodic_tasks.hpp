@@ -13,7 +13,7 @@ namespace us {
 /// Calls `run` for each upkeep of the service at its interval, and soon again while there is more
 /// to do. nullopt: never again. What is refused is logged, once while the reason stays the same.
 /// `of` lives as long as the actor; `group`: its name for people.
-void keep_up(node_actor& self, const service& of, const std::string& group,
+void start_periodic_tasks(node_actor& self, const service& svc, const std::string& group,
              std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run);
 
 }  // namespace us

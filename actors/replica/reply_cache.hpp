@@ -33,40 +33,40 @@ class reply_cache {
     message::Outcome outcome = message::Outcome::DONE;
     message::Reason reason = message::Reason::NONE;
     std::string text;
-    std::string reply;
+    std::string body;
   };
-  enum class standing {
+  enum class request_state {
     fresh,       ///< not seen before: execute it
-    under_way,   ///< begun and not ended: its answer will come
+    in_flight,   ///< begun and not ended: its answer will come
     completed,    ///< see find()
-    late,        ///< its client has its outcome: drop it
-    crowded,     ///< the session has too many: drop it
-    no_session,  ///< refuse it
+    stale,        ///< its client has its outcome: drop it
+    session_full,     ///< the session has too many: drop it
+    unknown_session,  ///< refuse it
   };
 
   /// `first`: number of the first session; chosen by chance, so that no two tables share one.
-  explicit reply_cache(std::uint64_t first) : reply_cache(first, bounds{}) {}
-  reply_cache(std::uint64_t first, bounds limits) : limits_(limits), next_(first) {}
+  explicit reply_cache(std::uint64_t first_session) : reply_cache(first_session, bounds{}) {}
+  reply_cache(std::uint64_t first_session, bounds limits) : limits_(limits), next_session_(first_session) {}
 
   session_id open();
-  bool knows(session_id session) const { return sessions_.contains(session); }
+  bool contains(session_id session) const { return sessions_.contains(session); }
   /// The client waits for no outcome below `first_open` any more.
   void advance(session_id session, request_sequence first_open);
 
-  standing look(session_id session, request_sequence sequence) const;
+  request_state state_of(session_id session, request_sequence sequence) const;
   /// What to do with a request that has come: execute it, or answer with what is known, or neither:
   /// its client asks again, or has its outcome.
   struct verdict {
-    bool execute = false;
-    const cached_reply* known = nullptr;
+    bool should_execute = false;
+    const cached_reply* cached = nullptr;
   };
-  verdict judge(session_id session, request_sequence sequence) const;
+  verdict check(session_id session, request_sequence sequence) const;
   /// Null unless answered.
   const cached_reply* find(session_id session, request_sequence sequence) const;
   /// For a fresh one: from now on it is under way.
-  void begin(session_id session, request_sequence sequence);
+  void start(session_id session, request_sequence sequence);
   /// Keeps the answer to one that is fresh or under way. No effect when the session is gone.
-  void end(session_id session, request_sequence sequence, cached_reply with);
+  void complete(session_id session, request_sequence sequence, cached_reply reply);
   /// For one under way of which nothing has to be remembered.
   void drop(session_id session, request_sequence sequence);
 
@@ -75,24 +75,24 @@ class reply_cache {
 
  private:
   struct entry {
-    bool ended = false;
-    cached_reply what;
+    bool has_reply = false;
+    cached_reply reply;
   };
   struct session {
     request_sequence first_open{1};
     std::map<request_sequence, entry> requests;
-    std::list<session_id>::iterator used;
+    std::list<session_id>::iterator lru_position;
   };
 
-  static std::size_t cost(const entry& e) { return 128 + e.what.text.size() + e.what.reply.size(); }
-  void erase(session& of, std::map<request_sequence, entry>::iterator at);
-  void forget(session_id session);
-  void shrink(session_id keep);
+  static std::size_t cost(const entry& e) { return 128 + e.reply.text.size() + e.reply.body.size(); }
+  void erase(session& owner, std::map<request_sequence, entry>::iterator it);
+  void evict(session_id session);
+  void evict_to_fit(session_id keep);
 
   bounds limits_;
-  std::uint64_t next_;
+  std::uint64_t next_session_;
   std::unordered_map<session_id, session> sessions_;
-  std::list<session_id> by_use_;  ///< the one used longest ago first
+  std::list<session_id> lru_;  ///< the one used longest ago first
   std::size_t bytes_ = 0;
 };
 

@@ -15,23 +15,23 @@
 namespace us {
 
 /// What is said of a service that has no data yet. `missing`: nodes that were not reached, by name.
-std::string waits_text(const std::vector<std::string>& missing,
+std::string waiting_for_nodes_text(const std::vector<std::string>& missing,
                        const std::string& reason = "a new cluster begins once all nodes were reached");
 /// `existing = true`: it never begins empty.
 std::string no_data_text(const std::string& service);
-std::string begins_empty_text(const std::string& service);
+std::string starts_empty_text(const std::string& service);
 
 /// `sync_interval`: 0: each entry is synced before it counts.
-void fill_settings(message::ServiceStatus::Builder into, const std::string& service,
-                   const partition_id& partition, acknowledgement usual, duration sync_interval);
+void fill_settings(message::ServiceStatus::Builder out, const std::string& service,
+                   const partition_id& partition, acknowledgement default_mode, duration sync_interval);
 /// `losses`: may be null.
-void fill_disk(message::ServiceStatus::Builder into, const change_log& log,
+void fill_disk_status(message::ServiceStatus::Builder out, const change_log& log,
                const loss_journal* losses);
 
 /// Of a group's metrics, with more.
 metrics::labels group_labels(const std::string& service, const partition_id& partition,
-                             metrics::labels with = {});
+                             metrics::labels extra = {});
 /// How much is lost now, by kind. `of`: the group's labels.
-void measure_losses(metrics& into, const metrics::labels& of, const loss_journal& losses);
+void update_loss_metrics(metrics& registry, const metrics::labels& base_labels, const loss_journal& losses);
 
 }  // namespace us

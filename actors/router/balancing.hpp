@@ -14,13 +14,13 @@
 
 namespace us {
 
-enum class balancing : unsigned char {
+enum class balancing_strategy : unsigned char {
   round_robin,      ///< one after another, in proportion to their weights
   least_in_flight,  ///< the one with the fewest under way for its weight
   two_choices,      ///< the less loaded of two chosen by chance: no herd, no full scan of loads
   consistent_hash,  ///< the same key goes to the same node while that is there
 };
-std::string to_string(balancing strategy);
+std::string to_string(balancing_strategy strategy);
 
 struct target_load {
   std::size_t target = 0;  ///< its number in the router's table
@@ -30,12 +30,12 @@ struct target_load {
 
 /// `credit`: what each target (by its number) has saved up; kept between the calls, grown as
 /// needed.
-std::size_t choose_round_robin(std::span<const target_load> among, std::vector<double>& credit);
+std::size_t choose_round_robin(std::span<const target_load> candidates, std::vector<double>& credit);
 
 /// Equally loaded ones take turns by `rotation`, which the caller increases.
-std::size_t choose_least_in_flight(std::span<const target_load> among, std::size_t rotation);
+std::size_t choose_least_in_flight(std::span<const target_load> candidates, std::size_t rotation);
 
 /// `chance`: 64 bits of it.
-std::size_t choose_of_two(std::span<const target_load> among, std::uint64_t chance);
+std::size_t choose_power_of_two(std::span<const target_load> candidates, std::uint64_t random_bits);
 
 }  // namespace us

@@ -6,66 +6,66 @@ namespace us {
 
 namespace {
 
-duration resend_timeout(const attempt& a, const call_times& times) {
-  return times.attempt_timeout * (1u << std::min(a.sends - 1, 10u));
+duration resend_timeout(const attempt& a, const call_timing& timing) {
+  return timing.attempt_timeout * (1u << std::min(a.send_count - 1, 10u));
 }
 
 }  // namespace
 
-bool call::in_doubt() const {
+bool call::is_in_doubt() const {
   return std::any_of(attempts.begin(), attempts.end(), [](const attempt& a) { return !a.rejected; });
 }
 
-bool call::waits_for(std::size_t target) const {
+bool call::is_waiting_for(std::size_t target) const {
   return std::any_of(attempts.begin(), attempts.end(), [target](const attempt& a) {
-    return a.target == target && !a.rejected && !a.late;
+    return a.target == target && !a.rejected && !a.timed_out;
   });
 }
 
-bool call::tried(std::size_t target) const {
+bool call::has_tried(std::size_t target) const {
   return std::any_of(attempts.begin(), attempts.end(),
                      [target](const attempt& a) { return a.target == target; });
 }
 
-attempt* call::newest_open() {
-  auto at = std::find_if(attempts.rbegin(), attempts.rend(),
-                         [](const attempt& a) { return !a.rejected && !a.late; });
-  return at == attempts.rend() ? nullptr : &*at;
+attempt* call::latest_open_attempt() {
+  auto it = std::find_if(attempts.rbegin(), attempts.rend(),
+                         [](const attempt& a) { return !a.rejected && !a.timed_out; });
+  return it == attempts.rend() ? nullptr : &*it;
 }
 
-const attempt* call::newest_open() const {
-  return const_cast<call*>(this)->newest_open();
+const attempt* call::latest_open_attempt() const {
+  return const_cast<call*>(this)->latest_open_attempt();
 }
 
-bool overdue(const call& c, time_point now) {
-  const auto since = c.attempts.empty() ? c.submitted : c.attempts.back().sent_at;
-  return now - since >= (c.deadline - c.submitted) / 4;
+bool is_overdue(const call& c, time_point now) {
+  const auto since = c.attempts.empty() ? c.submitted_at : c.attempts.back().sent_at;
+  return now - since >= (c.deadline - c.submitted_at) / 4;
 }
 
-call_step next_step(const call& c, time_point now, const call_times& times) {
+call_step next_step(const call& c, time_point now, const call_timing& timing) {
   if (now >= c.deadline) return call_step::expire;
-  if (!c.in_doubt()) return call_step::send;
-  const auto* newest = c.newest_open();
+  if (!c.is_in_doubt()) return call_step::send;
+  const auto* newest = c.latest_open_attempt();
   if (!c.idempotent) {
     const auto& only = c.attempts.back();
-    return now - only.sent_at >= resend_timeout(only, times) ? call_step::resend : call_step::wait;
+    return now - only.sent_at >= resend_timeout(only, timing) ? call_step::resend : call_step::wait;
   }
   if (c.attempts.size() >= attempts_max) return call_step::wait;
   if (newest == nullptr) return call_step::retry;
-  if (now - newest->sent_at >= times.attempt_timeout) return call_step::retry;
-  const bool may_hedge = !c.hedged && times.hedge_delay > duration{0};
-  return may_hedge && now - newest->sent_at >= times.hedge_delay ? call_step::hedge
+  if (now - newest->sent_at >= timing.attempt_timeout) return call_step::retry;
+  const bool may_hedge = !c.hedged && timing.hedge_delay > duration{0};
+  return may_hedge && now - newest->sent_at >= timing.hedge_delay ? call_step::hedge
                                                                  : call_step::wait;
 }
 
-time_point due(const call& c, time_point now, const call_times& times) {
-  auto next = now + (c.in_doubt() ? times.again : times.unsent);
-  if (const auto* newest = c.newest_open(); newest != nullptr) {
-    const bool may_hedge = c.idempotent && !c.hedged && times.hedge_delay > duration{0};
-    next = newest->sent_at + (may_hedge      ? times.hedge_delay
-                              : c.idempotent ? times.attempt_timeout
-                                             : resend_timeout(*newest, times));
-    if (next <= now) next = now + times.again;
+time_point next_step_at(const call& c, time_point now, const call_timing& timing) {
+  auto next = now + (c.is_in_doubt() ? timing.budget_poll_interval : timing.unsent_retry_interval);
+  if (const auto* newest = c.latest_open_attempt(); newest != nullptr) {
+    const bool may_hedge = c.idempotent && !c.hedged && timing.hedge_delay > duration{0};
+    next = newest->sent_at + (may_hedge      ? timing.hedge_delay
+                              : c.idempotent ? timing.attempt_timeout
+                                             : resend_timeout(*newest, timing));
+    if (next <= now) next = now + timing.budget_poll_interval;
   }
   return std::min(next, c.deadline);
 }

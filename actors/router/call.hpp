@@ -24,33 +24,33 @@ struct attempt {
   session_id session;
   request_sequence sequence;
   time_point sent_at;
-  unsigned sends = 1;
+  unsigned send_count = 1;
   bool rejected = false;  ///< certainly not executed
-  bool late = false;     ///< its node has taken too long or is gone; another one may be asked
+  bool timed_out = false;     ///< its node has taken too long or is gone; another one may be asked
 };
 
 struct call {
-  frame built;  ///< as it was sent last, or not yet
+  frame request_frame;  ///< as it was sent last, or not yet
   bool idempotent = false;
   bool hedged = false;
-  time_point submitted;
+  time_point submitted_at;
   time_point deadline;
   std::uint64_t affinity = 0;  ///< place of its key, for consistent hashing
   std::vector<attempt> attempts;
 
-  bool in_doubt() const;
+  bool is_in_doubt() const;
   /// Whether an attempt at this node is in doubt and not late.
-  bool waits_for(std::size_t target) const;
-  bool tried(std::size_t target) const;
-  attempt* newest_open();
-  const attempt* newest_open() const;
+  bool is_waiting_for(std::size_t target) const;
+  bool has_tried(std::size_t target) const;
+  attempt* latest_open_attempt();
+  const attempt* latest_open_attempt() const;
 };
 
-struct call_times {
+struct call_timing {
   duration attempt_timeout{0};
   duration hedge_delay{0};  ///< 0: no hedging
-  duration again{0};        ///< between two looks for a retry that the budget did not allow
-  duration unsent{0};       ///< between two tries to send what nobody could be sent
+  duration budget_poll_interval{0};        ///< between two looks for a retry that the budget did not allow
+  duration unsent_retry_interval{0};       ///< between two tries to send what nobody could be sent
 };
 
 enum class call_step : unsigned char {
@@ -66,11 +66,11 @@ constexpr std::size_t attempts_max = 64;
 
 /// Nothing was sent for a quarter of its time: the next attempt waits for no budget. So a budget
 /// that is spent delays a request, but four nodes are asked before it fails.
-bool overdue(const call& c, time_point now);
+bool is_overdue(const call& c, time_point now);
 
-call_step next_step(const call& c, time_point now, const call_times& times);
+call_step next_step(const call& c, time_point now, const call_timing& timing);
 
 /// When next_step should be asked again, if nothing happens before.
-time_point due(const call& c, time_point now, const call_times& times);
+time_point next_step_at(const call& c, time_point now, const call_timing& timing);
 
 }  // namespace us

@@ -10,19 +10,19 @@ namespace us {
 
 namespace {
 
-constexpr auto nobody = std::numeric_limits<std::size_t>::max();
+constexpr auto no_position = std::numeric_limits<std::size_t>::max();
 
 /// The most that one may have under way with this request.
-double share_of(std::span<const target_load> among, double load_factor) {
+double load_bound(std::span<const target_load> candidates, double load_factor) {
   std::size_t total = 1;
-  for (const auto& c : among) total += c.in_flight;
-  return std::ceil(load_factor * static_cast<double>(total) / static_cast<double>(among.size()));
+  for (const auto& c : candidates) total += c.in_flight;
+  return std::ceil(load_factor * static_cast<double>(total) / static_cast<double>(candidates.size()));
 }
 
-std::size_t position_of(std::span<const target_load> among, std::size_t target) {
-  for (std::size_t i = 0; i < among.size(); ++i)
-    if (among[i].target == target) return i;
-  return nobody;
+std::size_t position_of(std::span<const target_load> candidates, std::size_t target) {
+  for (std::size_t i = 0; i < candidates.size(); ++i)
+    if (candidates[i].target == target) return i;
+  return no_position;
 }
 
 }  // namespace
@@ -30,28 +30,28 @@ std::size_t position_of(std::span<const target_load> among, std::size_t target) 
 hash_ring::hash_ring(const std::vector<std::string>& names) {
   for (std::size_t i = 0; i < names.size(); ++i)
     for (std::size_t point = 0; point < points_per_node; ++point)
-      points_.emplace_back(place_of(names[i] + "#" + std::to_string(point)), i);
+      points_.emplace_back(hash_key(names[i] + "#" + std::to_string(point)), i);
   std::sort(points_.begin(), points_.end());
 }
 
-std::uint64_t hash_ring::place_of(std::string_view key) {
+std::uint64_t hash_ring::hash_key(std::string_view key) {
   return node_id_of(key).value;
 }
 
-std::size_t hash_ring::choose(std::span<const target_load> among, std::uint64_t key,
+std::size_t hash_ring::choose(std::span<const target_load> candidates, std::uint64_t key,
                               double load_factor) const {
-  const auto share = load_factor > 0 ? share_of(among, load_factor) : 0;
-  auto at = std::lower_bound(points_.begin(), points_.end(), std::pair{key, std::size_t{0}});
-  std::size_t primary = nobody;
-  for (std::size_t walked = 0; walked < points_.size(); ++walked, ++at) {
-    if (at == points_.end()) at = points_.begin();
-    const auto position = position_of(among, at->second);
-    if (position == nobody) continue;
-    if (primary == nobody) primary = position;
-    if (load_factor <= 0 || static_cast<double>(among[position].in_flight + 1) <= share)
+  const auto bound = load_factor > 0 ? load_bound(candidates, load_factor) : 0;
+  auto it = std::lower_bound(points_.begin(), points_.end(), std::pair{key, std::size_t{0}});
+  std::size_t primary = no_position;
+  for (std::size_t visited = 0; visited < points_.size(); ++visited, ++it) {
+    if (it == points_.end()) it = points_.begin();
+    const auto position = position_of(candidates, it->second);
+    if (position == no_position) continue;
+    if (primary == no_position) primary = position;
+    if (load_factor <= 0 || static_cast<double>(candidates[position].in_flight + 1) <= bound)
       return position;
   }
-  return primary == nobody ? 0 : primary;
+  return primary == no_position ? 0 : primary;
 }
 
 }  // namespace us

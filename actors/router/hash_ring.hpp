@@ -22,11 +22,11 @@ class hash_ring {
   explicit hash_ring(const std::vector<std::string>& names);
 
   /// The candidate that the key belongs to. load_factor 0: whatever its load; else at least 1.
-  std::size_t choose(std::span<const target_load> among, std::uint64_t key,
+  std::size_t choose(std::span<const target_load> candidates, std::uint64_t key,
                      double load_factor) const;
 
   /// A key's place on the circle; stable across processes and versions.
-  static std::uint64_t place_of(std::string_view key);
+  static std::uint64_t hash_key(std::string_view key);
 
  private:
   std::vector<std::pair<std::uint64_t, std::size_t>> points_;  ///< sorted

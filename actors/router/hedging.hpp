@@ -12,36 +12,36 @@
 
 namespace us {
 
-struct hedge_rules {
-  bool on = true;
-  duration least = std::chrono::milliseconds{2};  ///< not earlier, however fast the nodes are
-  double share = 0.95;
+struct hedge_options {
+  bool enabled = true;
+  duration delay_min = std::chrono::milliseconds{2};  ///< not earlier, however fast the nodes are
+  double quantile = 0.95;
 };
 
 /// The latencies of the last answers, and the one that `share` of them do not exceed.
 class latency_window {
  public:
-  explicit latency_window(double share = 0.95) : share_(share) {}
+  explicit latency_window(double quantile = 0.95) : quantile_(quantile) {}
 
   void add(duration latency);
   /// 0 before there are enough.
-  duration usual() const { return usual_; }
+  duration estimate() const { return estimate_; }
 
   static constexpr std::size_t size = 256;
-  static constexpr std::size_t refresh_every = 32;
+  static constexpr std::size_t refresh_period = 32;
 
  private:
   void refresh();
 
-  double share_;
-  std::array<std::int64_t, size> last_{};
+  double quantile_;
+  std::array<std::int64_t, size> samples_{};
   std::uint64_t count_ = 0;
-  duration usual_{0};
+  duration estimate_{0};
 };
 
 /// How long after it was sent a request is hedged; never later than half of what a node may take
 /// before it counts as failed.
-duration hedge_delay(const latency_window& seen, const hedge_rules& rules,
+duration hedge_delay(const latency_window& latencies, const hedge_options& options,
                      duration attempt_timeout);
 
 }  // namespace us

@@ -4,31 +4,31 @@
 
 namespace us {
 
-void retry_budget::fill(time_point now) {
-  if (now <= filled_) return;
-  const std::chrono::duration<double> passed = now - filled_;
-  filled_ = now;
-  tokens_ = std::min(rules_.tokens_max, tokens_ + passed.count() * rules_.per_second_min);
+void retry_budget::refill(time_point now) {
+  if (now <= refilled_at_) return;
+  const std::chrono::duration<double> elapsed = now - refilled_at_;
+  refilled_at_ = now;
+  tokens_ = std::min(options_.tokens_max, tokens_ + elapsed.count() * options_.per_second_min);
 }
 
-void retry_budget::add_request() {
-  tokens_ = std::min(rules_.tokens_max, tokens_ + rules_.ratio);
+void retry_budget::deposit() {
+  tokens_ = std::min(options_.tokens_max, tokens_ + options_.ratio);
 }
 
-bool retry_budget::take(time_point now) {
-  fill(now);
+bool retry_budget::try_withdraw(time_point now) {
+  refill(now);
   if (tokens_ < 1) return false;
   tokens_ -= 1;
   return true;
 }
 
-void retry_budget::owe(time_point now) {
-  fill(now);
-  tokens_ = std::max(-rules_.tokens_max, tokens_ - 1);
+void retry_budget::force_withdraw(time_point now) {
+  refill(now);
+  tokens_ = std::max(-options_.tokens_max, tokens_ - 1);
 }
 
 double retry_budget::tokens(time_point now) {
-  fill(now);
+  refill(now);
   return tokens_;
 }
 

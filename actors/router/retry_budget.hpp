@@ -11,7 +11,7 @@
 
 namespace us {
 
-struct retry_rules {
+struct retry_options {
   double ratio = 0.2;
   double per_second_min = 10;
   double tokens_max = 100;
@@ -19,23 +19,23 @@ struct retry_rules {
 
 class retry_budget {
  public:
-  retry_budget(const retry_rules& rules, time_point now)
-      : rules_(rules), tokens_(rules.per_second_min), filled_(now) {}
+  retry_budget(const retry_options& options, time_point now)
+      : options_(options), tokens_(options.per_second_min), refilled_at_(now) {}
 
-  void add_request();
+  void deposit();
   /// For a retry or hedge that may as well wait. False: not now.
-  [[nodiscard]] bool take(time_point now);
+  [[nodiscard]] bool try_withdraw(time_point now);
   /// For one that must be.
-  void owe(time_point now);
+  void force_withdraw(time_point now);
 
   double tokens(time_point now);
 
  private:
-  void fill(time_point now);
+  void refill(time_point now);
 
-  retry_rules rules_;
+  retry_options options_;
   double tokens_;
-  time_point filled_;
+  time_point refilled_at_;
 };
 
 }  // namespace us

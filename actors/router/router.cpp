@@ -45,7 +45,7 @@ std::set<std::uint64_t> idempotent_types(const service& definition) {
 std::shared_ptr<router> router::make(node_ptr node, caf::actor host, actor_key key, options config,
                                      outcome_callback on_outcome) {
   const auto heartbeat_timeout = node->timing.heartbeat_silence_max;
-  if (config.health.check_every <= duration{0}) config.health.check_every = heartbeat_timeout / 4;
+  if (config.health.check_interval <= duration{0}) config.health.check_interval = heartbeat_timeout / 4;
   if (config.attempt_timeout <= duration{0}) config.attempt_timeout = heartbeat_timeout / 2;
   if (config.timeout.count() <= 0) config.timeout = node->timing.request_timeout;
   std::shared_ptr<router> created{
@@ -66,9 +66,9 @@ router::router(node_ptr node, caf::actor host, actor_key key, options config,
       monitor_(channel_, options_.service, targets_, options_.health,
                {.on_target_up = [this] { on_target_up(); },
                 .on_target_down = [this](std::size_t index) { on_target_down(index); }}),
-      calls_(channel_, targets_, monitor_, options_.idempotent),
+      calls_(channel_, targets_, monitor_, options_.idempotent_types),
       budget_(options_.retries, now()),
-      latencies_(options_.hedging.share) {}
+      latencies_(options_.hedging.quantile) {}
 
 router::counters router::make_counters(const node_context& node, const std::string& service_name) {
   const auto counter = [&](const char* name, const char* help, metrics::labels labels) {
@@ -112,11 +112,11 @@ void router::on_node_status_changed(const node_status_changed& change) {
   monitor_.on_member(change);
 }
 
-request_sequence router::submit(const fill_request& fill, const request_options& request,
+request_sequence router::submit(const fill_function& fill, const request_options& request,
                                 std::size_t words_hint) {
   const auto id = next_id_;
   next_id_ = next_id_.next();
-  if (calls_.size() >= options_.open_max) {
+  if (calls_.size() >= options_.pending_max) {
     counters_.rejected.add();
     on_outcome_(id, {outcome_kind::rejected,
                      message::Reason::OVERLOADED,
@@ -124,11 +124,11 @@ request_sequence router::submit(const fill_request& fill, const request_options&
                      {}});
     return id;
   }
-  budget_.add_request();
+  budget_.deposit();
   const auto timeout =
       request.timeout.count() > 0 ? std::min(request.timeout, options_.timeout) : options_.timeout;
-  const bool hashed = options_.balancing.strategy == balancing::consistent_hash;
-  const std::uint64_t affinity = hashed ? hash_ring::place_of(request.key) : 0;
+  const bool hashed = options_.balancing.strategy == balancing_strategy::consistent_hash;
+  const std::uint64_t affinity = hashed ? hash_ring::hash_key(request.key) : 0;
   schedule(id, calls_.start(id, fill, timeout, affinity, words_hint));
   return id;
 }
@@ -158,7 +158,7 @@ void router::on_reply(const call_dispatcher::match& found, message::Reply::Reade
     case message::Outcome::REDIRECTED: return on_attempt_rejected(found, reply.getReason());
     case message::Outcome::UNKNOWN:
       if (!pending.idempotent) return complete(id, routed_outcome(outcome_kind::unknown, reply));
-      replied.late = true;
+      replied.timed_out = true;
       return schedule(id, pending);
   }
 }
@@ -173,12 +173,12 @@ void router::on_attempt_rejected(const call_dispatcher::match& found, message::R
     monitor_.record_stopping(replied.target);
   else
     monitor_.record_failure(replied.target);
-  if (pending.in_doubt()) return;
-  if (stopping) budget_.owe(now());
+  if (pending.is_in_doubt()) return;
+  if (stopping) budget_.force_withdraw(now());
   if (pending.attempts.size() >= attempts_max)
     return complete(id, {outcome_kind::rejected, reason, "every node refused it", {}});
   // Unless the target is stopping, the retry waits for the budget. This protects overloaded nodes.
-  if (stopping || budget_.take(now())) send_retry(id, pending);
+  if (stopping || budget_.try_withdraw(now())) send_retry(id, pending);
   schedule(id, pending);
 }
 
@@ -192,7 +192,7 @@ void router::on_session_expired(const call_dispatcher::match& found) {
                          message::Reason::SESSION_EXPIRED,
                          targets_[replied.target].name + " restarted while it had the request",
                          {}});
-  replied.late = true;
+  replied.timed_out = true;
   fail_over(id, pending);
 }
 
@@ -213,13 +213,13 @@ void router::run_health_checks() {
   auto repeat = [weak = weak_from_this()] {
     if (auto self = weak.lock()) self->run_health_checks();
   };
-  channel_.node().ports.clock->after(options_.health.check_every, host_, task{std::move(repeat)});
+  channel_.node().ports.clock->after(options_.health.check_interval, host_, task{std::move(repeat)});
 }
 
 /// Sends each call that awaits no timely reply and that is safe to send again.
 void router::on_target_up() {
   for (auto& [id, pending] : calls_) {
-    if (pending.newest_open() != nullptr || (pending.in_doubt() && !pending.idempotent)) continue;
+    if (pending.latest_open_attempt() != nullptr || (pending.is_in_doubt() && !pending.idempotent)) continue;
     if (pending.attempts.size() < attempts_max && calls_.send_to_any(id, pending))
       schedule(id, pending);
   }
@@ -231,7 +231,7 @@ void router::on_target_down(std::size_t target_index) {
     auto* pending = calls_.find(id);
     if (pending == nullptr || !pending->idempotent) continue;
     for (auto& sent : pending->attempts)
-      if (sent.target == target_index) sent.late = true;
+      if (sent.target == target_index) sent.timed_out = true;
     fail_over(id, *pending);
   }
 }
@@ -239,26 +239,26 @@ void router::on_target_down(std::size_t target_index) {
 /// Retries an idempotent call at once, unless another attempt may still get a timely reply. The
 /// retry does not wait for the budget and may overdraw the budget.
 void router::fail_over(request_sequence id, call& pending) {
-  if (pending.newest_open() != nullptr || pending.attempts.size() >= attempts_max) return;
-  budget_.owe(now());
+  if (pending.latest_open_attempt() != nullptr || pending.attempts.size() >= attempts_max) return;
+  budget_.force_withdraw(now());
   send_retry(id, pending);
   schedule(id, pending);
 }
 
 // -- Retries, hedges and timeouts
 
-call_times router::current_times() const {
+call_timing router::current_times() const {
   return {.attempt_timeout = options_.attempt_timeout,
-          .hedge_delay = options_.hedging.on
+          .hedge_delay = options_.hedging.enabled
                              ? hedge_delay(latencies_, options_.hedging, options_.attempt_timeout)
                              : duration{0},
-          .again = 10ms,
-          .unsent = 50ms};
+          .budget_poll_interval = 10ms,
+          .unsent_retry_interval = 50ms};
 }
 
 /// Schedules the call's next step.
 void router::schedule(request_sequence id, const call& pending) {
-  schedule_.add(id, due(pending, now(), current_times()));
+  schedule_.add(id, next_step_at(pending, now(), current_times()));
   if (const auto wakeup = schedule_.arm()) set_timer(*wakeup);
 }
 
@@ -295,8 +295,8 @@ void router::run_next_step(request_sequence id) {
 
 /// Returns true if the budget allows a retry now. An overdue call may overdraw the budget.
 bool router::take_retry_token(const call& pending) {
-  if (!overdue(pending, now())) return budget_.take(now());
-  budget_.owe(now());
+  if (!is_overdue(pending, now())) return budget_.try_withdraw(now());
+  budget_.force_withdraw(now());
   return true;
 }
 
@@ -304,8 +304,8 @@ bool router::take_retry_token(const call& pending) {
 /// Otherwise the call's next step asks the budget again.
 void router::retry(request_sequence id, call& pending) {
   for (auto& sent : pending.attempts) {
-    if (sent.late || sent.rejected) continue;
-    sent.late = true;
+    if (sent.timed_out || sent.rejected) continue;
+    sent.timed_out = true;
     monitor_.record_failure(sent.target);
   }
   if (take_retry_token(pending)) send_retry(id, pending);
@@ -318,16 +318,16 @@ void router::send_retry(request_sequence id, call& pending) {
 
 void router::hedge(request_sequence id, call& pending) {
   pending.hedged = true;
-  if (!calls_.has_untried_target(pending) || !budget_.take(now())) return;
+  if (!calls_.has_untried_target(pending) || !budget_.try_withdraw(now())) return;
   counters_.hedges.add();
   (void)calls_.send_to_any(id, pending);
 }
 
 void router::time_out(request_sequence id, const call& pending) {
   const auto timeout =
-      std::chrono::duration_cast<std::chrono::milliseconds>(pending.deadline - pending.submitted);
+      std::chrono::duration_cast<std::chrono::milliseconds>(pending.deadline - pending.submitted_at);
   const auto suffix = " within " + std::to_string(timeout.count()) + " ms";
-  if (pending.in_doubt())
+  if (pending.is_in_doubt())
     complete(id, {outcome_kind::unknown, message::Reason::TIMED_OUT, "no outcome" + suffix, {}});
   else
     complete(

@@ -44,24 +44,24 @@ class router : public std::enable_shared_from_this<router> {
  public:
   struct options {
     std::string service;
-    std::set<std::uint64_t> idempotent{};  ///< Cap'n Proto type ids; see `idempotent_types`.
+    std::set<std::uint64_t> idempotent_types{};  ///< Cap'n Proto type ids; see `idempotent_types`.
     std::vector<peer> targets{};           ///< An empty list selects all nodes of the cluster.
-    balancing_rules balancing{};
-    health_rules health{};
-    retry_rules retries{};
-    hedge_rules hedging{};
+    balancing_options balancing{};
+    health_options health{};
+    retry_options retries{};
+    hedge_options hedging{};
     /// The time that one node has to reply before a retry. 0 selects half of the node's
     /// `heartbeat_silence_max`.
     duration attempt_timeout{0};
     std::chrono::milliseconds timeout{0};  ///< 0 selects the node's `request_timeout`.
-    std::size_t open_max = 100'000;        ///< The maximum number of requests without an outcome.
+    std::size_t pending_max = 100'000;        ///< The maximum number of requests without an outcome.
   };
   struct request_options {
     std::string_view key{};  ///< With consistent hashing, equal keys go to the same node.
     std::chrono::milliseconds timeout{0};  ///< Shortens the router's timeout, unless 0.
   };
   using outcome_callback = service_client::outcome_callback;
-  using fill_request = call_dispatcher::fill_request;
+  using fill_function = call_dispatcher::fill_request;
 
   /// Creates a router and starts its health checks. See `service_client::make` for `host` and
   /// `key`.
@@ -79,14 +79,14 @@ class router : public std::enable_shared_from_this<router> {
   /// Submits one request. `fill` sets the type and body of the request. The outcome callback runs
   /// before this function returns only if the router is overloaded.
   /// @returns the id that the outcome callback will receive.
-  request_sequence submit(const fill_request& fill, const request_options& request,
+  request_sequence submit(const fill_function& fill, const request_options& request,
                           std::size_t words_hint = 64);
-  request_sequence submit(const fill_request& fill) { return submit(fill, request_options{}); }
+  request_sequence submit(const fill_function& fill) { return submit(fill, request_options{}); }
 
   /// Returns the number of requests without an outcome.
-  std::size_t open() const { return calls_.size(); }
+  std::size_t pending_count() const { return calls_.size(); }
   /// Returns the number of targets that are currently healthy.
-  std::size_t usable() const { return targets_.usable(now()); }
+  std::size_t healthy_count() const { return targets_.healthy_count(now()); }
 
  private:
   struct counters {
@@ -112,7 +112,7 @@ class router : public std::enable_shared_from_this<router> {
   void fail_over(request_sequence id, call& pending);
 
   // Retries, hedges and timeouts
-  call_times current_times() const;
+  call_timing current_times() const;
   void schedule(request_sequence id, const call& pending);
   void set_timer(call_schedule::wakeup wakeup);
   void on_timer(call_schedule::wakeup fired);

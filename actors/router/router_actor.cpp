@@ -14,9 +14,9 @@ namespace {
 
 class router_actor final : public node_actor {
  public:
-  router_actor(caf::actor_config& config, node_ptr with, router::options how)
-      : node_actor(config, std::move(with)),
-        options_(std::move(how)),
+  router_actor(caf::actor_config& config, node_ptr context, router::options settings)
+      : node_actor(config, std::move(context)),
+        options_(std::move(settings)),
         replies_(node().ports.random->next()) {}
 
   const char* name() const override { return "router"; }
@@ -24,15 +24,15 @@ class router_actor final : public node_actor {
   caf::behavior make_behavior() override {
     listen_as(router_key(options_.service));
     router_ = router::make(shared_node(), handle(), key(), options_,
-                           [this](request_sequence id, const outcome& o) { ended(id, o); });
+                           [this](request_sequence id, const outcome& o) { on_outcome(id, o); });
     router_->watch_nodes();
     dispatch_table table{router_->handlers()};
-    table.add(on<message::SubmitBatch>(std::bind_front(&router_actor::take, this)));
+    table.add(on<message::SubmitBatch>(std::bind_front(&router_actor::handle_submit_batch, this)));
     table.add(on<message::OpenSession>([this](auto request, const us::sender& from) {
       open_session(*this, replies_, request, from);
     }));
     table.add(on<message::WatchLeader>([this](auto, const us::sender& from) {
-      tell_leader(*this, from.where(), {.leader = node().id});
+      send_leader_changed(*this, from.where(), {.leader = node().id});
     }));
     return serve(std::move(table),
                  {[this](const node_status_changed& change) { router_->on_node_status_changed(change); }});
@@ -41,18 +41,18 @@ class router_actor final : public node_actor {
   void on_exit() override {
     node_actor::on_exit();
     router_.reset();
-    clients_.clear();
+    callers_.clear();
   }
 
  private:
   /// Who waits for a request that is on its way.
-  struct client {
-    us::address where;
+  struct caller {
+    us::address reply_to;
     session_id session;
     request_sequence sequence;
   };
 
-  void take(message::SubmitBatch::Reader batch, const us::sender& from) {
+  void handle_submit_batch(message::SubmitBatch::Reader batch, const us::sender& from) {
     const session_id session{batch.getSession()};
     replies_.advance(session, {batch.getFirstOpen()});
     // So that its client hears the outcome within its own patience.
@@ -62,49 +62,49 @@ class router_actor final : public node_actor {
       route({from.where(), session, {request.getSequence()}}, request, timeout);
   }
 
-  void route(const client& who, message::Request::Reader request,
+  void route(const caller& sender, message::Request::Reader request,
              std::chrono::milliseconds timeout) {
-    const auto [fresh, known] = replies_.judge(who.session, who.sequence);
-    if (known != nullptr) send_single_reply(*this, who.where, who.session, who.sequence, *known);
-    if (!fresh) return;
-    replies_.begin(who.session, who.sequence);
-    early_.reset();
+    const auto [is_new, cached] = replies_.check(sender.session, sender.sequence);
+    if (cached != nullptr) send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, *cached);
+    if (!is_new) return;
+    replies_.start(sender.session, sender.sequence);
+    inline_result_.reset();
     const auto id = router_->submit(
         [&](message::Request::Builder to) {
           to.setType(request.getType());
           to.getBody().set(request.getBody());
         },
         {.key = {}, .timeout = timeout}, request.totalSize().wordCount + 16);
-    if (early_)
-      reply_to_caller(who, *std::exchange(early_, std::nullopt));
+    if (inline_result_)
+      reply_to_caller(sender, *std::exchange(inline_result_, std::nullopt));
     else
-      clients_.emplace(id, who);
+      callers_.emplace(id, sender);
   }
 
-  void ended(request_sequence id, const outcome& o) {
-    reply_cache::cached_reply what{message::Outcome::DONE, o.reason, o.text, std::string{o.reply}};
-    if (o.kind == outcome_kind::rejected) what.outcome = message::Outcome::REJECTED;
-    if (o.kind == outcome_kind::unknown) what.outcome = message::Outcome::UNKNOWN;
-    auto at = clients_.find(id);
-    if (at == clients_.end()) {  // reported from within submit(): its number is not known yet
-      early_ = std::move(what);
+  void on_outcome(request_sequence id, const outcome& o) {
+    reply_cache::cached_reply result{message::Outcome::DONE, o.reason, o.text, std::string{o.reply}};
+    if (o.kind == outcome_kind::rejected) result.outcome = message::Outcome::REJECTED;
+    if (o.kind == outcome_kind::unknown) result.outcome = message::Outcome::UNKNOWN;
+    auto it = callers_.find(id);
+    if (it == callers_.end()) {  // reported from within submit(): its number is not known yet
+      inline_result_ = std::move(result);
       return;
     }
-    const auto who = at->second;
-    clients_.erase(at);
-    reply_to_caller(who, what);
+    const auto sender = it->second;
+    callers_.erase(it);
+    reply_to_caller(sender, result);
   }
 
-  void reply_to_caller(const client& who, const reply_cache::cached_reply& what) {
-    replies_.end(who.session, who.sequence, what);
-    send_single_reply(*this, who.where, who.session, who.sequence, what);
+  void reply_to_caller(const caller& sender, const reply_cache::cached_reply& result) {
+    replies_.complete(sender.session, sender.sequence, result);
+    send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, result);
   }
 
   router::options options_;
   reply_cache replies_;
   std::shared_ptr<router> router_;
-  std::unordered_map<request_sequence, client> clients_;
-  std::optional<reply_cache::cached_reply> early_;
+  std::unordered_map<request_sequence, caller> callers_;
+  std::optional<reply_cache::cached_reply> inline_result_;
 };
 
 }  // namespace
@@ -113,8 +113,8 @@ actor_key router_key(std::string_view service) {
   return actor_key_of("router/" + std::string{service});
 }
 
-caf::actor spawn_router(caf::actor_system& system, node_ptr node, router::options how) {
-  return system.spawn<router_actor>(std::move(node), std::move(how));
+caf::actor spawn_router(caf::actor_system& system, node_ptr node, router::options settings) {
+  return system.spawn<router_actor>(std::move(node), std::move(settings));
 }
 
 }  // namespace us

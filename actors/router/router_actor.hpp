@@ -16,6 +16,6 @@ namespace us {
 
 actor_key router_key(std::string_view service);
 
-caf::actor spawn_router(caf::actor_system& system, node_ptr node, router::options how);
+caf::actor spawn_router(caf::actor_system& system, node_ptr node, router::options settings);
 
 }  // namespace us

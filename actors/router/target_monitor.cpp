@@ -13,7 +13,7 @@ constexpr std::uint64_t health_check_window = 16;
 }  // namespace
 
 target_monitor::target_monitor(client_channel channel, std::string service, target_table& targets,
-                               const health_rules& rules, callbacks notify)
+                               const health_options& rules, callbacks notify)
     : channel_(std::move(channel)),
       service_(std::move(service)),
       targets_(targets),
@@ -26,7 +26,7 @@ target_monitor::target_monitor(client_channel channel, std::string service, targ
 void target_monitor::check_all() {
   for (std::size_t index = 0; index < targets_.size(); ++index) {
     auto& peer = targets_[index];
-    if (peer.health.check_sent() && peer.known) report_down(index);
+    if (peer.health.on_check_sent() && peer.ever_connected) report_down(index);
     if (peer.session.none())
       open_session(peer);
     else
@@ -38,14 +38,14 @@ void target_monitor::on_session_opened(message::SessionOpened::Reader reply, nod
   const auto index = targets_.find(from);
   if (!index) return;
   auto& peer = targets_[*index];
-  if (!peer.session.none() || reply.getNonce() != peer.nonce) return;  // A duplicate reply.
+  if (!peer.session.none() || reply.getNonce() != peer.session_nonce) return;  // A duplicate reply.
   peer.session = {reply.getSession()};
-  peer.nonce = 0;
-  peer.check_at_open = peer.check;
+  peer.session_nonce = 0;
+  peer.check_nonce_at_open = peer.last_check_nonce;
   peer.draining = false;
   peer.health.on_check_reply(channel_.now());
   // Checks that a target missed before its first session do not cause a slow start.
-  if (!std::exchange(peer.known, true)) peer.health = target_health{rules_};
+  if (!std::exchange(peer.ever_connected, true)) peer.health = target_health{rules_};
   log(peer, "target_up");
   notify_.on_target_up();
 }
@@ -54,11 +54,11 @@ void target_monitor::on_health_reply(message::HealthReply::Reader reply, node_id
   const auto index = targets_.find(from);
   if (!index) return;
   auto& peer = targets_[*index];
-  if (peer.check - reply.getNonce() >= health_check_window) return;
+  if (peer.last_check_nonce - reply.getNonce() >= health_check_window) return;
   peer.health.on_check_reply(channel_.now());
   peer.draining = reply.getDraining();
   // A check from before the current session says nothing about the current session.
-  if (reply.getSessionKnown() || reply.getNonce() <= peer.check_at_open) return;
+  if (reply.getSessionKnown() || reply.getNonce() <= peer.check_nonce_at_open) return;
   peer.session = {};
   open_session(peer);
 }
@@ -68,7 +68,7 @@ void target_monitor::on_draining(node_id from) {
   if (!index) return;
   log(targets_[*index], "target_drains");
   targets_[*index].draining = true;
-  channel_.send_control<message::DrainNoted>(
+  channel_.send_control<message::DrainAck>(
       from, [](auto) {}, 4);
 }
 
@@ -85,16 +85,16 @@ void target_monitor::on_session_expired(std::size_t index, session_id expired) {
 }
 
 void target_monitor::record_failure(std::size_t index) {
-  if (!targets_.failed(index, channel_.now())) return;
+  if (!targets_.record_failure(index, channel_.now())) return;
   ejections_.add();
   log(targets_[index], "target_ejected");
 }
 
 void target_monitor::send_check(target& peer) {
   // Nonces count up from a random start. The shift leaves room to count without an overflow.
-  peer.check = peer.check == 0 ? channel_.node().ports.random->next() >> 1 | 1 : peer.check + 1;
+  peer.last_check_nonce = peer.last_check_nonce == 0 ? channel_.node().ports.random->next() >> 1 | 1 : peer.last_check_nonce + 1;
   const auto fill = [&peer](message::HealthCheck::Builder check) {
-    check.setNonce(peer.check);
+    check.setNonce(peer.last_check_nonce);
     check.setSession(peer.session.value);
   };
   channel_.send_control<message::HealthCheck>(peer.node, fill, 8);
@@ -102,9 +102,9 @@ void target_monitor::send_check(target& peer) {
 
 void target_monitor::open_session(target& peer) {
   if (!peer.session.none()) return;
-  if (peer.nonce == 0) peer.nonce = channel_.node().ports.random->next() | 1;
+  if (peer.session_nonce == 0) peer.session_nonce = channel_.node().ports.random->next() | 1;
   channel_.send_control<message::OpenSession>(
-      peer.node, [&peer](auto request) { request.setNonce(peer.nonce); }, 8);
+      peer.node, [&peer](auto request) { request.setNonce(peer.session_nonce); }, 8);
 }
 
 void target_monitor::report_down(std::size_t index) {

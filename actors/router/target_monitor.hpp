@@ -34,7 +34,7 @@ class target_monitor {
 
   /// `targets` and `rules` must outlive the monitor. `service` labels log lines and metrics.
   target_monitor(client_channel channel, std::string service, target_table& targets,
-                 const health_rules& rules, callbacks notify);
+                 const health_options& rules, callbacks notify);
 
   /// Sends a health check to each target, or requests a session from a target that has no session.
   /// The caller calls this function once per `health_rules::check_every`.
@@ -48,7 +48,7 @@ class target_monitor {
   /// Replaces the target's session if `expired` is still the current session.
   void on_session_expired(std::size_t index, session_id expired);
 
-  void record_success(std::size_t index) { targets_[index].health.succeeded(); }
+  void record_success(std::size_t index) { targets_[index].health.record_success(); }
   /// Records a failed or overdue request, which may eject the target.
   void record_failure(std::size_t index);
   /// Records that the target has rejected a request because the target is shutting down.
@@ -63,7 +63,7 @@ class target_monitor {
   client_channel channel_;
   std::string service_;
   target_table& targets_;
-  const health_rules& rules_;
+  const health_options& rules_;
   callbacks notify_;
   metrics::counter ejections_;
 };

@@ -15,15 +15,15 @@ std::vector<std::string> names_of(const std::vector<std::pair<node_id, std::stri
 }  // namespace
 
 target_table::target_table(const std::vector<std::pair<node_id, std::string>>& nodes,
-                           const balancing_rules& how, const health_rules& health)
-    : health_(health), how_(how), ring_(names_of(nodes)) {
+                           const balancing_options& balancing, const health_options& health)
+    : health_options_(health), balancing_(balancing), ring_(names_of(nodes)) {
   for (const auto& [node, name] : nodes)
     targets_.push_back({.node = node,
                         .name = name,
-                        .health = target_health{health_},
+                        .health = target_health{health_options_},
                         .session = {},
-                        .next = {1},
-                        .open = {}});
+                        .next_sequence = {1},
+                        .in_flight = {}});
 }
 
 std::optional<std::size_t> target_table::find(node_id node) const {
@@ -32,62 +32,62 @@ std::optional<std::size_t> target_table::find(node_id node) const {
   return std::nullopt;
 }
 
-bool target_table::well(const target& t, time_point now) const {
-  return !t.session.none() && !t.draining && !t.health.down() && !t.health.ejected(now);
+bool target_table::is_healthy(const target& t, time_point now) const {
+  return !t.session.none() && !t.draining && !t.health.is_down() && !t.health.is_ejected(now);
 }
 
-std::size_t target_table::usable(time_point now) const {
+std::size_t target_table::healthy_count(time_point now) const {
   return static_cast<std::size_t>(std::count_if(targets_.begin(), targets_.end(),
-                                                [&](const target& t) { return well(t, now); }));
+                                                [&](const target& t) { return is_healthy(t, now); }));
 }
 
-void target_table::collect(time_point now, const excluded& not_these, bool only_well,
+void target_table::collect_candidates(time_point now, const exclusion_filter& is_excluded, bool healthy_only,
                            bool draining) {
   for (std::size_t i = 0; i < targets_.size(); ++i) {
     const auto& t = targets_[i];
-    if (t.session.none() || t.open.size() >= how_.in_flight_max || t.draining != draining) continue;
-    if (only_well && !well(t, now)) continue;
-    if (not_these && not_these(i)) continue;
-    candidates_.push_back({i, t.open.size(), t.health.weight(now)});
+    if (t.session.none() || t.in_flight.size() >= balancing_.in_flight_max || t.draining != draining) continue;
+    if (healthy_only && !is_healthy(t, now)) continue;
+    if (is_excluded && is_excluded(i)) continue;
+    candidates_.push_back({i, t.in_flight.size(), t.health.weight(now)});
   }
 }
 
 std::optional<std::size_t> target_table::choose(std::uint64_t affinity, time_point now,
-                                                random_source& random, const excluded& not_these,
-                                                tier least) {
+                                                random_source& random, const exclusion_filter& is_excluded,
+                                                tier lowest_tier) {
   // Draining nodes leave on purpose and are not counted; those that are down are.
-  const auto staying = static_cast<std::size_t>(std::count_if(
-      targets_.begin(), targets_.end(), [](const target& t) { return t.known && !t.draining; }));
-  const bool panic = least == tier::any && panics(usable(now), staying, health_.panic_share);
+  const auto active_count = static_cast<std::size_t>(std::count_if(
+      targets_.begin(), targets_.end(), [](const target& t) { return t.ever_connected && !t.draining; }));
+  const bool panic = lowest_tier == tier::any && should_panic(healthy_count(now), active_count, health_options_.panic_threshold);
   candidates_.clear();
-  if (!panic) collect(now, not_these, true, false);
-  if (least == tier::any && candidates_.empty()) collect(now, not_these, false, false);
-  if (least == tier::any && candidates_.empty()) collect(now, not_these, false, true);
+  if (!panic) collect_candidates(now, is_excluded, true, false);
+  if (lowest_tier == tier::any && candidates_.empty()) collect_candidates(now, is_excluded, false, false);
+  if (lowest_tier == tier::any && candidates_.empty()) collect_candidates(now, is_excluded, false, true);
   if (candidates_.empty()) return std::nullopt;
   return candidates_[pick(affinity, random)].target;
 }
 
 std::size_t target_table::pick(std::uint64_t affinity, random_source& random) {
   if (candidates_.size() == 1) return 0;
-  switch (how_.strategy) {
-    case balancing::round_robin: return choose_round_robin(candidates_, credit_);
-    case balancing::least_in_flight: return choose_least_in_flight(candidates_, ++rotation_);
-    case balancing::two_choices: return choose_of_two(candidates_, random.next());
-    case balancing::consistent_hash: return ring_.choose(candidates_, affinity, how_.load_factor);
+  switch (balancing_.strategy) {
+    case balancing_strategy::round_robin: return choose_round_robin(candidates_, credit_);
+    case balancing_strategy::least_in_flight: return choose_least_in_flight(candidates_, ++rotation_);
+    case balancing_strategy::two_choices: return choose_power_of_two(candidates_, random.next());
+    case balancing_strategy::consistent_hash: return ring_.choose(candidates_, affinity, balancing_.load_factor);
   }
   return 0;
 }
 
-bool target_table::failed(std::size_t at, time_point now) {
-  auto& t = targets_[at];
-  if (t.health.ejected(now) || !t.health.failed()) return false;
+bool target_table::record_failure(std::size_t index, time_point now) {
+  auto& t = targets_[index];
+  if (t.health.is_ejected(now) || !t.health.record_failure()) return false;
   std::size_t known = 0;
   std::size_t ejected = 0;
   for (const auto& other : targets_) {
-    known += other.known ? 1u : 0u;
-    ejected += other.health.ejected(now) ? 1u : 0u;
+    known += other.ever_connected ? 1u : 0u;
+    ejected += other.health.is_ejected(now) ? 1u : 0u;
   }
-  if (!may_eject(ejected, known, health_.eject_share_max)) return false;
+  if (!can_eject(ejected, known, health_options_.ejection_ratio_max)) return false;
   t.health.eject(now);
   return true;
 }

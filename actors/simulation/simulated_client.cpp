@@ -17,7 +17,7 @@ void detail::call_state::end(const us::outcome& how) {
   text = how.text;
   index = how.index;
   age = how.age;
-  seen = how.seen;
+  seen = how.session_token;
   if (how.kind == outcome_kind::done) {
     reply = kj::heapArray<capnp::word>(how.reply.size() / sizeof(capnp::word));
     std::memcpy(reply.begin(), how.reply.data(), reply.asBytes().size());

@@ -398,7 +398,7 @@ bool simulated_cluster::may_lose_replica(const std::string& name, std::uint32_t 
 
 bool simulated_cluster::votes_on_disk(const std::string& name, std::uint32_t partition) const {
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim_.node(name).disk()));
-  const auto log = log_directory(service_, {partition, partitions_.count});
+  const auto log = log_directory_of(service_, {partition, partitions_.count});
   auto standing = load_recovery_state(*disk, recovery_state_file(log));
   auto copied = is_log_copied(*disk, log);  // a restored copy that the node has not opened yet
   return standing && standing->counts_for_quorum() && copied && !*copied;

@@ -63,7 +63,7 @@ class proxy final : public node_actor {
                         }),
                         on_frame<message::SubmitBatch>(std::bind_front(&proxy::handle_submit_batch, this)),
                         on<message::WatchLeader>([this](auto, const us::sender& from) {
-                          tell_leader(*this, from.where(), {.leader = node().id});
+                          send_leader_changed(*this, from.where(), {.leader = node().id});
                         }),
                         on<message::SingletonLocation>(std::bind_front(&proxy::handle_location, this)),
                         on<message::SingletonReply>(std::bind_front(&proxy::handle_reply, this))}});
@@ -94,10 +94,10 @@ class proxy final : public node_actor {
   }
 
   void accept_request(caller sender, time_point deadline) {
-    const auto [is_new, cached] = replies_.judge(sender.session, sender.sequence);
+    const auto [is_new, cached] = replies_.check(sender.session, sender.sequence);
     if (cached != nullptr) send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, *cached);
     if (!is_new) return;
-    replies_.begin(sender.session, sender.sequence);
+    replies_.start(sender.session, sender.sequence);
     if (stopping())
       return reply_to_caller(sender, error_reply(Outcome::REJECTED, Reason::STOPPING, "this node stops"));
     if (pending_.is_full())
@@ -192,7 +192,7 @@ class proxy final : public node_actor {
 
   void reply_to_caller(const caller& sender, reply_cache::cached_reply result) {
     send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, result);
-    replies_.end(sender.session, sender.sequence, std::move(result));
+    replies_.complete(sender.session, sender.sequence, std::move(result));
   }
 
   void stop() {

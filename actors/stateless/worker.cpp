@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t routers_max = 1024;
 /// A router that was not heard for so long is gone, or will open a new session.
-constexpr duration router_silence_max = 10s;
+constexpr duration router_idle_timeout = 10s;
 
 /// Handlers find nothing to read, and a write is refused.
 class no_records final : public request_records {
@@ -40,18 +40,18 @@ class no_records final : public request_records {
 
 }  // namespace
 
-caf::actor spawn_stateless_worker(caf::actor_system& system, const node_ptr& node, service of,
+caf::actor spawn_stateless_worker(caf::actor_system& system, const node_ptr& node, service definition,
                                 std::size_t frame_bytes) {
-  return system.spawn<stateless_worker>(node, std::move(of), frame_bytes);
+  return system.spawn<stateless_worker>(node, std::move(definition), frame_bytes);
 }
 
-stateless_worker::stateless_worker(caf::actor_config& config, node_ptr node, service of,
+stateless_worker::stateless_worker(caf::actor_config& config, node_ptr node, service definition,
                                std::size_t frame_bytes)
     : node_actor(config, std::move(node)),
-      service_(std::move(of)),
+      service_(std::move(definition)),
       frame_bytes_(frame_bytes),
       replies_(this->node().ports.random->next()) {
-  when_stopped([this] { drain(); });
+  when_stopped([this] { start_drain(); });
 }
 
 void stateless_worker::on_exit() {
@@ -61,78 +61,78 @@ void stateless_worker::on_exit() {
 
 caf::behavior stateless_worker::make_behavior() {
   listen_as(replica_key(service_.name()));
-  keep_up(*this, service_, service_.name(), [this](const service::periodic_task& work) {
-    no_records none{node().date_ms()};
-    return std::optional{us::execute(work, none, *node().ports.busy_heartbeat)};
+  start_periodic_tasks(*this, service_, service_.name(), [this](const service::periodic_task& periodic) {
+    no_records records{node().date_ms()};
+    return std::optional{us::execute(periodic, records, *node().ports.busy_heartbeat)};
   });
   return serve(dispatch_table{
-      {on<message::SubmitBatch>(std::bind_front(&stateless_worker::execute, this)),
-       on<message::HealthCheck>(std::bind_front(&stateless_worker::check, this)),
+      {on<message::SubmitBatch>(std::bind_front(&stateless_worker::handle_submit_batch, this)),
+       on<message::HealthCheck>(std::bind_front(&stateless_worker::handle_health_check, this)),
        on<message::OpenSession>([this](auto request, const us::sender& from) {
          if (!stopping()) open_session(*this, replies_, request, from);
        }),
        on<message::WatchLeader>([this](auto, const us::sender& from) {
-         if (from.node == node().id) tell_leader(*this, from.where(), {.leader = node().id});
+         if (from.node == node().id) send_leader_changed(*this, from.where(), {.leader = node().id});
        }),
-       on<message::StatusRequest>([this](auto, const us::sender& from) { report(from); }),
-       on<message::DrainNoted>([this](auto, const us::sender& from) {
-         to_note_.erase(from.where());
-         if (stopping() && to_note_.empty()) drained();
+       on<message::StatusRequest>([this](auto, const us::sender& from) { send_status(from); }),
+       on<message::DrainAck>([this](auto, const us::sender& from) {
+         awaiting_drain_ack_.erase(from.where());
+         if (stopping() && awaiting_drain_ack_.empty()) finish_drain();
        })}});
 }
 
-void stateless_worker::execute(message::SubmitBatch::Reader batch, const us::sender& from) {
+void stateless_worker::handle_submit_batch(message::SubmitBatch::Reader batch, const us::sender& from) {
   const session_id session{batch.getSession()};
   replies_.advance(session, {batch.getFirstOpen()});
-  std::vector<request_reply> all;
-  all.reserve(batch.getRequests().size());
+  std::vector<request_reply> replies;
+  replies.reserve(batch.getRequests().size());
   for (auto request : batch.getRequests())
-    if (auto what = execute_one(session, request))
-      all.push_back({{request.getSequence()},
-                     what->outcome,
-                     what->reason,
-                     std::move(what->text),
-                     std::move(what->reply)});
-  if (all.empty()) return;
+    if (auto result = execute_one(session, request))
+      replies.push_back({{request.getSequence()},
+                     result->outcome,
+                     result->reason,
+                     std::move(result->text),
+                     std::move(result->body)});
+  if (replies.empty()) return;
   for (const auto& chunk :
-       encode_replies({node().id, key()}, from, {}, {session, {}, {}}, all, frame_bytes_ / 4))
+       encode_replies({node().id, key()}, from, {}, {session, {}, {}}, replies, frame_bytes_ / 4))
     (void)node().send(from.node, chunk);
 }
 
 std::optional<reply_cache::cached_reply> stateless_worker::execute_one(session_id session,
                                                                 message::Request::Reader request) {
   const request_sequence sequence{request.getSequence()};
-  const auto [fresh, known] = replies_.judge(session, sequence);
-  if (known != nullptr) return *known;
-  if (!fresh) return std::nullopt;
-  auto what = stopped_ ? rejected_reply(message::Reason::STOPPING, "this node stops") : run(request);
+  const auto [is_new, cached] = replies_.check(session, sequence);
+  if (cached != nullptr) return *cached;
+  if (!is_new) return std::nullopt;
+  auto result = stopped_ ? rejected_reply(message::Reason::STOPPING, "this node stops") : run_handler(request);
   // What was refused stays refused too: a copy that comes late must not be executed after all.
   const auto* type = service_.find(request.getType());
-  if (type != nullptr && !type->idempotent) replies_.end(session, sequence, what);
-  return what;
+  if (type != nullptr && !type->idempotent) replies_.complete(session, sequence, result);
+  return result;
 }
 
-reply_cache::cached_reply stateless_worker::run(message::Request::Reader request) {
-  no_records none{node().date_ms()};
-  auto ended = us::execute(service_, request, none, *node().ports.busy_heartbeat, frame_bytes_ / 8 * 5);
-  if (ended.error) return rejected_reply(ended.error->reason, std::move(ended.error->text));
-  return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(ended.reply)};
+reply_cache::cached_reply stateless_worker::run_handler(message::Request::Reader request) {
+  no_records records{node().date_ms()};
+  auto executed = us::execute(service_, request, records, *node().ports.busy_heartbeat, frame_bytes_ / 8 * 5);
+  if (executed.error) return rejected_reply(executed.error->reason, std::move(executed.error->text));
+  return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(executed.reply)};
 }
 
-void stateless_worker::check(message::HealthCheck::Reader check, const us::sender& from) {
+void stateless_worker::handle_health_check(message::HealthCheck::Reader check, const us::sender& from) {
   if (routers_.size() < routers_max || routers_.contains(from.where()))
     routers_[from.where()] = now();
   (void)send_frame<message::HealthReply>(
       from.where(), {},
       [&](message::HealthReply::Builder reply) {
         reply.setNonce(check.getNonce());
-        reply.setSessionKnown(replies_.knows({check.getSession()}));
+        reply.setSessionKnown(replies_.contains({check.getSession()}));
         reply.setDraining(stopping());
       },
       8);
 }
 
-void stateless_worker::report(const us::sender& to) {
+void stateless_worker::send_status(const us::sender& to) {
   (void)send_frame<message::ServiceStatus>(
       to.where(), {},
       [this](message::ServiceStatus::Builder status) {
@@ -144,19 +144,19 @@ void stateless_worker::report(const us::sender& to) {
 
 // -- draining
 
-void stateless_worker::drain() {
-  for (const auto& [router, heard] : routers_) {
-    if (now() - heard > router_silence_max) continue;
-    to_note_.insert(router);
+void stateless_worker::start_drain() {
+  for (const auto& [router, last_contact] : routers_) {
+    if (now() - last_contact > router_idle_timeout) continue;
+    awaiting_drain_ack_.insert(router);
     (void)send_frame<message::Draining>(
         router, {}, [](auto) {}, 4);
   }
-  if (to_note_.empty()) return drained();
-  after(drain_max, [this] { drained(); });
+  if (awaiting_drain_ack_.empty()) return finish_drain();
+  after(drain_timeout, [this] { finish_drain(); });
 }
 
 /// What is in the mailbox now is answered, even if only with a refusal; then it ends.
-void stateless_worker::drained() {
+void stateless_worker::finish_drain() {
   if (std::exchange(stopped_, true)) return;
   defer([this] { quit(); });
 }

@@ -28,14 +28,14 @@
 namespace us {
 
 /// `frame_bytes`: the longest frame that links carry.
-caf::actor spawn_stateless_worker(caf::actor_system& system, const node_ptr& node, service of,
+caf::actor spawn_stateless_worker(caf::actor_system& system, const node_ptr& node, service definition,
                                 std::size_t frame_bytes = 64u << 20);
 
 class stateless_worker final : public node_actor {
  public:
-  static constexpr duration drain_max = std::chrono::milliseconds{500};
+  static constexpr duration drain_timeout = std::chrono::milliseconds{500};
 
-  stateless_worker(caf::actor_config& config, node_ptr node, service of, std::size_t frame_bytes);
+  stateless_worker(caf::actor_config& config, node_ptr node, service definition, std::size_t frame_bytes);
 
   const char* name() const override { return "stateless seat"; }
   void on_exit() override;
@@ -44,22 +44,22 @@ class stateless_worker final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  void execute(message::SubmitBatch::Reader batch, const us::sender& from);
+  void handle_submit_batch(message::SubmitBatch::Reader batch, const us::sender& from);
   /// nullopt: it gets no answer.
   std::optional<reply_cache::cached_reply> execute_one(session_id session,
                                                   message::Request::Reader request);
-  reply_cache::cached_reply run(message::Request::Reader request);
-  void check(message::HealthCheck::Reader check, const us::sender& from);
-  void report(const us::sender& to);
+  reply_cache::cached_reply run_handler(message::Request::Reader request);
+  void handle_health_check(message::HealthCheck::Reader check, const us::sender& from);
+  void send_status(const us::sender& to);
 
-  void drain();
-  void drained();
+  void start_drain();
+  void finish_drain();
 
   service service_;
   std::size_t frame_bytes_;
   reply_cache replies_;
   std::map<us::address, time_point> routers_;  ///< last heard
-  std::set<us::address> to_note_;              ///< while draining
+  std::set<us::address> awaiting_drain_ack_;              ///< while draining
   bool stopped_ = false;
 };
 

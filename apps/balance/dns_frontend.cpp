@@ -1,6 +1,6 @@
 #include "apps/balance/dns_frontend.hpp"
 
-#include "actors/dns/zone_keeper.hpp"
+#include "actors/dns/zone_actor.hpp"
 #include "apps/balance/balance_config.hpp"
 #include "runtime/live/dns/dns_tcp.hpp"
 #include "runtime/live/dns/dns_udp.hpp"
@@ -47,7 +47,7 @@ us::result<caf::actor> start(const shared_ptr& app, caf::actor_system& system,
   auto serving = std::make_shared<responders>(std::move(*udp), std::move(*tcp));
   node->ports.log->write(us::severity::info, "dns_listens",
                          {{"at", us::to_string(where)}, {"zone", settings.zone.name}});
-  return us::dns::spawn_zone_keeper(
+  return us::dns::spawn_zone_actor(
       system, node,
       {settings.zone, settings.checks, std::make_shared<us::live_prober>(), answers,
        app->table_of(node->id), std::move(serving)});
@@ -61,7 +61,7 @@ void add_status(const shared_ptr& app, const us::node_context& node,
     const auto& each = backends[i];
     list[i].setName(each.name);
     list[i].setState(each.healthy ? "up" : "down");
-    list[i].setOwn(to_string(each.own));
+    list[i].setOwn(to_string(each.local_state));
     list[i].setVotesUp(static_cast<std::uint32_t>(each.votes.up));
     list[i].setVotesDown(static_cast<std::uint32_t>(each.votes.down));
     list[i].setReason(each.reason);

@@ -67,7 +67,7 @@ class partitioned_host final : public node_actor {
     const auto key = actor_key_of("partitioned_host");
     listen_as(key);
     *client_ = partitioned_client::make(
-        shared_node(), handle(), key, {.service = "things", .open_max = 10}, partitions,
+        shared_node(), handle(), key, {.service = "things", .pending_max = 10}, partitions,
         [this](request_sequence s, const outcome& o) {
           EXPECT_TRUE(
               into_
@@ -158,14 +158,14 @@ TEST_F(PartitionedClient, SendsEachPartitionItsRequestsAsOneBatchInOrder) {
   EXPECT_EQ(types_at(2), (std::vector<std::uint64_t>{1000, 1002}));
   EXPECT_EQ(types_at(0), (std::vector<std::uint64_t>{1001}));
   EXPECT_TRUE(batches_[1].empty()) << "not asked for anything, so it knows nothing of this client";
-  EXPECT_EQ(client_->open(), 3u);
+  EXPECT_EQ(client_->pending_count(), 3u);
   answer(2, message::Outcome::DONE, "two");
   answer(0, message::Outcome::REJECTED, "no");
   ASSERT_EQ(ended_.size(), 3u);
   EXPECT_EQ(ended_.at(first).reply, "two");
   EXPECT_EQ(ended_.at(first + 1).kind, outcome_kind::rejected);
   EXPECT_EQ(ended_.at(first + 2).reply, "two");
-  EXPECT_EQ(client_->open(), 0u);
+  EXPECT_EQ(client_->pending_count(), 0u);
 }
 
 TEST_F(PartitionedClient, RejectsWhatNoPartitionCanExecute) {
@@ -184,7 +184,7 @@ TEST_F(PartitionedClient, MakesOneReplyOfAllPartitions) {
     answer(partition, message::Outcome::DONE, "from " + std::to_string(partition));
   }
   EXPECT_EQ(ended_.at(first).reply, "from 0;from 1;from 2;");
-  EXPECT_EQ(client_->open(), 0u);
+  EXPECT_EQ(client_->pending_count(), 0u);
 }
 
 TEST_F(PartitionedClient, DoesNotKnowTheOutcomeWhenOnlySomePartitionsHaveExecutedIt) {
@@ -207,11 +207,11 @@ TEST_F(PartitionedClient, CountsRequestsWithoutOutcomeAcrossPartitions) {
   const std::vector<request_place> five{{}, {}, {}, {.partition = 1}, joined()};
   submit(five);
   submit(five);
-  EXPECT_EQ(client_->open(), 10u);
+  EXPECT_EQ(client_->pending_count(), 10u);
   const auto more = submit({{.partition = 2}});
   EXPECT_EQ(ended_.at(more).reason, message::Reason::OVERLOADED);
   answer(0, message::Outcome::DONE, "x");
-  EXPECT_EQ(client_->open(), 7u);
+  EXPECT_EQ(client_->pending_count(), 7u);
   submit({{.partition = 2}});
   EXPECT_EQ(types_at(2), (std::vector<std::uint64_t>{1000}));
 }

@@ -5,7 +5,7 @@
 namespace us {
 namespace {
 
-using standing = reply_cache::standing;
+using standing = reply_cache::request_state;
 
 reply_cache::cached_reply reply(std::string text) {
   return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(text)};
@@ -14,12 +14,12 @@ reply_cache::cached_reply reply(std::string text) {
 TEST(AnswerTable, KeepsAnAnswerUntilItsClientHasIt) {
   reply_cache table{100};
   const auto session = table.open();
-  EXPECT_EQ(table.look(session, {1}), standing::fresh);
-  table.end(session, {1}, reply("one"));
-  EXPECT_EQ(table.look(session, {1}), standing::completed);
-  EXPECT_EQ(table.find(session, {1})->reply, "one");
+  EXPECT_EQ(table.state_of(session, {1}), standing::fresh);
+  table.complete(session, {1}, reply("one"));
+  EXPECT_EQ(table.state_of(session, {1}), standing::completed);
+  EXPECT_EQ(table.find(session, {1})->body, "one");
   table.advance(session, {2});
-  EXPECT_EQ(table.look(session, {1}), standing::late);
+  EXPECT_EQ(table.state_of(session, {1}), standing::stale);
   EXPECT_EQ(table.find(session, {1}), nullptr);
   EXPECT_EQ(table.bytes(), 0u);
 }
@@ -27,18 +27,18 @@ TEST(AnswerTable, KeepsAnAnswerUntilItsClientHasIt) {
 TEST(AnswerTable, KnowsWhatIsUnderWay) {
   reply_cache table{100};
   const auto session = table.open();
-  table.begin(session, {1});
-  EXPECT_EQ(table.look(session, {1}), standing::under_way);
+  table.start(session, {1});
+  EXPECT_EQ(table.state_of(session, {1}), standing::in_flight);
   EXPECT_EQ(table.find(session, {1}), nullptr);
   table.drop(session, {1});
-  EXPECT_EQ(table.look(session, {1}), standing::fresh);
+  EXPECT_EQ(table.state_of(session, {1}), standing::fresh);
   EXPECT_EQ(table.bytes(), 0u);
 }
 
 TEST(AnswerTable, RefusesSessionsThatItDidNotOpen) {
   reply_cache table{100};
-  EXPECT_EQ(table.look({7}, {1}), standing::no_session);
-  table.end({7}, {1}, reply("x"));
+  EXPECT_EQ(table.state_of({7}, {1}), standing::unknown_session);
+  table.complete({7}, {1}, reply("x"));
   EXPECT_EQ(table.sessions(), 0u);
 }
 
@@ -48,45 +48,45 @@ TEST(AnswerTable, ForgetsTheSessionUsedLongestAgo) {
   const auto two = table.open();
   table.advance(one, {1});
   const auto three = table.open();
-  EXPECT_TRUE(table.knows(one));
-  EXPECT_FALSE(table.knows(two));
-  EXPECT_TRUE(table.knows(three));
+  EXPECT_TRUE(table.contains(one));
+  EXPECT_FALSE(table.contains(two));
+  EXPECT_TRUE(table.contains(three));
 }
 
 TEST(AnswerTable, ForgetsWholeSessionsForWantOfRoom) {
   reply_cache table{100, {.bytes_max = 1000}};
   const auto one = table.open();
   const auto two = table.open();
-  table.end(one, {1}, reply(std::string(400, 'x')));
-  table.end(two, {1}, reply(std::string(400, 'x')));
-  EXPECT_FALSE(table.knows(one)) << "better refused than executed twice";
-  EXPECT_TRUE(table.knows(two));
-  table.end(two, {2}, reply(std::string(900, 'x')));
-  EXPECT_FALSE(table.knows(two));
+  table.complete(one, {1}, reply(std::string(400, 'x')));
+  table.complete(two, {1}, reply(std::string(400, 'x')));
+  EXPECT_FALSE(table.contains(one)) << "better refused than executed twice";
+  EXPECT_TRUE(table.contains(two));
+  table.complete(two, {2}, reply(std::string(900, 'x')));
+  EXPECT_FALSE(table.contains(two));
   EXPECT_EQ(table.bytes(), 0u);
 }
 
 TEST(AnswerTable, BoundsTheRequestsOfASession) {
   reply_cache table{100, {.requests_max = 2}};
   const auto session = table.open();
-  table.begin(session, {1});
-  table.begin(session, {2});
-  EXPECT_EQ(table.look(session, {3}), standing::crowded);
-  EXPECT_EQ(table.look(session, {2}), standing::under_way);
+  table.start(session, {1});
+  table.start(session, {2});
+  EXPECT_EQ(table.state_of(session, {3}), standing::session_full);
+  EXPECT_EQ(table.state_of(session, {2}), standing::in_flight);
 }
 
 TEST(AnswerTable, SaysWhetherToExecuteOrWhatToAnswer) {
   reply_cache table{100, {.requests_max = 2}};
   const auto session = table.open();
-  EXPECT_TRUE(table.judge(session, {1}).execute);
-  table.end(session, {1}, reply("one"));
-  EXPECT_FALSE(table.judge(session, {1}).execute);
-  EXPECT_EQ(table.judge(session, {1}).known->reply, "one");
-  EXPECT_EQ(table.judge({7}, {1}).known->reason, message::Reason::SESSION_EXPIRED);
-  table.begin(session, {2});
-  const auto crowded = table.judge(session, {3});
-  EXPECT_FALSE(crowded.execute);
-  EXPECT_EQ(crowded.known, nullptr) << "refused now, a copy could be executed later";
+  EXPECT_TRUE(table.check(session, {1}).should_execute);
+  table.complete(session, {1}, reply("one"));
+  EXPECT_FALSE(table.check(session, {1}).should_execute);
+  EXPECT_EQ(table.check(session, {1}).cached->body, "one");
+  EXPECT_EQ(table.check({7}, {1}).cached->reason, message::Reason::SESSION_EXPIRED);
+  table.start(session, {2});
+  const auto crowded = table.check(session, {3});
+  EXPECT_FALSE(crowded.should_execute);
+  EXPECT_EQ(crowded.cached, nullptr) << "refused now, a copy could be executed later";
 }
 
 TEST(AnswerTable, NeverGivesOutSessionZero) {

@@ -1,6 +1,6 @@
 #include "tests/kv/frontend_node.hpp"
 
-#include "actors/client/opening.hpp"
+#include "actors/client/replica_loading.hpp"
 #include "actors/client/service_client.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_random.hpp"
@@ -73,7 +73,7 @@ frontend_node::~frontend_node() {
 }
 
 void frontend_node::read_disk(bool reads) {
-  const auto key = us::opening_key(us::replica_key("kv"));
+  const auto key = us::loading_key(us::replica_key("kv"));
   if (reads)
     node_->directory->add(key, replica_);
   else

@@ -44,16 +44,16 @@ void member_operator::ask() {
   if (work_->only_more && action == ConfChangeAction::REMOVE) action = ConfChangeAction::ADD;
   const auto& node = work_->nodes[chance.between(0, work_->nodes.size() - 1)];
   const bool witness = std::ranges::find(work_->witnesses, node) != work_->witnesses.end();
-  client_->ask({"lists", {}, action, node, node + ".example:7101", witness},
+  client_->submit({"lists", {}, action, node, node + ".example:7101", witness},
                std::chrono::milliseconds{chance.between(300, 1500)},
                [this](const change_outcome& outcome) {
-                 if (outcome.what == change_outcome::kind::done) ++work_->done;
+                 if (outcome.status == change_outcome::kind::done) ++work_->done;
                  next();
                });
 }
 
 member_request::member_request(caf::actor_config& config, node_ptr node,
-                               members_client::change what, std::chrono::milliseconds timeout,
+                               members_client::change_request what, std::chrono::milliseconds timeout,
                                std::shared_ptr<std::optional<change_outcome>> into)
     : node_actor(config, std::move(node)),
       what_(std::move(what)),
@@ -64,7 +64,7 @@ caf::behavior member_request::make_behavior() {
   const auto key = actor_key_of("member-request");
   listen_as(key);
   client_ = members_client::make(shared_node(), handle(), key);
-  client_->ask(what_, timeout_, [this](const change_outcome& outcome) {
+  client_->submit(what_, timeout_, [this](const change_outcome& outcome) {
     *into_ = outcome;
     quit();
   });

@@ -43,7 +43,7 @@ class member_operator final : public node_actor {
 /// One change; its outcome is left in `into`.
 class member_request final : public node_actor {
  public:
-  member_request(caf::actor_config& config, node_ptr node, members_client::change what,
+  member_request(caf::actor_config& config, node_ptr node, members_client::change_request what,
                  std::chrono::milliseconds timeout,
                  std::shared_ptr<std::optional<change_outcome>> into);
 
@@ -53,7 +53,7 @@ class member_request final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  members_client::change what_;
+  members_client::change_request what_;
   std::chrono::milliseconds timeout_;
   std::shared_ptr<std::optional<change_outcome>> into_;
   std::shared_ptr<members_client> client_;

@@ -49,12 +49,12 @@ class Members : public testing::Test {
   }
   void expect_done(action what, const std::string& node) {
     const auto outcome = change(what, node);
-    ASSERT_EQ(outcome.what, change_kind::done) << outcome.text;
+    ASSERT_EQ(outcome.status, change_kind::done) << outcome.text;
   }
   /// Until it has caught up; what is refused for that reason is asked for again.
   void promote(const std::string& node) {
     for (int i = 0; i < 50; ++i) {
-      if (change(action::PROMOTE, node).what == change_kind::done) return;
+      if (change(action::PROMOTE, node).status == change_kind::done) return;
       cluster_.sim().run_for(100ms);
     }
     FAIL() << node << " could not be promoted";
@@ -143,7 +143,7 @@ TEST_F(Members, TheLeaderIsRemoved) {
   make_voter("d");
   const auto former = leader();
   const auto outcome = cluster_.change("d", action::REMOVE, former);
-  EXPECT_EQ(outcome.what, change_kind::done) << outcome.text;
+  EXPECT_EQ(outcome.status, change_kind::done) << outcome.text;
   EXPECT_NE(leader(), former);
   EXPECT_EQ(cluster_.cluster().voters(), 3u);
   EXPECT_GT(reached(rare::handed_over), 0u);
@@ -190,7 +190,7 @@ TEST_F(Members, AChangeThatIsNotCommittedIsUndone) {
   const auto former = leader();
   cluster_.sim().network().isolate_for({former}, 4s);
   const auto outcome = cluster_.change(former, action::ADD, "d", false, 400ms);
-  EXPECT_EQ(outcome.what, change_kind::unknown) << outcome.text;
+  EXPECT_EQ(outcome.status, change_kind::unknown) << outcome.text;
   ASSERT_TRUE(
       cluster_.sim().run_until([&] { return !leader().empty() && leader() != former; }, 3s));
   EXPECT_TRUE(answers());
@@ -202,18 +202,18 @@ TEST_F(Members, AChangeThatIsNotCommittedIsUndone) {
 }
 
 TEST_F(Members, RefusalsSayWhy) {
-  EXPECT_EQ(change(action::PROMOTE, "d").what, change_kind::rejected);
+  EXPECT_EQ(change(action::PROMOTE, "d").status, change_kind::rejected);
   cluster_.sim().node("d").kill();
   expect_done(action::ADD, "d");
   auto refused = change(action::PROMOTE, "d");
-  EXPECT_EQ(refused.what, change_kind::rejected);
+  EXPECT_EQ(refused.status, change_kind::rejected);
   EXPECT_NE(refused.text.find("does not answer"), std::string::npos) << refused.text;
   cluster_.sim().node(a_follower()).kill();
   cluster_.sim().run_for(1s);
   refused = change(action::REMOVE, other_follower());
-  EXPECT_EQ(refused.what, change_kind::rejected);
+  EXPECT_EQ(refused.status, change_kind::rejected);
   EXPECT_NE(refused.text.find("would not go on"), std::string::npos) << refused.text;
-  EXPECT_EQ(change(action::ADD, "nobody-knows-it").what, change_kind::rejected);
+  EXPECT_EQ(change(action::ADD, "nobody-knows-it").status, change_kind::rejected);
   expect_done(action::REMOVE, "d");
   expect_done(action::REMOVE, "d");
   cluster_.sim().node(a_follower()).start();
@@ -276,7 +276,7 @@ TEST_F(Members, ALearnerWithoutItsDiskIsNotPromoted) {
   cluster_.sim().run_for(2s);
   cluster_.sim().node("d").restart_empty();
   cluster_.sim().run_for(100ms);
-  EXPECT_EQ(change(action::PROMOTE, "d").what, change_kind::rejected);
+  EXPECT_EQ(change(action::PROMOTE, "d").status, change_kind::rejected);
   promote("d");
   EXPECT_TRUE(votes("d"));
   cluster_.start_clients();
@@ -288,7 +288,7 @@ TEST_F(Members, ALearnerThatHasJustLostItsDiskIsNotPromoted) {
   expect_done(action::ADD, "d");
   cluster_.sim().run_for(2s);
   cluster_.sim().node("d").restart_empty();
-  EXPECT_EQ(change(action::PROMOTE, "d").what, change_kind::rejected);
+  EXPECT_EQ(change(action::PROMOTE, "d").status, change_kind::rejected);
   promote("d");
   EXPECT_TRUE(votes("d"));
   finish_with_all();
@@ -300,7 +300,7 @@ TEST_F(Members, ARemovalThatLeavesOneThatIsGoneIsRefused) {
   const auto gone = a_follower();
   cluster_.sim().node(gone).kill();
   const auto refused = change(action::REMOVE, other_follower());
-  EXPECT_EQ(refused.what, change_kind::rejected);
+  EXPECT_EQ(refused.status, change_kind::rejected);
   EXPECT_NE(refused.text.find("no majority answers"), std::string::npos) << refused.text;
   cluster_.sim().node(gone).restart_empty();
   expect_done(action::ADD, "d");
@@ -316,7 +316,7 @@ TEST_F(Members, AGroupOfOneIsNotMadeTwoByOneThatIsGone) {
   for (const auto& each : removed) expect_done(action::REMOVE, each);
   ASSERT_EQ(cluster_.cluster().voters(), 1u);
   cluster_.sim().node("d").kill();
-  EXPECT_EQ(change(action::PROMOTE, "d").what, change_kind::rejected);
+  EXPECT_EQ(change(action::PROMOTE, "d").status, change_kind::rejected);
   EXPECT_TRUE(answers());
   cluster_.sim().node("d").restart_empty();
   promote("d");

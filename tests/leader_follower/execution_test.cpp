@@ -225,7 +225,7 @@ TEST_F(Execution, ARetryOfALostWriteIsExecutedOnceMore) {
 TEST(BySequence, IsTheSameInWhateverOrderTheyCome) {
   std::vector<std::uint64_t> order{1, 2, 3, 5, 8};
   do {
-    by_sequence<std::string> kept;
+    sequence_map<std::string> kept;
     std::set<std::uint64_t> here;
     for (auto each : order) {
       EXPECT_EQ(kept.is_newest({each}), here.empty() || *here.rbegin() < each);

@@ -56,10 +56,10 @@ TEST(MemberRemoval, LeavesOneThatMayLead) {
   ASSERT_TRUE(run.wait_for_leader(2s));
   run.sim().run_for(500ms);
   const auto refused = run.change("a", message::ConfChangeAction::REMOVE, "c");
-  EXPECT_EQ(refused.what, change_outcome::kind::rejected) << refused.text;
+  EXPECT_EQ(refused.status, change_outcome::kind::rejected) << refused.text;
   EXPECT_EQ(run.leader(), "c");
   const auto removed = run.change("a", message::ConfChangeAction::REMOVE, "b");
-  EXPECT_EQ(removed.what, change_outcome::kind::done) << removed.text;
+  EXPECT_EQ(removed.status, change_outcome::kind::done) << removed.text;
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ class PartitionFiles : public testing::Test {
     ASSERT_TRUE((*file)->write_at(0, std::as_bytes(std::span{text})));
   }
   std::string refused(std::uint32_t count) {
-    auto claimed = claim_partitions(*disk_, "kv", count);
+    auto claimed = ensure_partition_count(*disk_, "kv", count);
     return claimed ? "" : claimed.error().text;
   }
 
@@ -26,8 +26,8 @@ class PartitionFiles : public testing::Test {
 };
 
 TEST_F(PartitionFiles, LieInTheServiceDirectoryWithOnePartition) {
-  EXPECT_EQ(log_directory("kv", {}), "kv/log");
-  EXPECT_EQ(log_directory("kv", {5, 8}), "kv/partitions/5/log");
+  EXPECT_EQ(log_directory_of("kv", {}), "kv/log");
+  EXPECT_EQ(log_directory_of("kv", {5, 8}), "kv/partitions/5/log");
   EXPECT_EQ(refused(1), "");
   EXPECT_TRUE(disk_->list("kv")->empty()) << "one partition needs no count file";
   EXPECT_TRUE(loss_directories(*disk_, "kv")->empty()) << "it has nothing of the service";
@@ -81,7 +81,7 @@ TEST_F(PartitionFiles, AreReadInFormat1) {
 TEST_F(PartitionFiles, OfANewerFormatAreRefused) {
   ASSERT_EQ(refused(8), "");
   write("kv/partitions/count", "understudy partitions, format 2\nwhatever that holds\n");
-  auto claimed = claim_partitions(*disk_, "kv", 8);
+  auto claimed = ensure_partition_count(*disk_, "kv", 8);
   ASSERT_FALSE(claimed);
   EXPECT_EQ(claimed.error().code, errc::newer_format);
   EXPECT_EQ(claimed.error().text,

@@ -189,7 +189,7 @@ change_outcome sim_cluster::change(const std::string& at, message::ConfChangeAct
   const auto address = exists ? node + ".example:7101" : "";
   sim().node(at).host([&](caf::actor_system& system, const node_ptr& context) -> caf::actor {
     return system.spawn<member_request>(
-        context, members_client::change{"lists", {}, action, node, address, witness}, timeout,
+        context, members_client::change_request{"lists", {}, action, node, address, witness}, timeout,
         ended);
   });
   (void)sim().run_until([&] { return ended->has_value(); }, timeout + 1s);
@@ -290,7 +290,7 @@ std::vector<sim_cluster::replica_end> sim_cluster::ends_of(const std::string& no
   ports.disk = disk_of(node);
   std::vector<replica_end> ends;
   for (std::uint32_t i = 0; i < work_->partitions; ++i) {
-    auto opened = open_store(ports, log_directory("lists", {i, work_->partitions}));
+    auto opened = open_store(ports, log_directory_of("lists", {i, work_->partitions}));
     if (!opened) sim().fail("the store of " + node + " cannot be opened: " + opened.error().text);
     ends.push_back(end_of(**opened));
   }

@@ -208,15 +208,15 @@ TEST_F(Witness, DoesNotAnswerAReadThatCameBeforeItKnew) {
 
 // What is in it would pass for a replica's log: the same entries, epochs and places.
 TEST_F(Witness, ItsDirectoryIsNeverTakenForAReplicas) {
-  EXPECT_EQ(cluster.change(cluster.leader(), action::REMOVE, "c").what, change_outcome::kind::done);
-  EXPECT_EQ(cluster.change(cluster.leader(), action::ADD, "c").what, change_outcome::kind::done);
+  EXPECT_EQ(cluster.change(cluster.leader(), action::REMOVE, "c").status, change_outcome::kind::done);
+  EXPECT_EQ(cluster.change(cluster.leader(), action::ADD, "c").status, change_outcome::kind::done);
   cluster.sim().run_for(3s);
   EXPECT_GT(reached(rare::witness_misplaced), 0u);
-  EXPECT_NE(cluster.change(cluster.leader(), action::PROMOTE, "c").what,
+  EXPECT_NE(cluster.change(cluster.leader(), action::PROMOTE, "c").status,
             change_outcome::kind::done);
   cluster.sim().node("c").restart_empty();
   cluster.sim().run_for(3s);
-  EXPECT_EQ(cluster.change(cluster.leader(), action::PROMOTE, "c").what,
+  EXPECT_EQ(cluster.change(cluster.leader(), action::PROMOTE, "c").status,
             change_outcome::kind::done);
   EXPECT_FALSE(is_marked("c"));
   cluster.work().stopped = true;
@@ -227,10 +227,10 @@ TEST_F(Witness, ItsDirectoryIsNeverTakenForAReplicas) {
 TEST_F(Witness, IsAddedAndPromotedLikeAnyOther) {
   cluster.cluster().start_spares();
   const auto added = cluster.change(cluster.leader(), action::ADD, "d", true);
-  ASSERT_EQ(added.what, change_outcome::kind::done) << added.text;
+  ASSERT_EQ(added.status, change_outcome::kind::done) << added.text;
   cluster.sim().run_for(1s);
   const auto promoted = cluster.change(cluster.leader(), action::PROMOTE, "d");
-  ASSERT_EQ(promoted.what, change_outcome::kind::done) << promoted.text;
+  ASSERT_EQ(promoted.status, change_outcome::kind::done) << promoted.text;
   EXPECT_EQ(cluster.cluster().voters(), 4u);
   EXPECT_TRUE(is_marked("d"));
   cluster.work().stopped = true;

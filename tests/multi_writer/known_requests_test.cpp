@@ -85,7 +85,7 @@ TEST(KnownRequests, AreAnsweredAgainUntilTheirClientHasTheAnswer) {
   note(all, {here, {2}, "two"});
   EXPECT_EQ(all.state_of(here, {1}, now), standing::fresh);
   ASSERT_EQ(all.state_of(here, {2}, now), standing::executed);
-  EXPECT_EQ(all.find(here, {2})->reply->reply, "two");
+  EXPECT_EQ(all.find(here, {2})->reply->body, "two");
   EXPECT_EQ(all.state_of(there, {2}, now), standing::fresh);
   all.advance(here, {3});
   EXPECT_EQ(all.state_of(here, {2}, now), standing::acknowledged);
@@ -99,9 +99,9 @@ TEST(KnownRequests, WhatWasExecutedCountsMoreThanARefusal) {
   all.record_outcome(here, {1}, {std::make_shared<const reply_cache::cached_reply>(no)}, now);
   EXPECT_EQ(all.find(here, {1})->reply->outcome, message::Outcome::REJECTED);
   note(all, {here, {1}, "yes"});
-  EXPECT_EQ(all.find(here, {1})->reply->reply, "yes");
+  EXPECT_EQ(all.find(here, {1})->reply->body, "yes");
   note(all, {here, {1}, "again"});
-  EXPECT_EQ(all.find(here, {1})->reply->reply, "yes") << "its client may have the first answer";
+  EXPECT_EQ(all.find(here, {1})->reply->body, "yes") << "its client may have the first answer";
 }
 
 // Those that are answered alike, one after another, are kept as one.
@@ -151,7 +151,7 @@ TEST(KnownRequests, AreKnownAsIfEachWereKeptByItself) {
         if (found && !found->entry.none()) executed = request_sequence{i};
         ASSERT_EQ(all.first_executed_from(here, {i}), executed) << "seed " << seed;
         if (!found) continue;
-        ASSERT_EQ(std::pair(found->reply->reply, found->entry.number), each[i]) << "seed " << seed;
+        ASSERT_EQ(std::pair(found->reply->body, found->entry.number), each[i]) << "seed " << seed;
       }
     }
   }
@@ -189,7 +189,7 @@ TEST(KnownRequests, AreFoundByTheNameThatTheirClientGave) {
   ASSERT_NE(all.find_by_idempotency_key(77), nullptr);
   EXPECT_EQ(all.find_by_idempotency_key(77)->fingerprint, 5u);
   all.advance(here, {2});
-  EXPECT_EQ(all.find_by_idempotency_key(77)->reply->reply, "one") << "a name outlives its session";
+  EXPECT_EQ(all.find_by_idempotency_key(77)->reply->body, "one") << "a name outlives its session";
 }
 
 }  // namespace

@@ -60,16 +60,16 @@ TEST(LeastInFlight, CountsAHalfWeightTwice) {
 
 TEST(TwoChoices, TakesTheLessLoadedOfTheTwo) {
   // Low half: the first; high half: which of the others.
-  EXPECT_EQ(choose_of_two(loads({5, 1, 0}), (std::uint64_t{0} << 32) | 0), 1u);  // 0 and 1
-  EXPECT_EQ(choose_of_two(loads({5, 1, 9}), (std::uint64_t{1} << 32) | 0), 0u);  // 0 and 2
-  EXPECT_EQ(choose_of_two(loads({5, 1, 9}), (std::uint64_t{1} << 32) | 1), 1u);  // 1 and 2
+  EXPECT_EQ(choose_power_of_two(loads({5, 1, 0}), (std::uint64_t{0} << 32) | 0), 1u);  // 0 and 1
+  EXPECT_EQ(choose_power_of_two(loads({5, 1, 9}), (std::uint64_t{1} << 32) | 0), 0u);  // 0 and 2
+  EXPECT_EQ(choose_power_of_two(loads({5, 1, 9}), (std::uint64_t{1} << 32) | 1), 1u);  // 1 and 2
 }
 
 TEST(TwoChoices, NeverComparesOneWithItself) {
   const auto two = loads({9, 0});
   for (std::uint64_t chance = 0; chance < 8; ++chance)
-    EXPECT_EQ(choose_of_two(two, chance | chance << 32), 1u);
-  EXPECT_EQ(choose_of_two(loads({7}), 12345), 0u);
+    EXPECT_EQ(choose_power_of_two(two, chance | chance << 32), 1u);
+  EXPECT_EQ(choose_power_of_two(loads({7}), 12345), 0u);
 }
 
 class Ring : public testing::Test {
@@ -80,7 +80,7 @@ class Ring : public testing::Test {
   std::map<std::size_t, int> spread(const std::vector<target_load>& among) const {
     std::map<std::size_t, int> counts;
     for (int key = 0; key < 4000; ++key)
-      ++counts[among[ring.choose(among, hash_ring::place_of(std::to_string(key)), 0)].target];
+      ++counts[among[ring.choose(among, hash_ring::hash_key(std::to_string(key)), 0)].target];
     return counts;
   }
 };
@@ -96,7 +96,7 @@ TEST_F(Ring, MovesOnlyTheKeysOfANodeThatGoes) {
   const auto all = loads({0, 0, 0, 0});
   const std::vector<target_load> without{{0, 0, 1}, {1, 0, 1}, {3, 0, 1}};
   for (int key = 0; key < 1000; ++key) {
-    const auto place = hash_ring::place_of(std::to_string(key));
+    const auto place = hash_ring::hash_key(std::to_string(key));
     const auto before = all[ring.choose(all, place, 0)].target;
     const auto after = without[ring.choose(without, place, 0)].target;
     if (before == 2) continue;
@@ -107,14 +107,14 @@ TEST_F(Ring, MovesOnlyTheKeysOfANodeThatGoes) {
 
 TEST_F(Ring, BoundsTheLoadOfAHotKey) {
   auto all = loads({0, 0, 0, 0});
-  const auto hot = hash_ring::place_of("hot");
+  const auto hot = hash_ring::hash_key("hot");
   for (int i = 0; i < 100; ++i) ++all[ring.choose(all, hot, 1.25)].in_flight;
   for (const auto& each : all) EXPECT_LE(each.in_flight, 32u);  // 1.25 * 100 / 4, rounded up
   EXPECT_EQ(all[ring.choose(all, hot, 0)].in_flight, 32u) << "its owner is as full as it may be";
 }
 
 TEST_F(Ring, IsTheSameInEveryProcess) {
-  EXPECT_EQ(hash_ring::place_of("hot"), node_id_of("hot").value);
+  EXPECT_EQ(hash_ring::hash_key("hot"), node_id_of("hot").value);
 }
 
 }  // namespace

@@ -8,13 +8,13 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr time_point call_start{1h};
-constexpr call_times times{
-    .attempt_timeout = 200ms, .hedge_delay = 5ms, .again = 10ms, .unsent = 50ms};
+constexpr call_timing times{
+    .attempt_timeout = 200ms, .hedge_delay = 5ms, .budget_poll_interval = 10ms, .unsent_retry_interval = 50ms};
 
 call made(bool idempotent) {
   call c;
   c.idempotent = idempotent;
-  c.submitted = call_start;
+  c.submitted_at = call_start;
   c.deadline = call_start + 1s;
   return c;
 }
@@ -27,7 +27,7 @@ call sent_to(std::size_t target, bool idempotent) {
 
 TEST(Call, IsSentWhileNobodyHasIt) {
   EXPECT_EQ(next_step(made(false), call_start, times), call_step::send);
-  EXPECT_EQ(due(made(false), call_start, times), call_start + 50ms);
+  EXPECT_EQ(next_step_at(made(false), call_start, times), call_start + 50ms);
   auto refused = sent_to(0, false);
   refused.attempts[0].rejected = true;
   EXPECT_EQ(next_step(refused, call_start, times), call_step::send)
@@ -37,11 +37,11 @@ TEST(Call, IsSentWhileNobodyHasIt) {
 TEST(Call, ThatMayBeExecutedTwiceIsHedgedThenRetried) {
   auto c = sent_to(0, true);
   EXPECT_EQ(next_step(c, call_start + 4ms, times), call_step::wait);
-  EXPECT_EQ(due(c, call_start, times), call_start + 5ms);
+  EXPECT_EQ(next_step_at(c, call_start, times), call_start + 5ms);
   EXPECT_EQ(next_step(c, call_start + 5ms, times), call_step::hedge);
   c.hedged = true;
   EXPECT_EQ(next_step(c, call_start + 5ms, times), call_step::wait);
-  EXPECT_EQ(due(c, call_start + 5ms, times), call_start + 200ms);
+  EXPECT_EQ(next_step_at(c, call_start + 5ms, times), call_start + 200ms);
   EXPECT_EQ(next_step(c, call_start + 200ms, times), call_step::retry);
 }
 
@@ -49,13 +49,13 @@ TEST(Call, IsNotHedgedWhenThatIsOff) {
   auto off = times;
   off.hedge_delay = 0ms;
   EXPECT_EQ(next_step(sent_to(0, true), call_start + 100ms, off), call_step::wait);
-  EXPECT_EQ(due(sent_to(0, true), call_start, off), call_start + 200ms);
+  EXPECT_EQ(next_step_at(sent_to(0, true), call_start, off), call_start + 200ms);
 }
 
 TEST(Call, WaitsForTheNewestAttemptBeforeTheNextRetry) {
   auto c = sent_to(0, true);
   c.hedged = true;
-  c.attempts[0].late = true;
+  c.attempts[0].timed_out = true;
   c.attempts.push_back(
       {.target = 1, .session = {2}, .sequence = {1}, .sent_at = call_start + 200ms});
   EXPECT_EQ(next_step(c, call_start + 399ms, times), call_step::wait);
@@ -64,9 +64,9 @@ TEST(Call, WaitsForTheNewestAttemptBeforeTheNextRetry) {
 
 TEST(Call, WhoseNodesAreAllLateIsRetriedAsSoonAsTheBudgetAllows) {
   auto c = sent_to(0, true);
-  c.attempts[0].late = true;
+  c.attempts[0].timed_out = true;
   EXPECT_EQ(next_step(c, call_start + 1ms, times), call_step::retry);
-  EXPECT_EQ(due(c, call_start + 1ms, times), call_start + 11ms);
+  EXPECT_EQ(next_step_at(c, call_start + 1ms, times), call_start + 11ms);
 }
 
 TEST(Call, ThatMustNotBeExecutedTwiceStaysWithItsNode) {
@@ -74,7 +74,7 @@ TEST(Call, ThatMustNotBeExecutedTwiceStaysWithItsNode) {
   EXPECT_EQ(next_step(c, call_start + 199ms, times), call_step::wait);
   EXPECT_EQ(next_step(c, call_start + 200ms, times), call_step::resend);
   c.attempts[0].sent_at = call_start + 200ms;
-  c.attempts[0].sends = 2;
+  c.attempts[0].send_count = 2;
   EXPECT_EQ(next_step(c, call_start + 599ms, times), call_step::wait)
       << "each time twice as patient";
   EXPECT_EQ(next_step(c, call_start + 600ms, times), call_step::resend);
@@ -83,18 +83,18 @@ TEST(Call, ThatMustNotBeExecutedTwiceStaysWithItsNode) {
 TEST(Call, EndsAtItsDeadline) {
   EXPECT_EQ(next_step(sent_to(0, true), call_start + 1s, times), call_step::expire);
   EXPECT_EQ(next_step(made(false), call_start + 1s, times), call_step::expire);
-  EXPECT_EQ(due(sent_to(0, false), call_start + 950ms, times), call_start + 960ms);
-  EXPECT_EQ(due(sent_to(0, false), call_start + 995ms, times), call_start + 1s);
+  EXPECT_EQ(next_step_at(sent_to(0, false), call_start + 950ms, times), call_start + 960ms);
+  EXPECT_EQ(next_step_at(sent_to(0, false), call_start + 995ms, times), call_start + 1s);
 }
 
 TEST(Call, IsOverdueAfterAQuarterOfItsTime) {
-  EXPECT_FALSE(overdue(made(true), call_start + 249ms));
-  EXPECT_TRUE(overdue(made(true), call_start + 250ms));
+  EXPECT_FALSE(is_overdue(made(true), call_start + 249ms));
+  EXPECT_TRUE(is_overdue(made(true), call_start + 250ms));
   auto c = sent_to(0, true);
   c.attempts.push_back(
       {.target = 1, .session = {2}, .sequence = {1}, .sent_at = call_start + 300ms});
-  EXPECT_FALSE(overdue(c, call_start + 549ms));
-  EXPECT_TRUE(overdue(c, call_start + 550ms));
+  EXPECT_FALSE(is_overdue(c, call_start + 549ms));
+  EXPECT_TRUE(is_overdue(c, call_start + 550ms));
 }
 
 TEST(Call, HasABoundOnItsAttempts) {
@@ -106,12 +106,12 @@ TEST(Call, HasABoundOnItsAttempts) {
 TEST(Call, KnowsWhomItWaitsFor) {
   auto c = sent_to(0, true);
   c.attempts.push_back({.target = 1, .session = {2}, .sequence = {1}, .sent_at = call_start});
-  c.attempts[0].late = true;
-  EXPECT_FALSE(c.waits_for(0));
-  EXPECT_TRUE(c.waits_for(1));
-  EXPECT_TRUE(c.tried(0));
-  EXPECT_FALSE(c.tried(2));
-  EXPECT_EQ(c.newest_open()->target, 1u);
+  c.attempts[0].timed_out = true;
+  EXPECT_FALSE(c.is_waiting_for(0));
+  EXPECT_TRUE(c.is_waiting_for(1));
+  EXPECT_TRUE(c.has_tried(0));
+  EXPECT_FALSE(c.has_tried(2));
+  EXPECT_EQ(c.latest_open_attempt()->target, 1u);
 }
 
 }  // namespace

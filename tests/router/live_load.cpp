@@ -38,7 +38,7 @@ class load_actor final : public node_actor {
     listen_as(actor_key_of("load"));
     router::options how{.service = "echo"};
     for (const auto& name : names) how.targets.push_back({node_id_of(name), name});
-    how.idempotent = idempotent_types(echo_service("", nullptr));
+    how.idempotent_types = idempotent_types(echo_service("", nullptr));
     router_ = router::make(shared_node(), handle(), key(), how,
                            [this](request_sequence id, const outcome& o) { ended(id, o); });
     router_->watch_nodes();
@@ -54,7 +54,7 @@ class load_actor final : public node_actor {
   };
 
   void begin() {
-    if (router_->usable() < names.size()) return after(5ms, [this] { begin(); });
+    if (router_->healthy_count() < names.size()) return after(5ms, [this] { begin(); });
     started_ = now();
     if (plan_.act) after(plan_.act_at, [this] { plan_.act(); });
     next();

@@ -106,7 +106,7 @@ routed_cluster::routed_cluster(std::uint64_t seed, router::options how)
           [this](caf::actor_system& system, const node_ptr& node) { return start(system, node); }) {
   load_->now = [this] { return sim_.now(); };
   for (const auto& name : backends()) how_.targets.push_back({node_id_of(name), name});
-  how_.idempotent = idempotent_types(echo_service("", nullptr));
+  how_.idempotent_types = idempotent_types(echo_service("", nullptr));
   for (const auto& name : sim_.nodes()) sim_.node(name).start();
 }
 

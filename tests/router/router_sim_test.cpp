@@ -140,13 +140,13 @@ TEST_F(RouterOverThreeNodes, BlamesNobodyForItsOwnPause) {
   sim.run_for(2s);
   sim.node("client").resume();
   sim.run_for(200ms);
-  EXPECT_EQ(cluster.client()->usable(), 3u);
+  EXPECT_EQ(cluster.client()->healthy_count(), 3u);
   expect_answers(false);
 }
 
 TEST(RouterStrategies, AllAnswerAndSpread) {
-  for (auto strategy : {balancing::round_robin, balancing::least_in_flight, balancing::two_choices,
-                        balancing::consistent_hash}) {
+  for (auto strategy : {balancing_strategy::round_robin, balancing_strategy::least_in_flight, balancing_strategy::two_choices,
+                        balancing_strategy::consistent_hash}) {
     routed_cluster cluster{test_seed(), {.service = "echo", .balancing = {.strategy = strategy}}};
     cluster.sim().run_for(2s);
     cluster.finish();
@@ -159,8 +159,8 @@ TEST(RouterStrategies, AllAnswerAndSpread) {
 TEST(RouterStrategies, ConsistentHashingKeepsAKeyAtItsNode) {
   routed_cluster cluster{test_seed(),
                          {.service = "echo",
-                          .balancing = {.strategy = balancing::consistent_hash, .load_factor = 0},
-                          .hedging = {.on = false}}};
+                          .balancing = {.strategy = balancing_strategy::consistent_hash, .load_factor = 0},
+                          .hedging = {.enabled = false}}};
   cluster.sim().run_for(2s);
   cluster.finish();
   std::map<std::uint64_t, std::string> owners;

@@ -22,18 +22,18 @@ class counting final : public random_source {
 
 class Targets : public testing::Test {
  protected:
-  health_rules health{.failures_max = 2};
+  health_options health{.failures_max = 2};
   target_table table{{{{1}, "a"}, {{2}, "b"}, {{3}, "c"}}, {}, health};
   counting random;
 
   Targets() {
     for (std::size_t i = 0; i < table.size(); ++i) {
       table[i].session = {i + 1};
-      table[i].known = true;
+      table[i].ever_connected = true;
     }
   }
 
-  std::set<std::size_t> chosen(const target_table::excluded& not_these = {},
+  std::set<std::size_t> chosen(const target_table::exclusion_filter& not_these = {},
                                tier least = tier::any) {
     std::set<std::size_t> all;
     for (int i = 0; i < 50; ++i)
@@ -55,18 +55,18 @@ TEST_F(Targets, ThatAreDownOrEjectedOrDrainAreNot) {
 }
 
 TEST_F(Targets, AreEjectedAfterFailuresInARowButNeverTooMany) {
-  EXPECT_FALSE(table.failed(0, targets_start));
-  EXPECT_TRUE(table.failed(0, targets_start));
+  EXPECT_FALSE(table.record_failure(0, targets_start));
+  EXPECT_TRUE(table.record_failure(0, targets_start));
   EXPECT_EQ(chosen(), (set{1, 2}));
-  EXPECT_FALSE(table.failed(1, targets_start));
-  EXPECT_FALSE(table.failed(1, targets_start)) << "two of three would be more than half";
+  EXPECT_FALSE(table.record_failure(1, targets_start));
+  EXPECT_FALSE(table.record_failure(1, targets_start)) << "two of three would be more than half";
   EXPECT_EQ(chosen(), (set{1, 2}));
 }
 
 TEST_F(Targets, AreAllUsedWhenNoneIsWell) {
   for (std::size_t i = 0; i < 3; ++i) table[i].health.suspect();
   EXPECT_EQ(chosen(), (set{0, 1, 2}));
-  EXPECT_EQ(chosen({}, tier::well), (set{}));
+  EXPECT_EQ(chosen({}, tier::healthy), (set{}));
   const auto not_first = [](std::size_t at) { return at == 0; };
   EXPECT_EQ(chosen(not_first), (set{1, 2}));
 }

@@ -42,7 +42,7 @@ class admin_actor final : public node_actor {
     return serve(std::move(table), {[this](const collect_view& query) { ask(query); },
                                     [this](const ask_leader& what) { transfer(what); },
                                     [this](const members_change_command& change) {
-                                      changes_->ask(change.what, change.timeout, change.into);
+                                      changes_->submit(change.what, change.timeout, change.into);
                                     }});
   }
 

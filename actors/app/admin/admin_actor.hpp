@@ -46,7 +46,7 @@ struct collect_view {
 };
 
 struct members_change_command {
-  members_client::change what;
+  members_client::change_request what;
   std::chrono::milliseconds timeout{0};
   std::function<void(const change_outcome&)> into;
 };

@@ -318,7 +318,7 @@ void admin_api::handle_members_change(const std::string& name, const http_reques
   std::vector<partition_id> groups;
   for (std::uint32_t i = 0; i < partitions_of(name); ++i)
     if (!*which || **which == i) groups.push_back({i, partitions_of(name)});
-  const members_client::change what{
+  const members_client::change_request what{
       name, {}, asked.getAction(), asked.getNode(), address, asked.getWitness()};
   change_group_members(*node_, what, groups, reply);
 }

@@ -108,7 +108,7 @@ class gateway final : public node_actor {
 
   void finish(request_sequence sequence, const outcome& o) {
     call_outcome owned{o.kind, o.reason, o.text, std::string{o.reply}, o.index, o.age,
-                       std::string{o.seen}, o.records_are};
+                       std::string{o.session_token}, o.etag};
     auto at = open_.find(sequence);
     if (at == open_.end()) {  // reported from within submit(): its number is not known yet
       early_ = std::move(owned);
@@ -167,7 +167,7 @@ caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string s
   return system.spawn<gateway>(std::move(node),
                                service_client::options{.service = std::move(service),
                                                        .target = target,
-                                                       .open_max = open_max,
+                                                       .pending_max = open_max,
                                                        .final_rejections = final_rejections},
                                std::move(partitions));
 }

@@ -27,15 +27,15 @@ http_response change_response(change_outcome::kind what, const std::string& text
 
 http_response summed_up(const std::string& service, const std::vector<partition_id>& groups,
                         const std::vector<change_outcome>& all) {
-  if (all.size() == 1) return change_response(all.front().what, all.front().text);
-  const auto worst = std::ranges::max_element(all, {}, &change_outcome::what);
-  const auto done = std::ranges::count(all, change_outcome::kind::done, &change_outcome::what);
+  if (all.size() == 1) return change_response(all.front().status, all.front().text);
+  const auto worst = std::ranges::max_element(all, {}, &change_outcome::status);
+  const auto done = std::ranges::count(all, change_outcome::kind::done, &change_outcome::status);
   const auto share = std::to_string(done) + " of " + std::to_string(all.size()) + " partitions";
-  if (worst->what == change_outcome::kind::done)
-    return change_response(worst->what, "done in " + share + " of " + service + ": " + worst->text);
+  if (worst->status == change_outcome::kind::done)
+    return change_response(worst->status, "done in " + share + " of " + service + ": " + worst->text);
   const auto& which = groups[static_cast<std::size_t>(worst - all.begin())];
   // Refused is what was certainly done in none.
-  const auto what = done > 0 ? change_outcome::kind::unknown : worst->what;
+  const auto what = done > 0 ? change_outcome::kind::unknown : worst->status;
   return change_response(what, group_name(service, which) + ": " + worst->text + "; done in " + share +
                           ": ask for the same again");
 }
@@ -74,7 +74,7 @@ http_response stopping() {
 
 }  // namespace
 
-void change_group_members(const node_context& node, const members_client::change& what,
+void change_group_members(const node_context& node, const members_client::change_request& what,
                        const std::vector<partition_id>& groups, const http_reply& reply) {
   const auto admin = node.directory->find(admin_key());
   if (!admin) return reply.give(stopping());

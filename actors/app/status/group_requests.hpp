@@ -16,7 +16,7 @@
 namespace us {
 
 /// `what`: of which partition is set here.
-void change_group_members(const node_context& node, const members_client::change& what,
+void change_group_members(const node_context& node, const members_client::change_request& what,
                        const std::vector<partition_id>& groups, const http_reply& reply);
 
 /// Groups that are led here.

@@ -22,7 +22,7 @@ std::string describe_wait(bootstrap_actor* self) {
   for (const auto& member : self->node().nodes)
     if (member.id != self->node().id && !self->state.peer_states.contains(member.id))
       missing.push_back(member.name);
-  return missing.empty() ? no_data_text(self->group().service.name()) : waits_text(missing);
+  return missing.empty() ? no_data_text(self->group().service.name()) : waiting_for_nodes_text(missing);
 }
 
 /// All members find the same: the first of them tells people.
@@ -30,7 +30,7 @@ void report_bootstrap(bootstrap_actor* self) {
   const auto& node = self->node();
   node.ports.log->write(
       node.nodes.front().id == node.id ? self->group().node_event_severity() : severity::info,
-      begins_empty_text(self->group().service.name()));
+      starts_empty_text(self->group().service.name()));
 }
 
 void finish_bootstrap(bootstrap_actor* self, recovery_kind kind, std::vector<initial_member> initial_members) {

@@ -11,7 +11,7 @@
 /// these the newest names_max are kept, or fewer if their replies have more than names_bytes_max.
 /// Source: Ongaro's thesis 6.3.
 
-#include "actors/replica/by_sequence.hpp"
+#include "actors/replica/sequence_map.hpp"
 #include "messages/ids.hpp"
 
 #include <cstddef>
@@ -60,7 +60,7 @@ class client_sessions {
   struct session_state {
     request_sequence first_open{1};
     log_index last_used;
-    by_sequence<std::string> replies;
+    sequence_map<std::string> replies;
   };
 
   void touch(session_id session, session_state& s, log_index index);

@@ -66,7 +66,7 @@ request_reply execute_read(role_base* self, const Base& base, message::Request::
   auto outcome = us::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
                            group.limits.request_changes_bytes());
   if (outcome.error) return rejected_read(sequence, std::move(*outcome.error));
-  if (!view.is_pure_read()) return rejected_read(sequence, message::Reason::NOT_A_READ, not_a_read);
+  if (!view.is_pure_read()) return rejected_read(sequence, message::Reason::NOT_A_READ, not_a_read_text);
   return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(outcome.reply)};
 }
 

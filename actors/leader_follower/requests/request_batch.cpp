@@ -37,7 +37,7 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
   std::vector<reply_type> replies;
   replies.reserve(requests.size());
   const auto outcomes_before = outcomes_added_;
-  const auto mode = when_of(submitted, group_.acknowledge.mode);
+  const auto mode = acknowledgement_of(submitted, group_.acknowledge.mode);
   limits.read_only = submitted.getOnlyReads();
   const bool session_known = uncommitted_.has_session(session);
   const auto replied_below = uncommitted_.first_open(session);
@@ -66,7 +66,7 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
   });
   const auto required_commit = observed_state ? required_commit_of(replies, next_index) : log_index{};
   const bool writes =
-      std::any_of(replies.begin(), replies.end(), [](auto& a) { return a.held != nullptr; });
+      std::any_of(replies.begin(), replies.end(), [](auto& a) { return a.body_ref != nullptr; });
   // What is only read is there for every follower already, or waits for its own write's answer.
   const auto reply_mode = mode == acknowledgement::all && !writes ? acknowledgement::quorum : mode;
   return {required_commit, 0, from.where(),
@@ -80,8 +80,8 @@ log_index request_batch::required_commit_of(const std::vector<reply_type>& repli
   for (const auto& a : replies) {
     const bool executed =
         a.outcome == message::Outcome::DONE || a.reason == message::Reason::FAILED;
-    if (executed && !a.needs) return empty() ? next_index.previous() : next_index;
-    if (executed) required = std::max(required, *a.needs);
+    if (executed && !a.required_commit) return empty() ? next_index.previous() : next_index;
+    if (executed) required = std::max(required, *a.required_commit);
   }
   return required;
 }
@@ -119,7 +119,7 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(se
   if (reply == nullptr) return std::nullopt;
   const request_sequence sequence{request.getSequence()};
   if (uncommitted_.find_reply(key_session, fingerprint_sequence(request)) == nullptr)
-    return reject(session, sequence, {message::Reason::MALFORMED, other_of_that_name});
+    return reject(session, sequence, {message::Reason::MALFORMED, idempotency_conflict_text});
   return reply_type{sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
 }
 
@@ -144,7 +144,7 @@ request_batch::reply_type request_batch::run_handler(session_id session, message
   auto outcome = us::execute(group_.service, request, view, *node_.ports.busy_heartbeat, limits.request_bytes);
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
   if (limits.read_only && (view.has_changes() || !view.reads_only()))
-    return reject(session, sequence, {message::Reason::NOT_A_READ, not_a_read});
+    return reject(session, sequence, {message::Reason::NOT_A_READ, not_a_read_text});
   const bool conditional = request.getRecordsWere() != 0 && view.has_changes();
   const auto etags = conditional ? view.changed_record_digests() : request_view::digests{};
   if (conditional && etags.before != request.getRecordsWere())
@@ -213,7 +213,7 @@ pending_reply request_batch::open_session(message::OpenSession::Reader request, 
   if (sessions_opened_ == sessions_per_batch_max) return {};
   const session_id session{(next_index.value << 16) | ++sessions_opened_};
   uncommitted_.add(session_update{session, {1}}, next_index);
-  auto reply_frame = opened_session({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
+  auto reply_frame = make_session_opened({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
   // Whatever the mode: a session that were lost would take its requests' identities along.
   return {next_index, 0, from.where(), {std::move(reply_frame)}, acknowledgement::quorum};
 }

@@ -9,7 +9,7 @@
 #include "actors/leader_follower/replication/entry.hpp"
 #include "actors/leader_follower/requests/record_revisions.hpp"
 #include "actors/leader_follower/store.hpp"
-#include "actors/replica/by_sequence.hpp"
+#include "actors/replica/sequence_map.hpp"
 #include "runtime/service/record.hpp"
 
 #include <array>
@@ -102,7 +102,7 @@ class uncommitted_state {
   // looks through those of its own part only.
   std::array<write_map, shard_count> writes_;
   log_index cleared_index_;  ///< the state below is hidden since this entry; 0: it is not
-  std::unordered_map<session_id, by_sequence<const std::string*>> replies_;
+  std::unordered_map<session_id, sequence_map<const std::string*>> replies_;
   std::unordered_map<session_id, session_state> sessions_;
   mutable record_revisions revisions_;  ///< who asks for one changes no record
 };

@@ -91,7 +91,7 @@ void redis_broker::connect_to_service() {
   const auto key = us::actor_key_of("kv/redis");
   auto service = us::partitioned_client::make(
       local_node(), self, key,
-      {.service = "kv", .open_max = options_.in_flight_max + connection::batch_commands_max},
+      {.service = "kv", .pending_max = options_.in_flight_max + connection::batch_commands_max},
       partitions_, [this](us::request_sequence sequence, const us::outcome& outcome) {
         on_outcome(sequence, outcome);
       });

@@ -61,7 +61,7 @@ class request_batcher {
   /// Returns the number of commands in the open batch.
   std::size_t unsubmitted() const { return open_.origins.size(); }
   /// Returns the number of submitted requests that have no outcome yet.
-  std::size_t in_flight() const { return service_->open(); }
+  std::size_t in_flight() const { return service_->pending_count(); }
 
  private:
   struct open_batch {

@@ -110,7 +110,7 @@ class routed_driver final : public driver {
   caf::behavior make_behavior() override {
     listen_as(actor_key_of("routed"));
     router_ = router::make(shared_node(), handle(), key(),
-                           {.service = "echo", .idempotent = {capnp::typeId<test::Echo>()}},
+                           {.service = "echo", .idempotent_types = {capnp::typeId<test::Echo>()}},
                            [this](request_sequence, const outcome& o) {
                              if (o.kind == outcome_kind::done) answered();
                            });
@@ -123,7 +123,7 @@ class routed_driver final : public driver {
 
  private:
   void wait() {
-    if (router_->usable() == 0) return after(1ms, [this] { wait(); });
+    if (router_->healthy_count() == 0) return after(1ms, [this] { wait(); });
     begin();
   }
   std::shared_ptr<router> router_;

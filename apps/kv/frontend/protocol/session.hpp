@@ -55,11 +55,11 @@ struct session : session_settings {
   /// Advances the session's position to include `reply` (read-your-writes and monotonic reads).
   void observe(const us::outcome& reply) {
     seen_index = std::max(seen_index, reply.index);
-    if (seen_versions == reply.seen) return;  // True for all but the first reply of a batch.
+    if (seen_versions == reply.session_token) return;  // True for all but the first reply of a batch.
     // A bounded-staleness read carries the session's versions, so its reply already covers them.
     const bool covers_session = reply.age && reads.who == us::read_policy::kind::bounded;
     seen_versions =
-        covers_session ? std::string{reply.seen} : us::seen_by_both(seen_versions, reply.seen);
+        covers_session ? std::string{reply.session_token} : us::merge_session_tokens(seen_versions, reply.session_token);
   }
 };
 

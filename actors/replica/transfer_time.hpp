@@ -10,7 +10,7 @@ namespace us {
 
 /// What a link of 2 MB/s takes to carry so much. A request is not sent again, nor given up, for
 /// being long: copies of it would fill the same link.
-constexpr duration time_to_carry(std::size_t bytes) {
+constexpr duration transfer_time(std::size_t bytes) {
   return std::chrono::nanoseconds{500} * static_cast<std::int64_t>(bytes);
 }
 

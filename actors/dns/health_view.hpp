@@ -19,46 +19,46 @@ namespace us::dns {
 
 using check_states = std::vector<check_state>;  ///< one per target, in the configuration's order
 
-struct tally {
+struct health_votes {
   std::size_t up = 0;
   std::size_t down = 0;
 
-  bool known() const { return up + down > 0; }
-  bool lives() const { return down <= up; }  ///< what nobody knows lives
+  bool has_votes() const { return up + down > 0; }
+  bool is_healthy() const { return down <= up; }  ///< what nobody knows lives
 };
 
-class shared_view {
+class health_view {
  public:
-  shared_view(std::size_t targets, duration fresh_for)
-      : own_(targets, check_state::unknown), fresh_for_(fresh_for) {}
+  health_view(std::size_t targets, duration ttl)
+      : local_(targets, check_state::unknown), ttl_(ttl) {}
 
-  void set_own(std::size_t target, check_state state) { own_[target] = state; }
-  const check_states& own() const { return own_; }
+  void set_local(std::size_t target, check_state state) { local_[target] = state; }
+  const check_states& local() const { return local_; }
 
-  struct stamp {
+  struct view_version {
     std::uint64_t incarnation = 0;  ///< another after each start; which is newer it does not tell
     std::uint64_t sequence = 0;     ///< grows within an incarnation
   };
   /// Takes another node's view. False: it is not newer than the one that is known.
-  bool take(node_id from, stamp when, check_states states, time_point now);
+  bool merge(node_id from, view_version version, check_states states, time_point now);
   /// Forgets views that are no longer fresh. True: there were some.
   bool expire(time_point now);
 
-  std::vector<tally> count() const;
+  std::vector<health_votes> count_votes() const;
 
  private:
-  struct other {
+  struct peer_view {
     check_states states;
-    time_point heard;
+    time_point received_at;
   };
-  check_states own_;
-  duration fresh_for_;
-  std::map<node_id, other> others_;
-  struct former {
-    stamp newest;
-    std::set<std::uint64_t> ended;  ///< incarnations before it
+  check_states local_;
+  duration ttl_;
+  std::map<node_id, peer_view> peers_;
+  struct peer_history {
+    view_version newest;
+    std::set<std::uint64_t> past_incarnations;  ///< incarnations before it
   };
-  std::map<node_id, former> heard_;  ///< kept when a view expires
+  std::map<node_id, peer_history> history_;  ///< kept when a view expires
 };
 
 }  // namespace us::dns

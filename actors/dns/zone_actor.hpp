@@ -9,7 +9,7 @@
 /// for people. Before the first table the responder fails every query: it comes with the first
 /// results of all own checks, or with another node's view, at the latest after the longest timeout.
 
-#include "actors/dns/shared_view.hpp"
+#include "actors/dns/health_view.hpp"
 #include "runtime/dns/answer_table.hpp"
 #include "runtime/health/checker.hpp"
 #include "runtime/node/context.hpp"
@@ -28,8 +28,8 @@ namespace us::dns {
 struct backend_info {
   std::string name;
   bool healthy = true;  ///< it stands in the answers, as far as it goes by health
-  check_state own = check_state::unknown;  ///< what this node's checks say
-  tally votes;
+  check_state local_state = check_state::unknown;  ///< what this node's checks say
+  health_votes votes;
   std::string reason;  ///< the result that turned the own state down
 };
 
@@ -51,17 +51,17 @@ class backend_table {
   std::vector<backend_info> backends_;
 };
 
-struct zone_keeper_setup {
+struct zone_actor_setup {
   dns::zone zone;
   std::vector<check_target> targets;  ///< one per backend of the zone, in its order
   std::shared_ptr<us::prober> prober;
   std::shared_ptr<answer_table_holder> answers;
   std::shared_ptr<backend_table> table;
-  std::shared_ptr<void> serving;  ///< lives as long as the keeper: the responder
+  std::shared_ptr<void> responders;  ///< lives as long as the keeper: the responder
 };
 
-actor_key zone_keeper_key();
+actor_key zone_actor_key();
 
-caf::actor spawn_zone_keeper(caf::actor_system& system, node_ptr node, zone_keeper_setup setup);
+caf::actor spawn_zone_actor(caf::actor_system& system, node_ptr node, zone_actor_setup setup);
 
 }  // namespace us::dns

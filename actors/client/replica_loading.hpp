@@ -10,13 +10,13 @@
 namespace us {
 
 /// A seat is listed in its node's directory under this key, too, while its disk is read.
-inline actor_key opening_key(actor_key replica) {
+inline actor_key loading_key(actor_key replica) {
   return actor_key_of("opening/" + std::to_string(replica.value));
 }
 
 /// `seat`: see seat_key(). False: it has read everything, or is not there.
-inline bool is_opening(const node_context& node, actor_key replica) {
-  return static_cast<bool>(node.directory->find(opening_key(replica)));
+inline bool is_loading(const node_context& node, actor_key replica) {
+  return static_cast<bool>(node.directory->find(loading_key(replica)));
 }
 
 }  // namespace us

@@ -28,7 +28,7 @@ config_language language_of(const app& application) {
   config_language language;
   for (const auto& service : application.services) {
     language.services.push_back(service.name());
-    if (const auto* request = service.without_place())
+    if (const auto* request = service.first_unroutable())
       language.undivided[service.name()] = request->request.getShortDisplayName().cStr();
   }
   for (const auto& frontend : application.frontends) {

@@ -238,7 +238,7 @@ supervisor_spec serving(const node_ptr& node, const plan_ptr& plan) {
     spec.children.push_back(
         gateway_child(node, service.name(),
                       plan->stateless(service.name()) ? router_key(service.name()) : actor_key{},
-                      false, divided(service, plan->partitions(service.name()))));
+                      false, make_partitioning(service, plan->partitions(service.name()))));
   for (const auto& singleton : application.singletons)
     spec.children.push_back(singleton_child(node, plan, singleton));
   for (const auto& singleton : application.singletons)
@@ -338,7 +338,7 @@ std::map<node_id, std::string> addresses_of(const cluster_config& config) {
 
 void check_services(const app& application) {
   for (const auto& each : described(application)) {
-    if (const auto wrong = each.mistake(); !wrong.empty()) throw std::invalid_argument{wrong};
+    if (const auto wrong = each.validate(); !wrong.empty()) throw std::invalid_argument{wrong};
     (void)plans_of(each, nullptr);  // also where they are not used yet
   }
 }
@@ -368,7 +368,7 @@ node_program make_program(const app& application, const cluster_config& config,
   for (const auto& each : all) {
     const auto* how = config.find_service(each.name());
     names.push_back({each.name(), how == nullptr ? 1 : how->partitions});
-    const auto* unplaced = names.back().partitions > 1 ? each.without_place() : nullptr;
+    const auto* unplaced = names.back().partitions > 1 ? each.first_unroutable() : nullptr;
     if (unplaced != nullptr)
       throw std::invalid_argument{
           each.name() + " cannot have partitions: it does not say which records its request " +

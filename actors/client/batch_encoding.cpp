@@ -21,7 +21,7 @@ message::Acknowledge encode_acknowledge(std::optional<acknowledgement> level) {
 
 void encode_read_policy(message::SubmitBatch::Builder out, const read_policy& policy) {
   using std::chrono::microseconds;
-  switch (policy.who) {
+  switch (policy.mode) {
     case read_policy::kind::linearizable: return;
     case read_policy::kind::local: out.setReads(message::Reads::LOCAL); break;
     case read_policy::kind::all: out.setReads(message::Reads::ALL); break;
@@ -31,7 +31,7 @@ void encode_read_policy(message::SubmitBatch::Builder out, const read_policy& po
           static_cast<std::uint64_t>(std::chrono::floor<microseconds>(policy.staleness).count()));
       break;
   }
-  out.setAfter(policy.after.value);
+  out.setAfter(policy.min_index.value);
 }
 
 }  // namespace
@@ -47,8 +47,8 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
     out.setAcknowledge(
         encode_acknowledge(options.acknowledge ? options.acknowledge : header.default_acknowledge));
     encode_read_policy(out, options.reads);
-    out.setOnlyReads(options.only_reads);
-    if (!options.reads.seen.empty()) out.setSeen(data_of(options.reads.seen));
+    out.setOnlyReads(options.read_only);
+    if (!options.reads.min_vector.empty()) out.setSeen(data_of(options.reads.min_vector));
     out.setBorn(header.timestamp);
     out.setExecutor(batch.frame_executor.value);
     const auto count = static_cast<unsigned>(batch.pending_count());
@@ -57,8 +57,8 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
       auto request = requests[i];
       fill(i, request);
       request.setSequence(batch.first().value + i);
-      request.setOnce(options.once);
-      request.setRecordsWere(options.records_were);
+      request.setOnce(options.idempotency_key);
+      request.setRecordsWere(options.if_match);
     }
   };
   return make_frame<message::SubmitBatch>(head, build, words_hint);

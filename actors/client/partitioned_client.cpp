@@ -139,10 +139,10 @@ request_sequence partitioned_client::submit(std::size_t count, const fill_functi
     if (mutant(bug::batch_to_one_partition) && !batches.empty())
       placement.partition = batches.begin()->first;
     ++pending_count_;
-    const bool is_broadcast = placement.everywhere != nullptr;
+    const bool is_broadcast = placement.merge_replies != nullptr;
     if (is_broadcast) {
       auto& entry = scatters_[sequence_at(i)];
-      entry.merge = std::move(placement.everywhere);
+      entry.merge = std::move(placement.merge_replies);
       entry.replies.resize(partitions_);
       entry.outstanding = partitions_;
     }
@@ -160,7 +160,7 @@ request_sequence partitioned_client::submit(std::size_t count, const fill_functi
 /// Its client numbers the requests, and bounds them, as this one would.
 request_sequence partitioned_client::submit_unpartitioned(std::size_t count, const fill_function& fill,
                                                     std::size_t words_hint, submit_options request_options) {
-  request_options.reads.seen = untag_for_partition(0, request_options.reads.seen);
+  request_options.reads.min_vector = untag_for_partition(0, request_options.reads.min_vector);
   return get_or_create_partition(0).client->submit(count, fill, proportional_words(words_hint, 1, 1), request_options);
 }
 
@@ -168,8 +168,8 @@ void partitioned_client::submit_to_partition(std::uint32_t partition, const std:
                                    request_sequence first, const fill_function& fill,
                                    std::size_t words_hint, submit_options request_options) {
   auto& to = get_or_create_partition(partition);
-  request_options.reads.seen = untag_for_partition(partition, request_options.reads.seen);
-  auto& after = request_options.reads.after;
+  request_options.reads.min_vector = untag_for_partition(partition, request_options.reads.min_vector);
+  auto& after = request_options.reads.min_index;
   if (!after.none()) {
     const auto requested_index = partition_of_token(after) == partition ? index_of_token(after) : log_index{};
     after = std::max(requested_index, to.highest_index);

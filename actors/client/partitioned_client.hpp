@@ -26,7 +26,7 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
  public:
   using outcome_callback = service_client::outcome_callback;
   /// Where the i-th request belongs; not asked when there is one partition.
-  using route_function = std::function<request_place(std::size_t i)>;
+  using route_function = std::function<request_route(std::size_t i)>;
   using fill_function = std::function<void(std::size_t i, message::Request::Builder)>;
 
   /// `how.seat`: only with one partition. `key`: see service_client::make().
@@ -57,7 +57,7 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   };
   /// Of a request that all partitions execute.
   struct scatter_request {
-    request_place::merge_function merge;
+    request_route::merge_function merge;
     std::vector<std::string> replies;  ///< by partition
     std::size_t outstanding = 0;
     std::size_t succeeded = 0;

@@ -97,8 +97,8 @@ request_sequence service_client::submit(
     return first;
   }
   pending_batch batch{first, count};
-  batch.needs_session = batch_options.reads.who == read_policy::kind::linearizable;
-  batch.read_only = batch_options.only_reads || !batch.needs_session;
+  batch.needs_session = batch_options.reads.mode == read_policy::kind::linearizable;
+  batch.read_only = batch_options.read_only || !batch.needs_session;
   batch.session = batch.needs_session ? session_.id() : session_.sessionless_id();
   batch.frame_executor = choose_executor(batch, words_hint * sizeof(capnp::word));
   const batch_header header{.first_open = batches_.empty() ? first : batches_[0].first(),

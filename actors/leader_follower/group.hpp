@@ -90,7 +90,7 @@ struct group {
   unsigned priority(node_id node) const { return rules::priority_of(node, priorities); }
   /// Of what each partition goes through by itself, such as a new leader. With many partitions such
   /// events would flood what people read.
-  severity partition_event_severity() const { return partition.only() ? severity::event : severity::info; }
+  severity partition_event_severity() const { return partition.is_sole() ? severity::event : severity::info; }
   /// Of what all partitions of a node find at the same time: the first one tells people.
   severity node_event_severity() const { return partition.index == 0 ? severity::event : severity::info; }
 };

@@ -117,7 +117,7 @@ void role_supervisor::start_role(role next, store_box store, std::string reason,
       node().ports.log->write(
           group_->partition_event_severity(),
           node().name + " is leader" +
-              (group_->partition.only() && group_->is_only_service ? "" : " of " + group_->name) +
+              (group_->partition.is_sole() && group_->is_only_service ? "" : " of " + group_->name) +
               ", epoch " + to_string((*args.store)->epoch()) + ": " + args.reason);
       role_ = system().spawn<leader_actor>(std::move(args), leader);
       break;

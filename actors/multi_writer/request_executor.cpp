@@ -59,7 +59,7 @@ std::uint64_t request_fingerprint(message::Request::Reader request) {
 
 /// Whether executing that request once more would do no harm. `view`: as its handler left it.
 bool is_repeatable(const tracking_view& view, const message::Request::Reader& request) {
-  return !view.has_changes() && view.reads_only() &&
+  return !view.has_changes() && view.is_read_only() &&
          (!request.getRemember() || mutant(bug::pipelined_read_forgotten));
 }
 
@@ -81,9 +81,9 @@ void prefetch_records(const group& replica_group, const store& local_store, requ
       continue;
     }
     const auto* type = replica_group.service.find(request.getType());
-    if (type == nullptr || !type->touches) continue;
+    if (type == nullptr || !type->keys_of) continue;
     try {
-      for (const auto& key : type->touches(request.getBody()).keys) all.push_back(key_hash(key));
+      for (const auto& key : type->keys_of(request.getBody()).keys) all.push_back(key_hash(key));
     } catch (...) {  // malformed: its handler will say so
     }
   }
@@ -290,10 +290,10 @@ crdt::dot request_executor::run_handler(batch_context& batch_state, const reques
     batch_state.required_index = std::max(batch_state.required_index, view.read_index());
     return reject(reply, *ran.error);
   }
-  if (!may_write && (view.has_changes() || !view.reads_only()))
+  if (!may_write && (view.has_changes() || !view.is_read_only()))
     return reject(reply, {message::Reason::NOT_A_READ, not_a_read_text});
   const auto bytes = view.bytes() + ran.reply.size();
-  if (bytes > bytes_max) return reject(reply, {message::Reason::FAILED, outcome_too_long(bytes, bytes_max)});
+  if (bytes > bytes_max) return reject(reply, {message::Reason::FAILED, too_large_message(bytes, bytes_max)});
   const bool full = store_.log().is_full() || (group_.strict && anti_entropy_.quorum_disks_full());
   constexpr std::size_t head = 4096;  // of an entry: what it notes beside keys and reply
   const bool erases = view.has_changes() && view.only_erases();
@@ -358,14 +358,14 @@ bool request_executor::run_periodic_task(const service::periodic_task& task) {
   auto ran = us::execute(task, view, *self_.node().ports.busy_heartbeat);
   const auto bytes_max = group_.limits.request_bytes();
   if (!ran.error && view.bytes() > bytes_max)
-    ran.error = rejection{message::Reason::FAILED, outcome_too_long(view.bytes(), bytes_max)};
+    ran.error = rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)};
   if (ran.error) {
     self_.node().ports.log->write(severity::warning, "upkeep_failed",
                                   {{"service", group_.name()}, {"why", ran.error->text}});
     return false;
   }
   if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);
-  return ran.more;
+  return ran.has_more;
 }
 
 }  // namespace us::multi_writer

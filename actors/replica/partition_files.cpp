@@ -90,7 +90,7 @@ result<std::uint32_t> stored_partition_count(disk& storage, const std::string& d
 }
 
 std::string log_directory_of(const std::string& service, const partition_id& partition) {
-  if (partition.only()) return service + "/log";
+  if (partition.is_sole()) return service + "/log";
   return partitions_directory(service) + "/" + std::to_string(partition.index) + "/log";
 }
 

@@ -15,7 +15,7 @@ struct scheduled_task {
 };
 
 void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& scheduled, bool has_more) {
-  self.after(scheduled->definition.pause(has_more), [&self, scheduled] {
+  self.after(scheduled->definition.next_delay(has_more), [&self, scheduled] {
     const auto outcome = scheduled->run(scheduled->definition);
     if (!outcome) return;
     auto reason = outcome->error ? outcome->error->text : std::string{};
@@ -24,7 +24,7 @@ void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& 
                                                         scheduled->group +
                                                         " failed and changed nothing: " + reason);
     scheduled->last_error = std::move(reason);
-    schedule_next_run(self, scheduled, outcome->more);
+    schedule_next_run(self, scheduled, outcome->has_more);
   });
 }
 

@@ -48,7 +48,7 @@ void fill_disk_status(message::ServiceStatus::Builder out, const change_log& log
 metrics::labels group_labels(const std::string& service, const partition_id& partition,
                              metrics::labels extra) {
   extra.emplace("service", service);
-  if (!partition.only()) extra.emplace("partition", std::to_string(partition.index));
+  if (!partition.is_sole()) extra.emplace("partition", std::to_string(partition.index));
   return extra;
 }
 

@@ -133,7 +133,7 @@ std::vector<std::shared_ptr<detail::call_state>> simulated_client::submit(
           capnp::MallocMessageBuilder memory;
           auto request = memory.initRoot<message::Request>();
           all[i](request);
-          return partitions_.place(request.getType(), request.asReader().getBody());
+          return partitions_.route(request.getType(), request.asReader().getBody());
         },
         128, what);
     connection_->submits = false;

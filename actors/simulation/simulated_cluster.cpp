@@ -32,7 +32,7 @@ std::string first_service(const app& application) {
 
 app_maker shared_by_all(const app& application) {
   for (const auto& each : application.services)
-    if (each.captures())
+    if (each.has_captures())
       throw std::invalid_argument{
           "handlers of service " + each.name() +
           " capture something. All simulated nodes would share it, and it would outlive their "
@@ -51,7 +51,7 @@ node_program made_at_each_start(const app_maker& make, const app& first,
 
 partitioning first_divided(const app& application, std::uint32_t partitions) {
   return application.services.empty() ? partitioning{}
-                                      : divided(application.services.front(), partitions);
+                                      : make_partitioning(application.services.front(), partitions);
 }
 
 }  // namespace

@@ -20,9 +20,9 @@ constexpr std::size_t routers_max = 1024;
 constexpr duration router_idle_timeout = 10s;
 
 /// Handlers find nothing to read, and a write is refused.
-class no_records final : public request_records {
+class no_records final : public request_view_base {
  public:
-  using request_records::request_records;
+  using request_view_base::request_view_base;
 
   record_bytes get(std::string_view) override { return std::nullopt; }
   void put(std::string_view, std::string) override { reject_write(); }

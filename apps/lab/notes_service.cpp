@@ -20,7 +20,7 @@ us::service notes_service() {
                       });
   s.on<Look, Noted>([](Look::Reader look) { return look.getName(); },
                     [](us::record<Noted>& kept, Look::Reader, Noted::Builder reply) {
-                      kept.only_reads();
+                      kept.read_only();
                       reply.setText(kept.read().getText());
                     });
   return s;

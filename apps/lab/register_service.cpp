@@ -14,7 +14,7 @@ us::service register_service() {
   us::service s{"register"};
   s.on<Read, Register>([](Read::Reader read) { return read.getKey(); },
                        [](us::record<Register>& kept, Read::Reader, Register::Builder reply) {
-                         kept.only_reads();
+                         kept.read_only();
                          reply.setWritten(kept.read().getWritten());
                          reply.setValue(kept.read().getValue());
                        });

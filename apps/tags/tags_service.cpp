@@ -32,7 +32,7 @@ us::service tags_service() {
                   });
   s.on<Look, Item>([](Look::Reader look) { return look.getName(); },
                    [](us::record<Item>& item, Look::Reader, Item::Builder reply) {
-                     item.only_reads();
+                     item.read_only();
                      reply.setTags(item.read().getTags());
                    });
   return s;

@@ -57,7 +57,7 @@ void read_cluster(const toml_reader& file, cluster_config& into) {
 acknowledgement read_acknowledge(const toml_reader& from, acknowledgement otherwise) {
   const auto chosen =
       from.choice_or("acknowledge", {"async", "quorum", "all"}, std::string{name_of(otherwise)});
-  return acknowledgement_of(chosen).value_or(otherwise);
+  return parse_acknowledgement(chosen).value_or(otherwise);
 }
 
 const pattern_traits& read_pattern(const toml_reader& from) {
@@ -76,7 +76,7 @@ read_policy read_reads(const toml_reader& from, const pattern_traits& pattern) {
     (void)from.choice_or("reads", {"linearizable", "quorum", "local"}, "local");
     return {};
   }
-  const auto policy = read_policy_of(from.text_or("reads", "quorum"));
+  const auto policy = parse_read_policy(from.text_or("reads", "quorum"));
   if (!policy)
     from.fail("reads", "must be quorum, all, local, or how old an answer may be, as 50ms or 2s");
   return *policy;

@@ -12,8 +12,8 @@ enum class acknowledgement : unsigned char {
   all,     ///< it is committed, and every in-sync follower's disk has it
 };
 
-constexpr std::string_view name_of(acknowledgement when) {
-  switch (when) {
+constexpr std::string_view name_of(acknowledgement level) {
+  switch (level) {
     case acknowledgement::async: return "async";
     case acknowledgement::quorum: return "quorum";
     case acknowledgement::all: return "all";
@@ -21,7 +21,7 @@ constexpr std::string_view name_of(acknowledgement when) {
   return "unknown";
 }
 
-constexpr std::optional<acknowledgement> acknowledgement_of(std::string_view name) {
+constexpr std::optional<acknowledgement> parse_acknowledgement(std::string_view name) {
   for (const auto each : {acknowledgement::async, acknowledgement::quorum, acknowledgement::all})
     if (name == name_of(each)) return each;
   return std::nullopt;

@@ -21,34 +21,34 @@ rejection rejection_from_exception() {
   }
 }
 
-std::string outcome_too_long(std::size_t bytes, std::size_t most) {
+std::string too_large_message(std::size_t bytes, std::size_t bytes_max) {
   return "it would change and answer " + std::to_string(bytes) + " bytes; at most " +
-         std::to_string(most) + " fit into a message";
+         std::to_string(bytes_max) + " fit into a message";
 }
 
-executed execute(const service& of, message::Request::Reader request, record_view& records,
-                 busy_heartbeat& loop, std::size_t reply_max) {
-  const auto* type = of.find(request.getType());
+execution_result execute(const service& target, message::Request::Reader request, record_view& records,
+                 busy_heartbeat& heartbeat, std::size_t reply_max) {
+  const auto* type = target.find(request.getType());
   if (type == nullptr)
     return {
         {},
-        rejection{message::Reason::UNKNOWN_TYPE, "service " + of.name() + " has no such request"}};
+        rejection{message::Reason::UNKNOWN_TYPE, "service " + target.name() + " has no such request"}};
   try {
-    const loop_work now{loop, type->label};
+    const loop_work scope{heartbeat, type->label};
     small_message_builder reply;
     type->run(records, request.getBody(), reply);
     auto bytes = to_bytes(reply);
     if (bytes.size() <= reply_max) return {std::move(bytes)};
-    return {{}, rejection{message::Reason::FAILED, outcome_too_long(bytes.size(), reply_max)}};
+    return {{}, rejection{message::Reason::FAILED, too_large_message(bytes.size(), reply_max)}};
   } catch (...) {
     return {{}, rejection_from_exception()};
   }
 }
 
-periodic_task_result execute(const service::periodic_task& work, record_view& records, busy_heartbeat& loop) {
+periodic_task_result execute(const service::periodic_task& periodic, record_view& records, busy_heartbeat& heartbeat) {
   try {
-    const loop_work now{loop, work.label};
-    return {work.run(records)};
+    const loop_work scope{heartbeat, periodic.label};
+    return {periodic.run(records)};
   } catch (...) {
     return {false, rejection_from_exception()};
   }

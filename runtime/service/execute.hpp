@@ -22,25 +22,25 @@ struct rejection {
   std::string text;
 };
 
-struct executed {
+struct execution_result {
   std::string reply;  ///< Cap'n Proto stream message
   std::optional<rejection> error = {};
 };
 
 /// `reply_max`: in bytes; a request with a longer reply is refused.
-executed execute(const service& of, message::Request::Reader request, record_view& records,
-                 busy_heartbeat& loop, std::size_t reply_max);
+execution_result execute(const service& target, message::Request::Reader request, record_view& records,
+                 busy_heartbeat& heartbeat, std::size_t reply_max);
 
 struct periodic_task_result {
-  bool more = false;  ///< there is more to do now
+  bool has_more = false;  ///< there is more to do now
   std::optional<rejection> error = {};
 };
-periodic_task_result execute(const service::periodic_task& work, record_view& records, busy_heartbeat& loop);
+periodic_task_result execute(const service::periodic_task& periodic, record_view& records, busy_heartbeat& heartbeat);
 
 /// What the exception that is being handled means for its request. Throws state_failure on.
 rejection rejection_from_exception();
 
 /// Why a request is refused whose outcome would not fit into a message.
-std::string outcome_too_long(std::size_t bytes, std::size_t most);
+std::string too_large_message(std::size_t bytes, std::size_t bytes_max);
 
 }  // namespace us

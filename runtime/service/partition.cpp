@@ -14,15 +14,15 @@ constexpr std::uint64_t partition_seed = 0x706172746974696f;
 
 }  // namespace
 
-std::string group_name(std::string_view service, const partition_id& of) {
+std::string group_name(std::string_view service, const partition_id& partition) {
   std::string name{service};
-  return of.only() ? name : name + "/" + std::to_string(of.index);
+  return partition.is_sole() ? name : name + "/" + std::to_string(partition.index);
 }
 
-actor_key replica_key(std::string_view service, const partition_id& of) {
-  const auto name = "seat/" + group_name(service, of);
-  if (of.only()) return actor_key_of(name);
-  const auto count = mutant(bug::partition_count_not_in_key) ? 0U : of.count;
+actor_key replica_key(std::string_view service, const partition_id& partition) {
+  const auto name = "seat/" + group_name(service, partition);
+  if (partition.is_sole()) return actor_key_of(name);
+  const auto count = mutant(bug::partition_count_not_in_key) ? 0U : partition.count;
   return actor_key_of(name + "/" + std::to_string(count));
 }
 
@@ -33,12 +33,12 @@ std::uint32_t partition_of(std::string_view key, std::uint32_t partitions) {
   return static_cast<std::uint32_t>((wide{hash} * partitions) >> 64u);
 }
 
-request_place place_of_keys(std::span<const std::string_view> keys, std::uint32_t partitions) {
+request_route route_keys(std::span<const std::string_view> keys, std::uint32_t partitions) {
   if (keys.empty()) return {};
   const auto first = partition_of(keys.front(), partitions);
-  const bool one = std::ranges::all_of(
+  const bool same_partition = std::ranges::all_of(
       keys, [&](std::string_view key) { return partition_of(key, partitions) == first; });
-  if (one) return {.partition = first};
+  if (same_partition) return {.partition = first};
   return {.error = "its keys are in different partitions"};
 }
 

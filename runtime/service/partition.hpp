@@ -23,34 +23,34 @@ struct partition_id {
   std::uint32_t index = 0;
   std::uint32_t count = 1;  ///< of the service
 
-  bool only() const { return count <= 1; }
+  bool is_sole() const { return count <= 1; }
   friend constexpr auto operator<=>(const partition_id&, const partition_id&) = default;
 };
 
 /// For people and logs: "kv", or "kv/5" when it has more than one.
-std::string group_name(std::string_view service, const partition_id& of);
+std::string group_name(std::string_view service, const partition_id& partition);
 
 /// Under which the seat of a service, or of one of its partitions, is listed on every node. With
 /// another number of partitions it is another key: nodes that disagree about the number do not take
 /// each other's messages.
-actor_key replica_key(std::string_view service, const partition_id& of = {});
+actor_key replica_key(std::string_view service, const partition_id& partition = {});
 
 /// The partition of a key: XXH3 (64 bits) of its bytes with the seed 0x706172746974696f, times the
 /// number of partitions, the upper 64 bits of the product.
 std::uint32_t partition_of(std::string_view key, std::uint32_t partitions);
 
 /// Which partition executes a request; or all of them do; or none can.
-struct request_place {
+struct request_route {
   /// Makes one reply of the partitions' replies, by index: Cap'n Proto stream messages, 8-byte
   /// aligned, as the result is.
   using merge_function = std::function<std::string(const std::vector<std::string_view>& replies)>;
 
   std::uint32_t partition = 0;
-  merge_function everywhere = nullptr;  ///< not null: each partition executes it
+  merge_function merge_replies = nullptr;  ///< not null: each partition executes it
   std::string error{};                ///< not empty: why no partition can
 };
 
 /// Refused unless all are in one partition. Of none: the first.
-request_place place_of_keys(std::span<const std::string_view> keys, std::uint32_t partitions);
+request_route route_keys(std::span<const std::string_view> keys, std::uint32_t partitions);
 
 }  // namespace us

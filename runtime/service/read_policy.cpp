@@ -12,10 +12,10 @@ constexpr duration staleness_max = 1h;
 
 }  // namespace
 
-std::optional<read_policy> read_policy_of(std::string_view text) {
+std::optional<read_policy> parse_read_policy(std::string_view text) {
   if (text == "linearizable" || text == "quorum") return read_policy{};
-  if (text == "all") return read_policy{.who = read_policy::kind::all};
-  if (text == "local") return read_policy{.who = read_policy::kind::local};
+  if (text == "all") return read_policy{.mode = read_policy::kind::all};
+  if (text == "local") return read_policy{.mode = read_policy::kind::local};
   std::uint32_t number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (error != std::errc{}) return std::nullopt;
@@ -23,11 +23,11 @@ std::optional<read_policy> read_policy_of(std::string_view text) {
   if (unit != "ms" && unit != "s") return std::nullopt;
   const duration bound = unit == "s" ? duration{number * 1s} : duration{number * 1ms};
   if (bound > staleness_max) return std::nullopt;
-  return read_policy{.who = read_policy::kind::bounded, .staleness = bound};
+  return read_policy{.mode = read_policy::kind::bounded, .staleness = bound};
 }
 
 std::string to_string(const read_policy& policy) {
-  switch (policy.who) {
+  switch (policy.mode) {
     case read_policy::kind::linearizable: return "linearizable";
     case read_policy::kind::local: return "local";
     case read_policy::kind::all: return "all";
@@ -36,32 +36,32 @@ std::string to_string(const read_policy& policy) {
   return std::to_string(policy.staleness / 1ms) + "ms";
 }
 
-std::string seen_text(log_index index, std::string_view seen) {
+std::string format_read_token(log_index index, std::string_view vector) {
   if (!index.none()) return to_string(index);
-  if (seen.empty()) return {};
+  if (vector.empty()) return {};
   constexpr std::string_view digits = "0123456789abcdef";
   std::string text = "v";
-  for (const char each : seen) {
+  for (const char each : vector) {
     text += digits[static_cast<unsigned char>(each) >> 4];
     text += digits[static_cast<unsigned char>(each) & 15];
   }
   return text;
 }
 
-bool see_at_least(std::string_view text, read_policy& policy) {
-  const auto read = [](std::string_view from, auto& number, int base) {
+bool apply_read_token(std::string_view text, read_policy& policy) {
+  const auto parse = [](std::string_view from, auto& number, int base) {
     const auto [end, error] = std::from_chars(from.data(), from.data() + from.size(), number, base);
     return !from.empty() && error == std::errc{} && end == from.data() + from.size();
   };
-  if (!text.starts_with('v')) return read(text, policy.after.value, 10);
+  if (!text.starts_with('v')) return parse(text, policy.min_index.value, 10);
   if (text.size() < 3 || text.size() % 2 == 0) return false;
-  std::string seen;
-  for (std::size_t at = 1; at < text.size(); at += 2) {
+  std::string vector;
+  for (std::size_t offset = 1; offset < text.size(); offset += 2) {
     unsigned char byte = 0;
-    if (!read(text.substr(at, 2), byte, 16)) return false;
-    seen += static_cast<char>(byte);
+    if (!parse(text.substr(offset, 2), byte, 16)) return false;
+    vector += static_cast<char>(byte);
   }
-  policy.seen = std::move(seen);
+  policy.min_vector = std::move(vector);
   return true;
 }
 

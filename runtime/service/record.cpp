@@ -45,66 +45,66 @@ kj::ArrayPtr<const capnp::word> as_words(std::string_view bytes) {
   return {reinterpret_cast<const capnp::word*>(bytes.data()), bytes.size() / sizeof(capnp::word)};
 }
 
-struct lent_segment::memory {
+struct scratch_segment::memory {
   alignas(capnp::word) kj::byte bytes[4096] = {};
 };
 
-struct lent_segment::pool {
-  static constexpr std::size_t kept_max = 16;
+struct scratch_segment::pool {
+  static constexpr std::size_t pooled_max = 16;
   std::vector<std::unique_ptr<memory>> free;
 };
 
-lent_segment::pool& lent_segment::of_thread() {
-  thread_local pool own;
-  return own;
+scratch_segment::pool& scratch_segment::thread_pool() {
+  thread_local pool instance;
+  return instance;
 }
 
-lent_segment::lent_segment() {
-  auto& free = of_thread().free;
+scratch_segment::scratch_segment() {
+  auto& free = thread_pool().free;
   if (free.empty()) {
-    own_ = std::make_unique<memory>();
+    memory_ = std::make_unique<memory>();
   } else {
-    own_ = std::move(free.back());
+    memory_ = std::move(free.back());
     free.pop_back();
   }
 }
 
 // The builder has zeroed what it used.
-lent_segment::~lent_segment() {
-  auto& free = of_thread().free;
-  if (free.size() < pool::kept_max) free.push_back(std::move(own_));
+scratch_segment::~scratch_segment() {
+  auto& free = thread_pool().free;
+  if (free.size() < pool::pooled_max) free.push_back(std::move(memory_));
 }
 
-kj::ArrayPtr<capnp::word> lent_segment::words() const {
-  return kj::arrayPtr(reinterpret_cast<capnp::word*>(own_->bytes),
-                      sizeof own_->bytes / sizeof(capnp::word));
+kj::ArrayPtr<capnp::word> scratch_segment::words() const {
+  return kj::arrayPtr(reinterpret_cast<capnp::word*>(memory_->bytes),
+                      sizeof memory_->bytes / sizeof(capnp::word));
 }
 
-in_place_builder::in_place_builder(std::string& into, std::size_t words_hint)
-    : into_(into), hint_(words_hint) {}
+in_place_builder::in_place_builder(std::string& out, std::size_t words_hint)
+    : out_(out), words_hint_(words_hint) {}
 
 kj::ArrayPtr<capnp::word> in_place_builder::allocateSegment(unsigned words_min) {
-  if (into_.empty()) {
-    const auto count = std::max<std::size_t>(hint_, words_min);
+  if (out_.empty()) {
+    const auto count = std::max<std::size_t>(words_hint_, words_min);
     const auto bytes = (count + 1) * sizeof(capnp::word);  // the segment table comes first
-    reserve(into_, bytes);
-    into_.assign(bytes, '\0');
-    return {reinterpret_cast<capnp::word*>(into_.data()) + 1, count};
+    reserve(out_, bytes);
+    out_.assign(bytes, '\0');
+    return {reinterpret_cast<capnp::word*>(out_.data()) + 1, count};
   }
-  const auto count = std::max<std::size_t>(into_.size() / sizeof(capnp::word), words_min);
-  others_.push_back(std::make_unique<capnp::word[]>(count));
-  return {others_.back().get(), count};
+  const auto count = std::max<std::size_t>(out_.size() / sizeof(capnp::word), words_min);
+  extra_segments_.push_back(std::make_unique<capnp::word[]>(count));
+  return {extra_segments_.back().get(), count};
 }
 
 void in_place_builder::finish() {
   auto segments = getSegmentsForOutput();
   if (segments.size() > 1) {
-    into_ = to_bytes(*this);
+    out_ = to_bytes(*this);
     return;
   }
   const std::uint32_t table[2] = {0, static_cast<std::uint32_t>(segments[0].size())};
-  std::memcpy(into_.data(), table, sizeof table);
-  into_.resize((segments[0].size() + 1) * sizeof(capnp::word));
+  std::memcpy(out_.data(), table, sizeof table);
+  out_.resize((segments[0].size() + 1) * sizeof(capnp::word));
 }
 
 capnp::ReaderOptions record_reader_options() {
@@ -116,9 +116,9 @@ capnp::ReaderOptions record_reader_options() {
 }
 
 std::vector<record_bytes> record_view::siblings(std::string_view key) {
-  std::vector<record_bytes> all;
-  if (auto only = get(key)) all.push_back(std::move(only));
-  return all;
+  std::vector<record_bytes> result;
+  if (auto value = get(key)) result.push_back(std::move(value));
+  return result;
 }
 
 bool raw_record::exists() {
@@ -126,17 +126,17 @@ bool raw_record::exists() {
 }
 
 void raw_record::erase() {
-  forget();
+  discard();
   view_.erase(key_);
 }
 
-void raw_record::forget() {
+void raw_record::discard() {
   builder_.reset();
   reader_.reset();
   loaded_ = false;
 }
 
-void raw_record::store() {
+void raw_record::flush() {
   if (!builder_) return;
   reader_.reset();  // it may read the bytes that are replaced now
   // The handler may hold a Builder and go on with it, so the message stays and is stored again.
@@ -153,20 +153,20 @@ capnp::MessageReader* raw_record::reader() {
 }
 
 /// Asked of the view, which has what this request stored before.
-std::vector<capnp::MessageReader*> raw_record::readers() {
-  store();
-  versions_ = view_.siblings(key_);
-  version_readers_.clear();
-  std::vector<capnp::MessageReader*> all;
-  for (const auto& each : versions_) {
-    version_readers_.push_back(
+std::vector<capnp::MessageReader*> raw_record::sibling_readers() {
+  flush();
+  siblings_ = view_.siblings(key_);
+  sibling_readers_.clear();
+  std::vector<capnp::MessageReader*> result;
+  for (const auto& each : siblings_) {
+    sibling_readers_.push_back(
         std::make_unique<capnp::FlatArrayMessageReader>(as_words(*each), record_reader_options()));
-    all.push_back(version_readers_.back().get());
+    result.push_back(sibling_readers_.back().get());
   }
-  return all;
+  return result;
 }
 
-capnp::MessageBuilder& raw_record::fresh_builder(bool overwrites) {
+capnp::MessageBuilder& raw_record::new_builder(bool overwrites) {
   overwrites_ = overwrites;
   return builder_.emplace();
 }

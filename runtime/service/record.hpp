@@ -42,13 +42,13 @@ class record_view {
   /// Cheaper than the size where many changes wait for their commit.
   virtual bool empty() { return size() == 0; }
   /// As state::walk(). `f` must not change the view.
-  virtual std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& f) = 0;
+  virtual std::uint32_t scan(std::uint32_t cursor, scan_budget& budget, const record_callback& f) = 0;
   /// Milliseconds since 1970, one value per request. Of a replicated service it is the group's
   /// time, which never goes back, whoever leads.
   virtual std::int64_t now_ms() const = 0;
   /// This request never changes anything, whatever it finds: executing it twice does no harm, and
   /// nothing has to be remembered of it.
-  virtual void only_reads() {}
+  virtual void read_only() {}
   /// A number for what is at this key, be it nothing. Two requests that get the same one know that
   /// no request has changed it between them, nor this one so far. 0: nobody knows.
   virtual std::uint64_t revision(std::string_view key) {
@@ -60,24 +60,24 @@ class record_view {
 };
 
 /// What the views of all patterns tell one request beside the records, and hear of it.
-class request_records : public record_view {
+class request_view_base : public record_view {
  public:
-  explicit request_records(std::int64_t now_ms, const partition_id& partition = {})
+  explicit request_view_base(std::int64_t now_ms, const partition_id& partition = {})
       : now_ms_(now_ms), partition_(partition) {}
 
   std::int64_t now_ms() const final { return now_ms_; }
   partition_id partition() const final { return partition_; }
-  void only_reads() final { reads_only_ = true; }
+  void read_only() final { read_only_ = true; }
   /// Its handler has said so.
-  bool reads_only() const { return reads_only_; }
+  bool is_read_only() const { return read_only_; }
 
  protected:
-  void next_request() { reads_only_ = false; }
+  void reset_read_only() { read_only_ = false; }
 
  private:
   std::int64_t now_ms_;
   partition_id partition_;
-  bool reads_only_ = false;
+  bool read_only_ = false;
 };
 
 /// A Cap'n Proto message as bytes (stream format, one or more segments).
@@ -87,12 +87,12 @@ std::size_t size_in_bytes(capnp::MessageBuilder& message);  ///< of what to_byte
 kj::ArrayPtr<const capnp::word> as_words(std::string_view bytes);
 
 /// Memory of the thread, that is used again and again and is zeroed whenever nobody has it.
-class lent_segment {
+class scratch_segment {
  public:
-  lent_segment();
-  ~lent_segment();
-  lent_segment(const lent_segment&) = delete;
-  lent_segment& operator=(const lent_segment&) = delete;
+  scratch_segment();
+  ~scratch_segment();
+  scratch_segment(const scratch_segment&) = delete;
+  scratch_segment& operator=(const scratch_segment&) = delete;
 
  protected:
   kj::ArrayPtr<capnp::word> words() const;
@@ -100,12 +100,12 @@ class lent_segment {
  private:
   struct memory;
   struct pool;
-  static pool& of_thread();
-  std::unique_ptr<memory> own_;
+  static pool& thread_pool();
+  std::unique_ptr<memory> memory_;
 };
 
 /// For messages that are small as a rule and live for a moment, in the thread that made them.
-class small_message_builder final : private lent_segment, public capnp::MallocMessageBuilder {
+class small_message_builder final : private scratch_segment, public capnp::MallocMessageBuilder {
  public:
   small_message_builder() : capnp::MallocMessageBuilder(words()) {}
 };
@@ -114,16 +114,16 @@ class small_message_builder final : private lent_segment, public capnp::MallocMe
 /// fits `words_hint` is not copied.
 class in_place_builder final : public capnp::MessageBuilder {
  public:
-  in_place_builder(std::string& into, std::size_t words_hint);
+  in_place_builder(std::string& out, std::size_t words_hint);
   /// Ends building; then `into` has it. Call once.
   void finish();
 
  private:
   kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override;
 
-  std::string& into_;
-  std::size_t hint_;
-  std::vector<std::unique_ptr<capnp::word[]>> others_;  ///< when the hint was too small
+  std::string& out_;
+  std::size_t words_hint_;
+  std::vector<std::unique_ptr<capnp::word[]>> extra_segments_;  ///< when the hint was too small
 };
 /// For reading what this service stored: as often as its handler likes.
 capnp::ReaderOptions record_reader_options();
@@ -139,19 +139,19 @@ class raw_record {
   /// A handler of requests that only read says so, which makes them cheap: no entry in any log.
   /// Without it a request that happens to change nothing is remembered, so that a retry cannot
   /// change it.
-  void only_reads() { view_.only_reads(); }
+  void read_only() { view_.read_only(); }
   bool exists();
   void erase();
   /// Stores what edit() built so far. Called by whoever runs the handler, and before the
   /// records are counted or walked.
-  void store();
+  void flush();
   /// The view was changed: what was read or built is gone, and nothing is stored.
-  void forget();
+  void discard();
 
  protected:
   capnp::MessageReader* reader();
-  std::vector<capnp::MessageReader*> readers();  ///< of all versions
-  capnp::MessageBuilder& fresh_builder(bool overwrites);
+  std::vector<capnp::MessageReader*> sibling_readers();  ///< of all versions
+  capnp::MessageBuilder& new_builder(bool overwrites);
   capnp::MessageBuilder* builder() { return builder_ ? &*builder_ : nullptr; }
 
  private:
@@ -162,8 +162,8 @@ class raw_record {
   std::optional<small_message_builder> builder_;
   bool loaded_ = false;
   bool overwrites_ = false;  ///< what is built does not come from what was stored
-  std::vector<record_bytes> versions_;
-  std::vector<std::unique_ptr<capnp::MessageReader>> version_readers_;
+  std::vector<record_bytes> siblings_;
+  std::vector<std::unique_ptr<capnp::MessageReader>> sibling_readers_;
 };
 
 /// One record of type T. A record that was never written reads as T's defaults.
@@ -181,22 +181,22 @@ class record : public raw_record {
   /// Where several replicas write and `conflicts = "siblings"`: all versions that they wrote
   /// without knowing of each other, the newest first, which is the one that read() gives. Writing
   /// the record settles those that were asked for. Elsewhere the one that there is, or none.
-  std::vector<typename T::Reader> versions() {
-    std::vector<typename T::Reader> all;
-    for (auto* each : readers()) all.push_back(each->template getRoot<T>());
-    return all;
+  std::vector<typename T::Reader> siblings() {
+    std::vector<typename T::Reader> result;
+    for (auto* each : sibling_readers()) result.push_back(each->template getRoot<T>());
+    return result;
   }
   /// The record for changing it in place; starts from what is stored.
   typename T::Builder edit() {
     if (capnp::MessageBuilder* building = builder()) return building->getRoot<T>();
     capnp::MessageReader* stored = reader();
-    capnp::MessageBuilder& building = fresh_builder(false);
+    capnp::MessageBuilder& building = new_builder(false);
     if (stored == nullptr) return building.initRoot<T>();
     building.setRoot(stored->getRoot<T>());
     return building.getRoot<T>();
   }
   /// The record for writing it anew: nothing of the old is kept or copied.
-  typename T::Builder reset() { return fresh_builder(true).template initRoot<T>(); }
+  typename T::Builder reset() { return new_builder(true).template initRoot<T>(); }
 };
 
 /// All records of a partition, for requests that touch several.
@@ -216,26 +216,26 @@ class records {
   /// Writes a record anew, by fill(T::Builder); it takes about `words`. Nothing of it stays open
   /// and large values are copied less often, which is for requests that write much.
   template <class F>
-  void put(std::string_view key, std::size_t words, F&& fill) {
+  void put(std::string_view key, std::size_t words_hint, F&& fill) {
     std::string bytes;
-    in_place_builder message{bytes, words};
+    in_place_builder message{bytes, words_hint};
     fill(message.template initRoot<T>());
     message.finish();
-    if (auto* opened = find(key)) opened->forget();
+    if (auto* opened = find(key)) opened->discard();
     view_.overwrite(key, std::move(bytes));
   }
   /// Counts and walks see what this request stored before: stores first.
   std::uint64_t size() {
-    store();
+    flush();
     return view_.size();
   }
   bool empty() {
-    store();
+    flush();
     return view_.empty();
   }
   /// Erases every record. Records that are open stay usable, as ones never written.
   void clear() {
-    each_open([](record<T>& opened) { opened.forget(); });
+    for_each_open([](record<T>& opened) { opened.discard(); });
     view_.clear();
   }
   /// A piece of a walk over all records: calls f(key, T::Reader) for some thousand of them at most.
@@ -244,29 +244,29 @@ class records {
   /// during one, so a walk in one go would stop the service. A record that is there throughout is
   /// shown exactly once.
   template <class F>
-  std::uint32_t scan(std::uint32_t from, F&& f) {
+  std::uint32_t scan(std::uint32_t cursor, F&& f) {
     scan_budget budget;
-    return scan(from, budget, f);
+    return scan(cursor, budget, f);
   }
   template <class F>
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, F&& f) {
-    store();
-    return view_.scan(from, budget, [&](std::string_view key, std::string_view bytes) {
+  std::uint32_t scan(std::uint32_t cursor, scan_budget& budget, F&& f) {
+    flush();
+    return view_.scan(cursor, budget, [&](std::string_view key, std::string_view bytes) {
       capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
       f(key, reader.getRoot<T>());
     });
   }
   std::int64_t now_ms() const { return view_.now_ms(); }
   partition_id partition() const { return view_.partition(); }
-  void only_reads() { view_.only_reads(); }
+  void read_only() { view_.read_only(); }
   /// As record_view::mark(), of what was there before this request.
-  std::uint64_t mark(std::string_view key) { return view_.revision(key); }
-  void store() {
-    each_open([](record<T>& opened) { opened.store(); });
+  std::uint64_t revision(std::string_view key) { return view_.revision(key); }
+  void flush() {
+    for_each_open([](record<T>& opened) { opened.flush(); });
   }
   /// Stores and gives back the memory of every record. Those that operator[] returned are gone.
   void close() {
-    store();
+    flush();
     first_.reset();
     open_.clear();
   }
@@ -275,11 +275,11 @@ class records {
   /// Null: it is not open.
   record<T>* find(std::string_view key) {
     if (first_ && first_->key() == key) return &*first_;
-    const auto at = open_.find(key);
-    return at == open_.end() ? nullptr : at->second.get();
+    const auto it = open_.find(key);
+    return it == open_.end() ? nullptr : it->second.get();
   }
   template <class F>
-  void each_open(F&& f) {
+  void for_each_open(F&& f) {
     if (first_) f(*first_);
     for (auto& [key, opened] : open_) f(*opened);
   }

@@ -12,60 +12,60 @@ constexpr char name_delimiter = '\0';
 
 }  // namespace
 
-record_kinds::kind& record_kinds::of(capnp::StructSchema type) {
-  const auto at = std::ranges::find(all_, type, &kind::type);
-  return at != all_.end() ? *at : all_.emplace_back(kind{type});
+record_kinds::kind& record_kinds::find_or_add(capnp::StructSchema type) {
+  const auto it = std::ranges::find(kinds_, type, &kind::type);
+  return it != kinds_.end() ? *it : kinds_.emplace_back(kind{type});
 }
 
 const record_kinds::kind* record_kinds::find(std::uint64_t type) const {
-  const auto at =
-      std::ranges::find(all_, type, [](const kind& each) { return each.type.getProto().getId(); });
-  return at == all_.end() ? nullptr : &*at;
+  const auto it =
+      std::ranges::find(kinds_, type, [](const kind& each) { return each.type.getProto().getId(); });
+  return it == kinds_.end() ? nullptr : &*it;
 }
 
-void record_kinds::name(capnp::StructSchema type, std::string name) {
-  auto& named = of(type);
-  named.name = std::move(name);
-  named.named = true;
+void record_kinds::set_name(capnp::StructSchema type, std::string name) {
+  auto& entry = find_or_add(type);
+  entry.name = std::move(name);
+  entry.has_name = true;
 }
 
 std::string record_kinds::kind::prefix() const {
   return name.empty() ? std::string{} : name_delimiter + name + name_delimiter;
 }
 
-std::string record_kinds::mistake() const {
+std::string record_kinds::validate() const {
   const kind* plain = nullptr;
-  for (const auto& each : all_) {
+  for (const auto& each : kinds_) {
     const auto same = [&](const kind& other) {
       return &other != &each && !each.name.empty() && other.name == each.name;
     };
-    if (const auto other = std::ranges::find_if(all_, same); other != all_.end())
-      return "the records " + each.shown() + " and " + other->shown() + " are both named \"" +
+    if (const auto other = std::ranges::find_if(kinds_, same); other != kinds_.end())
+      return "the records " + each.display_name() + " and " + other->display_name() + " are both named \"" +
              each.name + "\": give each a name of its own with kind()";
-    if (each.named || !each.used) continue;
+    if (each.has_name || !each.is_used) continue;
     if (plain != nullptr)
-      return "the records " + plain->shown() + " and " + each.shown() +
+      return "the records " + plain->display_name() + " and " + each.display_name() +
              " have the same keys and would read each other's bytes: give the one that has no data "
              "yet keys of its own, as with kind<" +
-             each.shown() + ">(\"a name\")";
+             each.display_name() + ">(\"a name\")";
     plain = &each;
   }
   return {};
 }
 
-std::string kind_view::whole(std::string_view key) const {
+std::string kind_view::full_key(std::string_view key) const {
   if (prefix_.empty() && key.starts_with(name_delimiter))
     throw std::invalid_argument{"a key that begins with a zero byte belongs to a named kind"};
   return prefix_ + std::string{key};
 }
 
-bool kind_view::has(std::string_view whole) const {
-  return prefix_.empty() ? !whole.starts_with(name_delimiter) : whole.starts_with(prefix_);
+bool kind_view::owns_key(std::string_view stored_key) const {
+  return prefix_.empty() ? !stored_key.starts_with(name_delimiter) : stored_key.starts_with(prefix_);
 }
 
-std::uint32_t kind_view::scan(std::uint32_t from, scan_budget& budget, const record_callback& f) {
-  return all_.scan(from, budget, [&](std::string_view key, std::string_view bytes) {
-    if (has(key)) f(key.substr(prefix_.size()), bytes);
+std::uint32_t kind_view::scan(std::uint32_t cursor, scan_budget& budget, const record_callback& f) {
+  return base_.scan(cursor, budget, [&](std::string_view key, std::string_view bytes) {
+    if (owns_key(key)) f(key.substr(prefix_.size()), bytes);
   });
 }
 

@@ -19,82 +19,82 @@
 namespace us {
 
 /// Makes one record of versions that were written without knowing of each other, the newest first.
-using record_merge = std::function<std::string(const std::vector<std::string_view>& versions)>;
+using record_merger = std::function<std::string(const std::vector<std::string_view>& versions)>;
 
 class record_kinds {
  public:
   struct kind {
     capnp::StructSchema type;
     std::string name = {};
-    bool named = false;
-    bool used = false;
-    record_merge merge = nullptr;  ///< null: the newest is shown
+    bool has_name = false;
+    bool is_used = false;
+    record_merger merge = nullptr;  ///< null: the newest is shown
 
-    std::string shown() const { return type.getShortDisplayName().cStr(); }
+    std::string display_name() const { return type.getShortDisplayName().cStr(); }
     /// What the keys begin with.
     std::string prefix() const;
   };
 
   /// A handler has records of this type.
-  void uses(capnp::StructSchema type) { of(type).used = true; }
+  void mark_used(capnp::StructSchema type) { find_or_add(type).is_used = true; }
   /// The keys of this type are apart from all others. An empty name: they are plain, and the
   /// handlers see to it that they never meet those of another plain kind.
-  void name(capnp::StructSchema type, std::string name);
-  void merge(capnp::StructSchema type, record_merge by) { of(type).merge = std::move(by); }
-  const std::vector<kind>& all() const { return all_; }
+  void set_name(capnp::StructSchema type, std::string name);
+  void set_merge(capnp::StructSchema type, record_merger function) { find_or_add(type).merge = std::move(function); }
+  const std::vector<kind>& all() const { return kinds_; }
   /// Calls f with what records of this type lie in.
   template <class F>
-  void within(record_view& all, std::uint64_t type, F&& f) const;
+  void with_view(record_view& base, std::uint64_t type, F&& f) const;
   /// What is wrong; empty: nothing.
-  std::string mistake() const;
+  std::string validate() const;
 
  private:
-  kind& of(capnp::StructSchema type);
+  kind& find_or_add(capnp::StructSchema type);
   const kind* find(std::uint64_t type) const;
 
-  std::vector<kind> all_;
+  std::vector<kind> kinds_;
 };
 
 /// The records of one kind among those of several. Counting and clearing walk through all.
 class kind_view final : public record_view {
  public:
   /// An empty prefix: the kind with plain keys.
-  kind_view(record_view& all, std::string prefix) : all_(all), prefix_(std::move(prefix)) {}
+  kind_view(record_view& base, std::string prefix) : base_(base), prefix_(std::move(prefix)) {}
 
-  record_bytes get(std::string_view key) override { return all_.get(whole(key)); }
+  record_bytes get(std::string_view key) override { return base_.get(full_key(key)); }
   void put(std::string_view key, std::string value) override {
-    all_.put(whole(key), std::move(value));
+    base_.put(full_key(key), std::move(value));
   }
   void overwrite(std::string_view key, std::string value) override {
-    all_.overwrite(whole(key), std::move(value));
+    base_.overwrite(full_key(key), std::move(value));
   }
   std::vector<record_bytes> siblings(std::string_view key) override {
-    return all_.siblings(whole(key));
+    return base_.siblings(full_key(key));
   }
-  void erase(std::string_view key) override { all_.erase(whole(key)); }
+  void erase(std::string_view key) override { base_.erase(full_key(key)); }
   void clear() override;
   std::uint64_t size() override;
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& f) override;
-  std::int64_t now_ms() const override { return all_.now_ms(); }
-  void only_reads() override { all_.only_reads(); }
-  std::uint64_t revision(std::string_view key) override { return all_.revision(whole(key)); }
-  partition_id partition() const override { return all_.partition(); }
+  std::uint32_t scan(std::uint32_t cursor, scan_budget& budget, const record_callback& f) override;
+  std::int64_t now_ms() const override { return base_.now_ms(); }
+  void read_only() override { base_.read_only(); }
+  std::uint64_t revision(std::string_view key) override { return base_.revision(full_key(key)); }
+  partition_id partition() const override { return base_.partition(); }
 
  private:
-  std::string whole(std::string_view key) const;
-  bool has(std::string_view whole) const;
+  std::string full_key(std::string_view key) const;
+  bool owns_key(std::string_view stored_key) const;
   void scan_all(const record_callback& f);
 
-  record_view& all_;
+  record_view& base_;
   std::string prefix_;
 };
 
 template <class F>
-void record_kinds::within(record_view& all, std::uint64_t type, F&& f) const {
-  if (all_.size() == 1 && all_.front().name.empty()) return f(all);
-  const auto* named = find(type);
-  kind_view own{all, named == nullptr ? std::string{} : named->prefix()};
-  f(own);
+void record_kinds::with_view(record_view& base, std::uint64_t type, F&& f) const {
+  if (kinds_.size() == 1 && kinds_.front().name.empty()) return f(base);
+  const auto* entry = find(type);
+  kind_view view{base, entry == nullptr ? std::string{} : entry->prefix()};
+  f(view);
 }
 
 }  // namespace us

@@ -26,62 +26,62 @@ struct change {
 
 class request_changes {
  public:
-  using one = change;
+  using value_type = change;
 
   void put(std::string_view key, std::string value, bool overwrites = false) {
     overwrites = overwrites || cleared_ || implies_overwrite(find(key));
-    made_.push_back({change_kind::put, std::string{key}, std::move(value), overwrites});
+    changes_.push_back({change_kind::put, std::string{key}, std::move(value), overwrites});
   }
-  void erase(std::string_view key) { made_.push_back({change_kind::erased, std::string{key}, {}}); }
+  void erase(std::string_view key) { changes_.push_back({change_kind::erased, std::string{key}, {}}); }
   void clear() {
     cleared_ = true;
-    made_.push_back({change_kind::cleared, {}, {}});
-    newest_.clear();
-    indexed_ = made_.size();
+    changes_.push_back({change_kind::cleared, {}, {}});
+    latest_.clear();
+    indexed_ = changes_.size();
   }
 
   /// As new, but keeps its memory.
   void reset() {
-    made_.clear();
+    changes_.clear();
     cleared_ = false;
-    if (std::exchange(indexed_, 0) > 0) newest_.clear();
+    if (std::exchange(indexed_, 0) > 0) latest_.clear();
   }
 
   /// All records that were there before are gone.
-  bool cleared() const { return cleared_; }
+  bool is_cleared() const { return cleared_; }
   /// The newest change of that record since all were cleared. Null: none.
-  const one* find(std::string_view key) const {
-    constexpr std::size_t few = 8;
-    if (made_.size() > few) {
-      const auto at = newest().find(key);
-      return at == newest_.end() ? nullptr : &made_[at->second];
+  const value_type* find(std::string_view key) const {
+    constexpr std::size_t linear_search_max = 8;
+    if (changes_.size() > linear_search_max) {
+      const auto position = latest_index().find(key);
+      return position == latest_.end() ? nullptr : &changes_[position->second];
     }
-    for (auto at = made_.size(); at-- > 0 && made_[at].kind != change_kind::cleared;)
-      if (made_[at].key == key) return &made_[at];
+    for (auto position = changes_.size(); position-- > 0 && changes_[position].kind != change_kind::cleared;)
+      if (changes_[position].key == key) return &changes_[position];
     return nullptr;
   }
   /// Whether no later change replaces this one, which is of all().
-  bool stands(const one& made) const {
-    return made.kind != change_kind::cleared && (&made == &made_.back() || find(made.key) == &made);
+  bool is_latest(const value_type& candidate) const {
+    return candidate.kind != change_kind::cleared && (&candidate == &changes_.back() || find(candidate.key) == &candidate);
   }
   /// Calls f for the newest change of each record that was changed since all were cleared.
   template <class F>
-  void each_newest(F&& f) const {
-    for (const auto& [key, at] : newest()) f(made_[at]);
+  void for_each_latest(F&& f) const {
+    for (const auto& [key, position] : latest_index()) f(changes_[position]);
   }
 
   /// In the order in which they were made.
-  const std::vector<one>& all() const { return made_; }
-  std::vector<one> take() { return std::move(made_); }
-  bool empty() const { return made_.empty(); }
+  const std::vector<value_type>& all() const { return changes_; }
+  std::vector<value_type> release() { return std::move(changes_); }
+  bool empty() const { return changes_.empty(); }
   /// It only takes records away.
-  bool only_erases() const {
-    return std::ranges::none_of(made_,
-                                [](const one& each) { return each.kind == change_kind::put; });
+  bool has_only_deletes() const {
+    return std::ranges::none_of(changes_,
+                                [](const value_type& each) { return each.kind == change_kind::put; });
   }
   std::size_t bytes() const {
     std::size_t sum = 0;
-    for (const auto& each : made_) sum += each.key.size() + each.value.size();
+    for (const auto& each : changes_) sum += each.key.size() + each.value.size();
     return sum;
   }
 
@@ -92,21 +92,21 @@ class request_changes {
       return std::hash<std::string_view>{}(text);
     }
   };
-  using places = std::unordered_map<std::string, std::size_t, text_hash, std::equal_to<>>;
+  using index_map = std::unordered_map<std::string, std::size_t, text_hash, std::equal_to<>>;
 
-  static bool implies_overwrite(const one* before) {
-    return before != nullptr && (before->kind != change_kind::put || before->overwrites);
+  static bool implies_overwrite(const value_type* previous) {
+    return previous != nullptr && (previous->kind != change_kind::put || previous->overwrites);
   }
   /// Made once it is needed.
-  const places& newest() const {
-    for (; indexed_ < made_.size(); ++indexed_)
-      newest_.insert_or_assign(made_[indexed_].key, indexed_);
-    return newest_;
+  const index_map& latest_index() const {
+    for (; indexed_ < changes_.size(); ++indexed_)
+      latest_.insert_or_assign(changes_[indexed_].key, indexed_);
+    return latest_;
   }
 
-  std::vector<one> made_;
+  std::vector<value_type> changes_;
   bool cleared_ = false;
-  mutable places newest_;  ///< of the changes below `indexed_`
+  mutable index_map latest_;  ///< of the changes below `indexed_`
   mutable std::size_t indexed_ = 0;
 };
 

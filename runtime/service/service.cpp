@@ -6,11 +6,11 @@
 namespace us {
 
 /// Kept for ever: threads that outlive the service may name it in the log. There are few.
-const char* service::label(const std::string& what) const {
+const char* service::intern_label(const std::string& subject) const {
   static std::mutex mutex;
-  static auto& all = *new std::set<std::string>;
+  static auto& labels = *new std::set<std::string>;
   std::lock_guard lock{mutex};
-  return all.insert(what + " of " + name_).first->c_str();
+  return labels.insert(subject + " of " + name_).first->c_str();
 }
 
 const service::request_type* service::find(std::uint64_t type) const {
@@ -21,19 +21,19 @@ const service::request_type* service::find(std::uint64_t type) const {
 
 const service::request_type* service::find(std::string_view name) const {
   for (const auto& request : requests_) {
-    std::string_view shown = request.request.getShortDisplayName().cStr();
-    if (shown == name) return &request;
+    std::string_view display_name = request.request.getShortDisplayName().cStr();
+    if (display_name == name) return &request;
   }
   return nullptr;
 }
 
-const service::request_type* service::without_place() const {
+const service::request_type* service::first_unroutable() const {
   for (const auto& request : requests_)
-    if (!request.touches) return &request;
+    if (!request.keys_of) return &request;
   return nullptr;
 }
 
-std::string service::mistake() const {
+std::string service::validate() const {
   for (const auto& each : requests_) {
     const std::string_view name = each.request.getShortDisplayName().cStr();
     if (find(each.id) != &each)
@@ -42,31 +42,31 @@ std::string service::mistake() const {
       return "service " + name_ + " has two requests named " + std::string{name} +
              ", and JSON has only the name to tell them apart: rename one";
   }
-  const auto kinds = kinds_->mistake();
-  return kinds.empty() ? kinds : "service " + name_ + ": " + kinds;
+  const auto error = kinds_->validate();
+  return error.empty() ? error : "service " + name_ + ": " + error;
 }
 
-request_place service::place(std::uint64_t type, capnp::AnyPointer::Reader request,
+request_route service::route(std::uint64_t type, capnp::AnyPointer::Reader request,
                              std::uint32_t partitions) const {
-  const auto* known = find(type);
+  const auto* handler = find(type);
   if (partitions <= 1) return {};
-  if (known == nullptr) return {.error = "service " + name_ + " has no such request"};
-  if (!known->touches) return {.error = "it does not say which records it touches"};
-  return place_of(known->touches(request), partitions, decides_);
+  if (handler == nullptr) return {.error = "service " + name_ + " has no such request"};
+  if (!handler->keys_of) return {.error = "it does not say which records it touches"};
+  return route_of(handler->keys_of(request), partitions, partition_key_);
 }
 
-partitioning divided(const service& into, std::uint32_t partitions) {
-  partitioning how;
-  how.count = std::max(partitions, 1u);
+partitioning make_partitioning(const service& target, std::uint32_t partitions) {
+  partitioning result;
+  result.count = std::max(partitions, 1u);
   if (partitions > 1)
-    how.place = [into, partitions](std::uint64_t type, capnp::AnyPointer::Reader request) {
-      return into.place(type, request, partitions);
+    result.route = [target, partitions](std::uint64_t type, capnp::AnyPointer::Reader request) {
+      return target.route(type, request, partitions);
     };
-  how.series = [into, count = how.count](std::uint64_t type, capnp::AnyPointer::Reader request) {
-    const auto* known = into.find(type);
-    return known != nullptr && known->series ? known->series(request, count) : nullptr;
+  result.make_paginator = [target, count = result.count](std::uint64_t type, capnp::AnyPointer::Reader request) {
+    const auto* handler = target.find(type);
+    return handler != nullptr && handler->make_paginator ? handler->make_paginator(request, count) : nullptr;
   };
-  return how;
+  return result;
 }
 
 }  // namespace us

@@ -18,11 +18,11 @@
 /// A service may be configured to have partitions, each with a share of the keys. Then each of its
 /// requests must say which records it touches: those about one record do, others by touches().
 
-#include "runtime/service/handler_shape.hpp"
+#include "runtime/service/handler_traits.hpp"
 #include "runtime/service/key.hpp"
 #include "runtime/service/record.hpp"
 #include "runtime/service/record_kinds.hpp"
-#include "runtime/service/touched.hpp"
+#include "runtime/service/key_set.hpp"
 
 #include <capnp/any.h>
 #include <capnp/schema.h>
@@ -45,15 +45,15 @@ struct rejected : std::runtime_error {
 
 /// One client's request that its node makes many of, each about a piece of the records: other
 /// clients' requests are executed between them.
-class request_series {
+class paginator {
  public:
-  virtual ~request_series() = default;
+  virtual ~paginator() = default;
   /// Writes the next one to be sent. False: there is none, or none before an answer comes.
-  virtual bool next(capnp::AnyPointer::Builder request) = 0;
+  virtual bool next_request(capnp::AnyPointer::Builder request) = 0;
   /// The reply to any that was sent. One that is not executed ends the series.
   virtual void take(capnp::AnyPointer::Reader reply) = 0;
   /// The client's reply, as a Cap'n Proto stream message, when nothing is to be sent any more.
-  virtual std::string reply() = 0;
+  virtual std::string final_reply() = 0;
 };
 
 class service {
@@ -67,12 +67,12 @@ class service {
   /// Reply::Builder)` reads and changes it. A service has one handler for a request.
   template <class Request, class Reply, class KeyOf, class Handler>
   service& on(KeyOf key_of, Handler handler) {
-    using shape = detail::handler_shape<Handler>;
-    constexpr bool right = detail::check_key<KeyOf, Request>() && detail::check_shape<Handler>() &&
+    using shape = detail::handler_traits<Handler>;
+    constexpr bool is_valid = detail::check_key<KeyOf, Request>() && detail::check_signature<Handler>() &&
                            detail::check_record_handler<Handler, Request, Reply>();
-    if constexpr (right) {
+    if constexpr (is_valid) {
       using record_type = typename shape::first;
-      captures_ |= detail::captures<KeyOf> || detail::captures<Handler>;
+      has_captures_ |= detail::has_captures<KeyOf> || detail::has_captures<Handler>;
       const auto text_of = [key_of](typename Request::Reader request) {
         return key_text(key_of(request));
       };
@@ -80,12 +80,12 @@ class service {
           [text_of, handler](record_view& view, auto request, auto reply) {
             record_type target{view, text_of(request)};
             handler(target, request, reply);
-            target.store();
+            target.flush();
           });
-      touches<Request>([text_of](typename Request::Reader request) {
-        touched one;
-        one.keys.push_back(text_of(request));
-        return one;
+      declare_keys<Request>([text_of](typename Request::Reader request) {
+        key_set accessed;
+        accessed.keys.push_back(text_of(request));
+        return accessed;
       });
     }
     return *this;
@@ -95,18 +95,18 @@ class service {
   /// none, in a service whose state is kept elsewhere: `handler(Request::Reader, Reply::Builder)`.
   template <class Request, class Reply, class Handler>
   service& on(Handler handler) {
-    using shape = detail::handler_shape<Handler>;
-    if constexpr (detail::check_shape<Handler>()) {
-      captures_ |= detail::captures<Handler>;
+    using shape = detail::handler_traits<Handler>;
+    if constexpr (detail::check_signature<Handler>()) {
+      has_captures_ |= detail::has_captures<Handler>;
       using first = typename shape::first;
       if constexpr (std::is_same_v<first, typename Request::Reader>)
         add<Request, Reply>(
             [handler](record_view&, auto request, auto reply) { handler(request, reply); });
       else if constexpr (detail::check_records_handler<Handler, Request, Reply>())
         on_view<Request, Reply, first>([handler](record_view& view, auto request, auto reply) {
-          first all{view};
-          handler(all, request, reply);
-          all.store();
+          first record_set{view};
+          handler(record_set, request, reply);
+          record_set.flush();
         });
     }
     return *this;
@@ -115,8 +115,8 @@ class service {
   /// Requests that are executed on the bytes behind the records, by `run(record_view&,
   /// Request::Reader, Reply::Builder)`: of a service that stands around another one.
   template <class Request, class Reply, class Run>
-  service& on_bytes(Run run) {
-    captures_ |= detail::captures<Run>;
+  service& on_raw(Run run) {
+    has_captures_ |= detail::has_captures<Run>;
     return add<Request, Reply>(run);
   }
 
@@ -125,7 +125,7 @@ class service {
   /// what is stored: it never changes.
   template <class T>
   service& kind(std::string name) {
-    kinds_->name(capnp::Schema::from<T>(), std::move(name));
+    kinds_->set_name(capnp::Schema::from<T>(), std::move(name));
     return *this;
   }
 
@@ -135,16 +135,16 @@ class service {
   /// versions. Without it handlers are shown the newest, or what messages/merge.capnp declares.
   template <class T, class Merge>
   service& merge(Merge merge) {
-    kinds_->merge(capnp::Schema::from<T>(), [merge](const std::vector<std::string_view>& versions) {
+    kinds_->set_merge(capnp::Schema::from<T>(), [merge](const std::vector<std::string_view>& siblings) {
       std::vector<std::unique_ptr<capnp::FlatArrayMessageReader>> messages;
-      std::vector<typename T::Reader> read;
-      for (const auto bytes : versions) {
+      std::vector<typename T::Reader> readers;
+      for (const auto bytes : siblings) {
         messages.push_back(std::make_unique<capnp::FlatArrayMessageReader>(
             as_words(bytes), record_reader_options()));
-        read.push_back(messages.back()->template getRoot<T>());
+        readers.push_back(messages.back()->template getRoot<T>());
       }
       capnp::MallocMessageBuilder merged;
-      merge(read, merged.initRoot<T>());
+      merge(readers, merged.initRoot<T>());
       return to_bytes(merged);
     });
     return *this;
@@ -152,29 +152,29 @@ class service {
 
   /// Of the requests added last, which are of type Request: what one touches, by
   /// `what(Request::Reader)`, which returns a us::touched. Its handler touches nothing else.
-  template <class Request, class What>
-  service& touches(What what) {
+  template <class Request, class KeysOf>
+  service& declare_keys(KeysOf keys_of) {
     if (requests_.empty() || requests_.back().id != capnp::typeId<Request>())
       throw std::logic_error{"touches() follows on() of the same request"};
-    requests_.back().touches = [what](capnp::AnyPointer::Reader request) {
-      return what(request.getAs<Request>());
+    requests_.back().keys_of = [keys_of](capnp::AnyPointer::Reader request) {
+      return keys_of(request.getAs<Request>());
     };
     return *this;
   }
   /// Records whose keys have the same part lie in the same partition.
-  service& placed_by(partition_key_function decides) {
-    decides_ = decides;
+  service& partition_by(partition_key_function partition_key) {
+    partition_key_ = partition_key;
     return *this;
   }
   /// Of the requests added last, which are of type Request: what HTTP's clients ask is made many of
   /// by `begin(Request::Reader, partitions)`, which returns a std::unique_ptr<request_series> of
   /// requests of that type, or null for one that is executed as it is.
-  template <class Request, class Begin>
-  service& in_series(Begin begin) {
+  template <class Request, class MakePaginator>
+  service& paginate(MakePaginator make_paginator) {
     if (requests_.empty() || requests_.back().id != capnp::typeId<Request>())
       throw std::logic_error{"in_series() follows on() of the same request"};
-    requests_.back().series = [begin](capnp::AnyPointer::Reader request, std::uint32_t partitions) {
-      return begin(request.getAs<Request>(), partitions);
+    requests_.back().make_paginator = [make_paginator](capnp::AnyPointer::Reader request, std::uint32_t partitions) {
+      return make_paginator(request.getAs<Request>(), partitions);
     };
     return *this;
   }
@@ -191,25 +191,25 @@ class service {
   /// more to do now. Then it runs again in milliseconds, after the requests that came meanwhile.
   template <class Handler>
   service& every(std::chrono::milliseconds interval, Handler handler) {
-    if constexpr (detail::check_shape<Handler>()) {
-      captures_ |= detail::captures<Handler>;
-      using records_type = typename detail::handler_shape<Handler>::first;
+    if constexpr (detail::check_signature<Handler>()) {
+      has_captures_ |= detail::has_captures<Handler>;
+      using records_type = typename detail::handler_traits<Handler>::first;
       using type = typename records_type::type;
-      kinds_->uses(capnp::Schema::from<type>());
+      kinds_->mark_used(capnp::Schema::from<type>());
       periodic_tasks_.push_back({interval,
                          [handler, kinds = kinds_](record_view& view) {
-                           bool more = false;
-                           kinds->within(view, capnp::typeId<type>(), [&](record_view& own) {
-                             records_type all{own};
-                             if constexpr (std::is_same_v<decltype(handler(all)), bool>)
-                               more = handler(all);
+                           bool has_more = false;
+                           kinds->with_view(view, capnp::typeId<type>(), [&](record_view& kind_records) {
+                             records_type record_set{kind_records};
+                             if constexpr (std::is_same_v<decltype(handler(record_set)), bool>)
+                               has_more = handler(record_set);
                              else
-                               handler(all);
-                             all.store();
+                               handler(record_set);
+                             record_set.flush();
                            });
-                           return more;
+                           return has_more;
                          },
-                         label("upkeep")});
+                         intern_label("upkeep")});
     }
     return *this;
   }
@@ -222,11 +222,11 @@ class service {
     std::function<void(record_view&, capnp::AnyPointer::Reader, capnp::MessageBuilder& reply)> run;
     bool idempotent = false;
     /// Which records one reads or writes, before it runs. Null: it does not say.
-    std::function<touched(capnp::AnyPointer::Reader)> touches = {};
+    std::function<key_set(capnp::AnyPointer::Reader)> keys_of = {};
     /// Null, or returns null: it is executed as it is.
-    std::function<std::unique_ptr<request_series>(capnp::AnyPointer::Reader,
+    std::function<std::unique_ptr<paginator>(capnp::AnyPointer::Reader,
                                                   std::uint32_t partitions)>
-        series = {};
+        make_paginator = {};
     const char* label = "";  ///< "Add of counter"; stays for ever
   };
   struct periodic_task {
@@ -235,8 +235,8 @@ class service {
     const char* label = "";                 ///< "upkeep of counter"; stays for ever
 
     /// Until it runs again.
-    std::chrono::milliseconds pause(bool more) const {
-      return more ? std::min(interval, std::chrono::milliseconds{2}) : interval;
+    std::chrono::milliseconds next_delay(bool has_more) const {
+      return has_more ? std::min(interval, std::chrono::milliseconds{2}) : interval;
     }
   };
 
@@ -246,17 +246,17 @@ class service {
   const request_type* find(std::string_view name) const;
   const std::vector<request_type>& requests() const { return requests_; }
   /// The first that does not say what it touches: such a service has no partitions. Null: none.
-  const request_type* without_place() const;
+  const request_type* first_unroutable() const;
   /// Where a request belongs; refused when the service has none such, or it does not say.
-  request_place place(std::uint64_t type, capnp::AnyPointer::Reader request,
+  request_route route(std::uint64_t type, capnp::AnyPointer::Reader request,
                       std::uint32_t partitions) const;
   const std::vector<periodic_task>& periodic_tasks() const { return periodic_tasks_; }
   const record_kinds& kinds() const { return *kinds_; }
   /// What would go wrong later, for its author: a program with such a service does not start.
   /// Empty: nothing.
-  std::string mistake() const;
+  std::string validate() const;
   /// Whether handlers have captured something, which may change beside the records.
-  bool captures() const { return captures_; }
+  bool has_captures() const { return has_captures_; }
 
  private:
   static std::string key_text(capnp::Text::Reader text) { return {text.begin(), text.size()}; }
@@ -269,10 +269,10 @@ class service {
   template <class Request, class Reply, class Records, class Run>
   service& on_view(Run run) {
     using type = typename Records::type;
-    kinds_->uses(capnp::Schema::from<type>());
+    kinds_->mark_used(capnp::Schema::from<type>());
     return add<Request, Reply>([run, kinds = kinds_](record_view& view, auto request, auto reply) {
-      kinds->within(view, capnp::typeId<type>(),
-                    [&](record_view& own) { run(own, request, reply); });
+      kinds->with_view(view, capnp::typeId<type>(),
+                    [&](record_view& kind_records) { run(kind_records, request, reply); });
     });
   }
 
@@ -283,43 +283,43 @@ class service {
          [run](record_view& view, capnp::AnyPointer::Reader request, capnp::MessageBuilder& reply) {
            run(view, request.getAs<Request>(), reply.initRoot<Reply>());
          }});
-    requests_.back().label = label(requests_.back().request.getShortDisplayName().cStr());
+    requests_.back().label = intern_label(requests_.back().request.getShortDisplayName().cStr());
     return *this;
   }
-  const char* label(const std::string& what) const;
+  const char* intern_label(const std::string& subject) const;
 
   std::string name_;
   std::vector<request_type> requests_;
   std::vector<periodic_task> periodic_tasks_;
-  partition_key_function decides_ = nullptr;
-  bool captures_ = false;
+  partition_key_function partition_key_ = nullptr;
+  bool has_captures_ = false;
   std::shared_ptr<record_kinds> kinds_ = std::make_shared<record_kinds>();  ///< the handlers' too
 };
 
 /// How many partitions a service has, and which executes a request: what its clients need to know.
 struct partitioning {
   std::uint32_t count = 1;
-  std::function<request_place(std::uint64_t type, capnp::AnyPointer::Reader)> place = {};
+  std::function<request_route(std::uint64_t type, capnp::AnyPointer::Reader)> route = {};
   /// Null when it is executed as it is.
-  std::function<std::unique_ptr<request_series>(std::uint64_t type, capnp::AnyPointer::Reader)>
-      series = {};
+  std::function<std::unique_ptr<paginator>(std::uint64_t type, capnp::AnyPointer::Reader)>
+      make_paginator = {};
 };
-partitioning divided(const service& into, std::uint32_t partitions);
+partitioning make_partitioning(const service& target, std::uint32_t partitions);
 
 /// What a request touches that every partition executes: `merge(const std::vector<Reply::Reader>&,
 /// Reply::Builder)` makes one reply of theirs, by the partition's index.
 template <class Reply, class Merge>
-touched everywhere(Merge merge) {
-  return {.everywhere = [merge](const std::vector<std::string_view>& replies) {
+key_set all_partitions(Merge merge) {
+  return {.merge_replies = [merge](const std::vector<std::string_view>& replies) {
     std::vector<std::unique_ptr<capnp::FlatArrayMessageReader>> messages;
-    std::vector<typename Reply::Reader> read;
+    std::vector<typename Reply::Reader> readers;
     for (const auto bytes : replies) {
       messages.push_back(std::make_unique<capnp::FlatArrayMessageReader>(as_words(bytes),
                                                                          record_reader_options()));
-      read.push_back(messages.back()->template getRoot<Reply>());
+      readers.push_back(messages.back()->template getRoot<Reply>());
     }
     capnp::MallocMessageBuilder merged;
-    merge(read, merged.initRoot<Reply>());
+    merge(readers, merged.initRoot<Reply>());
     return to_bytes(merged);
   }};
 }

@@ -114,7 +114,7 @@ result<merge_plans> merge_plans::from_service(const service& definition, conflic
     plan->custom_merge = kind.merge;
     if (plan->custom_merge && !plan->merged_fields.empty())
       return failure{errc::invalid_input,
-                     kind.shown() +
+                     kind.display_name() +
                          " has annotations of messages/merge.capnp, so the service's "
                          "merge() would not be asked: leave out one or the other"};
     trivial = trivial && plan->is_trivial();

@@ -38,7 +38,7 @@ struct merge_plan {
   bool uses_cells = false;
   bool is_counter_record = false;  ///< that one value can be added to, see counter_record.hpp
   std::optional<capnp::StructSchema::Field> expiry_field = {};
-  record_merge custom_merge = nullptr;  ///< of the service, for records without such fields
+  record_merger custom_merge = nullptr;  ///< of the service, for records without such fields
 
   /// There is nothing to do but to show the newest.
   bool is_trivial() const { return !uses_cells && !is_counter_record && !expiry_field && !custom_merge; }

@@ -51,7 +51,7 @@ const merge_plans& request_view::no_plans() {
 }
 
 void request_view::reset() {
-  next_request();
+  reset_read_only();
   write_set_.reset();
   if (!read_bases_.empty()) read_bases_.clear();
   retained_.clear();
@@ -104,7 +104,7 @@ record_bytes request_view::get(std::string_view key) {
     if (buffered->kind != us::change_kind::put) return std::nullopt;
     return std::string_view{buffered->value};
   }
-  if (write_set_.cleared()) return std::nullopt;
+  if (write_set_.is_cleared()) return std::nullopt;
   auto found = records_.get(key);
   if (found.form == record_form::single) return std::move(found.value);
   auto resolved = resolve(key, std::move(found));
@@ -113,7 +113,7 @@ record_bytes request_view::get(std::string_view key) {
 }
 
 std::vector<record_bytes> request_view::siblings(std::string_view key) {
-  const bool has_siblings = plans_.exposes_siblings() && write_set_.find(key) == nullptr && !write_set_.cleared() &&
+  const bool has_siblings = plans_.exposes_siblings() && write_set_.find(key) == nullptr && !write_set_.is_cleared() &&
                        records_.get(key).form == record_form::siblings;
   if (!has_siblings) return record_view::siblings(key);
   const auto found = records_.siblings_of(key);
@@ -125,14 +125,14 @@ std::vector<record_bytes> request_view::siblings(std::string_view key) {
 
 void request_view::erase(std::string_view key) {
   const auto* buffered = write_set_.find(key);
-  if (buffered != nullptr ? buffered->kind == us::change_kind::put : !write_set_.cleared() && records_.contains(key))
+  if (buffered != nullptr ? buffered->kind == us::change_kind::put : !write_set_.is_cleared() && records_.contains(key))
     write_set_.erase(key);
 }
 
 std::uint64_t request_view::size() {
-  auto count = write_set_.cleared() ? 0 : records_.size();
-  write_set_.each_newest([&](const request_changes::one& each) {
-    const bool existed = !write_set_.cleared() && records_.contains(each.key);
+  auto count = write_set_.is_cleared() ? 0 : records_.size();
+  write_set_.for_each_latest([&](const request_changes::value_type& each) {
+    const bool existed = !write_set_.is_cleared() && records_.contains(each.key);
     const bool exists = each.kind == us::change_kind::put;
     count += static_cast<std::uint64_t>(exists) - static_cast<std::uint64_t>(existed);
   });
@@ -141,11 +141,11 @@ std::uint64_t request_view::size() {
 
 std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget, const record_callback& visit) {
   std::uint32_t next = 0;
-  if (!write_set_.cleared())
+  if (!write_set_.is_cleared())
     next = records_.scan(first_slot, budget, [&](std::string_view key, record_store::winner found) {
       if (write_set_.find(key) == nullptr) visit(key, *resolve(key, std::move(found)).value);
     });
-  write_set_.each_newest([&](const request_changes::one& each) {
+  write_set_.for_each_latest([&](const request_changes::value_type& each) {
     const auto slot = state::slot_of(each.key);
     if (each.kind == us::change_kind::put && slot >= first_slot && (next == 0 || slot < next))
       visit(each.key, each.value);
@@ -154,7 +154,7 @@ std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget, 
 }
 
 std::uint64_t request_view::revision(std::string_view key) {
-  if (write_set_.cleared() || write_set_.find(key) != nullptr) return 0;
+  if (write_set_.is_cleared() || write_set_.find(key) != nullptr) return 0;
   const auto found = records_.get(key);
   if (found.form == record_form::cells) {
     std::uint64_t hash = 0;  // whatever their order
@@ -170,7 +170,7 @@ std::uint64_t request_view::revision(std::string_view key) {
 
 std::size_t request_view::bytes() const {
   auto total = write_set_.bytes();
-  if (!write_set_.cleared()) return total;
+  if (!write_set_.is_cleared()) return total;
   std::vector<change> resets;
   append_counter_resets(resets);
   for (const auto& each : resets) total += each.key.size() + each.value.size();
@@ -180,12 +180,12 @@ std::size_t request_view::bytes() const {
 std::vector<change> request_view::changes(const dot& entry_id, std::vector<change> reusable) const {
   auto result = std::move(reusable);
   result.clear();
-  if (write_set_.cleared()) {
+  if (write_set_.is_cleared()) {
     append_counter_resets(result);
     result.push_back({change_kind::clear, {}, {}, {}});
   }
   for (const auto& each : write_set_.all())
-    if (write_set_.stands(each)) result.push_back(make_change(each, entry_id));
+    if (write_set_.is_latest(each)) result.push_back(make_change(each, entry_id));
   return result;
 }
 
@@ -203,7 +203,7 @@ void request_view::append_counter_resets(std::vector<change>& out) const {
 }
 
 /// Throws nothing that the handler has not met: only what it was shown is looked at again.
-change request_view::make_change(const request_changes::one& buffered, const dot& entry_id) const {
+change request_view::make_change(const request_changes::value_type& buffered, const dot& entry_id) const {
   if (auto merge = make_delta(buffered, entry_id))
     return {change_kind::merge, buffered.key, retain(std::move(*merge)), {}};
   const bool is_put = buffered.kind == us::change_kind::put;
@@ -217,7 +217,7 @@ change request_view::make_change(const request_changes::one& buffered, const dot
 }
 
 /// nullopt: the record is written or erased as one value.
-std::optional<std::string> request_view::make_delta(const request_changes::one& buffered,
+std::optional<std::string> request_view::make_delta(const request_changes::value_type& buffered,
                                                   const dot& entry_id) const {
   const auto* plan = plans_.find(buffered.key);
   const bool is_put = buffered.kind == us::change_kind::put;

@@ -18,12 +18,12 @@
 
 namespace us::crdt {
 
-class request_view : public request_records {
+class request_view : public request_view_base {
  public:
   /// `on` stays as it is while this is used.
   request_view(const record_store& store, std::int64_t now_ms, const partition_id& partition = {},
                const merge_plans& plans = no_plans())
-      : request_records(now_ms, partition), records_(store), plans_(plans) {}
+      : request_view_base(now_ms, partition), records_(store), plans_(plans) {}
 
   record_bytes get(std::string_view key) override;
   std::vector<record_bytes> siblings(std::string_view key) override;
@@ -45,7 +45,7 @@ class request_view : public request_records {
   /// used again.
   std::vector<change> changes(const dot& entry_id, std::vector<change> reusable = {}) const;
   bool has_changes() const { return !write_set_.empty(); }
-  bool only_erases() const { return write_set_.only_erases(); }
+  bool only_erases() const { return write_set_.has_only_deletes(); }
   std::size_t bytes() const;  ///< of what it changes
 
  private:
@@ -64,8 +64,8 @@ class request_view : public request_records {
   resolved_record resolve(std::string_view key) const { return resolve(key, records_.get(key)); }
   resolved_record resolve_cells(std::string_view key) const;
   resolved_record resolve_siblings(std::string_view key, record_store::winner found) const;
-  change make_change(const request_changes::one& buffered, const dot& entry_id) const;
-  std::optional<std::string> make_delta(const request_changes::one& buffered, const dot& entry_id) const;
+  change make_change(const request_changes::value_type& buffered, const dot& entry_id) const;
+  std::optional<std::string> make_delta(const request_changes::value_type& buffered, const dot& entry_id) const;
   void append_counter_resets(std::vector<change>& out) const;
   std::string_view retain(std::string bytes) const { return retained_.emplace_back(std::move(bytes)); }
 

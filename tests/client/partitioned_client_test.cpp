@@ -97,7 +97,7 @@ class PartitionedClient : public testing::Test {
     at_.run();
   }
 
-  std::uint64_t submit(const std::vector<request_place>& places, const submit_options& what = {}) {
+  std::uint64_t submit(const std::vector<request_route>& places, const submit_options& what = {}) {
     const auto first = client_->submit(
         places.size(),
         [](std::size_t i, message::Request::Builder request) { request.setType(1000 + i); },
@@ -137,8 +137,8 @@ class PartitionedClient : public testing::Test {
             }));
     at_.run();
   }
-  static request_place joined() {
-    return {.everywhere = [](const std::vector<std::string_view>& replies) {
+  static request_route joined() {
+    return {.merge_replies = [](const std::vector<std::string_view>& replies) {
       std::string all;
       for (auto reply : replies) all += std::string{reply} + ";";
       return all;
@@ -204,7 +204,7 @@ TEST_F(PartitionedClient, SaysRejectedWhenAllPartitionsHaveRejectedIt) {
 }
 
 TEST_F(PartitionedClient, CountsRequestsWithoutOutcomeAcrossPartitions) {
-  const std::vector<request_place> five{{}, {}, {}, {.partition = 1}, joined()};
+  const std::vector<request_route> five{{}, {}, {}, {.partition = 1}, joined()};
   submit(five);
   submit(five);
   EXPECT_EQ(client_->pending_count(), 10u);
@@ -226,12 +226,12 @@ TEST_F(PartitionedClient, ReadsAfterWhatItHasSeenOfEachPartition) {
   answer(1, message::Outcome::DONE, "x", 70);
   answer(2, message::Outcome::DONE, "x", 5);
   const auto after = ended_.at(first).index;
-  submit_options read{.reads = {.who = read_policy::kind::bounded, .after = after}};
+  submit_options read{.reads = {.mode = read_policy::kind::bounded, .min_index = after}};
   submit({{.partition = 0}, {.partition = 1}, {.partition = 2}}, read);
   EXPECT_EQ(seen(0), 0u) << "nothing of it was seen";
   EXPECT_EQ(seen(1), 70u);
   EXPECT_EQ(seen(2), 5u);
-  read.reads.after = {};
+  read.reads.min_index = {};
   submit({{.partition = 1}}, read);
   EXPECT_EQ(seen(1), 0u) << "whoever asks has seen nothing";
 }

@@ -23,7 +23,7 @@ us::service slow_service() {
   slow.on<counter::Get, counter::Total>(
       [](auto get) { return get.getName(); },
       [](us::record<counter::Total>& total, counter::Get::Reader, counter::Total::Builder reply) {
-        total.only_reads();
+        total.read_only();
         reply.setValue(total.read().getValue());
       });
   return slow;

@@ -29,16 +29,16 @@ us::service bank_service() {
     left.setValue(from.read().getBalance());
   });
   // About two accounts: both must be in one partition.
-  s.touches<Move>([](Move::Reader move) {
-    return us::touched{.keys = {move.getFrom().cStr(), move.getTo().cStr()}};
+  s.declare_keys<Move>([](Move::Reader move) {
+    return us::key_set{.keys = {move.getFrom().cStr(), move.getTo().cStr()}};
   });
   s.on<Count, Total>([](us::records<Account>& accounts, Count::Reader, Total::Builder total) {
-    accounts.only_reads();
+    accounts.read_only();
     total.setValue(static_cast<std::int64_t>(accounts.size()));
   });
   // About all accounts: each partition counts its own, and the counts are added.
-  s.touches<Count>([](Count::Reader) {
-    return us::everywhere<Total>([](const std::vector<Total::Reader>& each, Total::Builder all) {
+  s.declare_keys<Count>([](Count::Reader) {
+    return us::all_partitions<Total>([](const std::vector<Total::Reader>& each, Total::Builder all) {
       for (auto one : each) all.setValue(all.getValue() + one.getValue());
     });
   });

@@ -104,15 +104,15 @@ TEST_P(Expiry, AReplicaThatAnswersReadsSeesTheGroupsTime) {
   lead("b");
   EXPECT_EQ(run({"SET", "k", "v", "EX", "10"}), "OK");
   cluster.advance(1s);
-  for (const auto& how : {us::read_policy{.who = us::read_policy::kind::local},
-                          us::read_policy{.who = us::read_policy::kind::bounded}}) {
+  for (const auto& how : {us::read_policy{.mode = us::read_policy::kind::local},
+                          us::read_policy{.mode = us::read_policy::kind::bounded}}) {
     auto there = send(cluster, "a", {"GET", "k"}, 0, {.reads = how});
     ASSERT_TRUE(cluster.advance_until([&] { return there.ended(); }, 5s));
     EXPECT_EQ(text_of(there), "v");
   }
   cluster.advance(10s);
-  for (const auto& how : {us::read_policy{.who = us::read_policy::kind::local},
-                          us::read_policy{.who = us::read_policy::kind::bounded}}) {
+  for (const auto& how : {us::read_policy{.mode = us::read_policy::kind::local},
+                          us::read_policy{.mode = us::read_policy::kind::bounded}}) {
     auto there = send(cluster, "a", {"GET", "k"}, 0, {.reads = how});
     ASSERT_TRUE(cluster.advance_until([&] { return there.ended(); }, 5s));
     EXPECT_EQ(text_of(there), "nil");

@@ -68,7 +68,7 @@ class Gateway : public testing::Test {
   us::node_ptr node_ = make_node();
   caf::actor replica_ = system_.spawn<fake_replica>(node_, script_);
   caf::actor gateway_ =
-      us::spawn_gateway(system_, node_, "kv", {}, false, us::divided(make_service(), 1));
+      us::spawn_gateway(system_, node_, "kv", {}, false, us::make_partitioning(make_service(), 1));
 };
 
 TEST_F(Gateway, MakesManyRequestsOfACommandAboutAllKeys) {

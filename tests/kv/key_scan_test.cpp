@@ -23,7 +23,7 @@ class KeyWalk : public testing::TestWithParam<std::uint32_t> {
   }
   std::uint32_t partitions() const { return GetParam(); }
   in_process_kv& at(const std::vector<std::string_view>& command) {
-    const auto place = partitions() > 1 ? place_of(command, partitions()) : us::request_place{};
+    const auto place = partitions() > 1 ? place_of(command, partitions()) : us::request_route{};
     return parts[place.partition];
   }
   void set(const std::string& key, const std::string& expiry = "9000000") {

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::uint32_t partitions = 4;
 
-us::request_place place(const std::vector<std::string>& command) {
+us::request_route place(const std::vector<std::string>& command) {
   const std::vector<std::string_view> views{command.begin(), command.end()};
   return place_of(views, partitions);
 }
@@ -64,7 +64,7 @@ class partitioned_kv {
   std::string everywhere(const std::vector<std::string>& command) {
     std::vector<std::string> replies;
     for (auto& each : parts_) replies.push_back(each.answer(command));
-    const auto merged = place(command).everywhere({replies.begin(), replies.end()});
+    const auto merged = place(command).merge_replies({replies.begin(), replies.end()});
     capnp::FlatArrayMessageReader reader{us::as_words(merged)};
     std::string out;
     resp_writer{out, false}.write_reply(reader.getRoot<Reply>());

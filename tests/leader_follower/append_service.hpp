@@ -25,7 +25,7 @@ inline service append_service() {
       });
   s.on<Read, Register>([](Read::Reader q) { return q.getKey(); },
                        [copy](record<Register>& r, Read::Reader, Register::Builder reply) {
-                         r.only_reads();
+                         r.read_only();
                          copy(r.read(), reply);
                        });
   return s;

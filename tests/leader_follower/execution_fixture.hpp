@@ -31,7 +31,7 @@ inline service register_service() {
   s.on<test::Read, test::Register>(
       [](test::Read::Reader q) { return q.getKey(); },
       [](record<test::Register>& r, test::Read::Reader, test::Register::Builder reply) {
-        r.only_reads();
+        r.read_only();
         reply.setValue(r.read().getValue());
       });
   s.on<test::AppendOnce, test::Register>(  // here: writes where nothing is

@@ -291,7 +291,7 @@ TEST_F(Execution, KeepsNothingOfAnUpkeepThatThrowsOrChangesTooMuch) {
   EXPECT_TRUE(now->empty());
   const auto kept = now->run_periodic_task(writes, next(), {.request_bytes = 12});
   EXPECT_FALSE(kept.error);
-  EXPECT_TRUE(kept.more);
+  EXPECT_TRUE(kept.has_more);
   EXPECT_EQ(ahead->size(), 2u);
 }
 

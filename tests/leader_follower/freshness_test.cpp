@@ -12,7 +12,7 @@ constexpr time_point at(duration since) {
   return time_point{since};
 }
 constexpr read_policy within(duration staleness) {
-  return {.who = kind::bounded, .staleness = staleness};
+  return {.mode = kind::bounded, .staleness = staleness};
 }
 
 TEST(Freshness, CountsAPointOnceItsIndexIsApplied) {
@@ -48,28 +48,28 @@ TEST(Freshness, ComesForwardWhileItLagsBehind) {
 }
 
 TEST(Freshness, AReadIsAnsweredByItsPolicy) {
-  EXPECT_TRUE(can_serve_read({.who = kind::local}, at(5s), {}, {}));
+  EXPECT_TRUE(can_serve_read({.mode = kind::local}, at(5s), {}, {}));
   EXPECT_FALSE(can_serve_read(within(1s), at(5s), {7}, {})) << "nothing is known";
   EXPECT_FALSE(can_serve_read(within(1s), at(5s), {7}, at(3999ms)));
   EXPECT_TRUE(can_serve_read(within(1s), at(5s), {7}, at(4s)));
   EXPECT_FALSE(can_serve_read(within(0s), at(5s), {7}, at(4999ms)));
   EXPECT_TRUE(can_serve_read(within(0s), at(5s), {7}, at(5s)));
-  EXPECT_FALSE(can_serve_read({.who = kind::local, .after = {8}}, at(5s), {7}, at(5s)));
-  EXPECT_TRUE(can_serve_read({.who = kind::local, .after = {8}}, at(5s), {8}, {}));
+  EXPECT_FALSE(can_serve_read({.mode = kind::local, .min_index = {8}}, at(5s), {7}, at(5s)));
+  EXPECT_TRUE(can_serve_read({.mode = kind::local, .min_index = {8}}, at(5s), {8}, {}));
 }
 
 TEST(ReadPolicy, IsReadAsPeopleWriteIt) {
-  EXPECT_EQ(read_policy_of("linearizable"), read_policy{});
-  EXPECT_EQ(read_policy_of("quorum"), read_policy{});
-  EXPECT_EQ(read_policy_of("all"), (read_policy{.who = kind::all}));
-  EXPECT_EQ(read_policy_of("local"), (read_policy{.who = kind::local}));
-  EXPECT_EQ(read_policy_of("50ms"), within(50ms));
-  EXPECT_EQ(read_policy_of("2s"), within(2s));
-  EXPECT_EQ(read_policy_of("0ms"), within(0ms));
+  EXPECT_EQ(parse_read_policy("linearizable"), read_policy{});
+  EXPECT_EQ(parse_read_policy("quorum"), read_policy{});
+  EXPECT_EQ(parse_read_policy("all"), (read_policy{.mode = kind::all}));
+  EXPECT_EQ(parse_read_policy("local"), (read_policy{.mode = kind::local}));
+  EXPECT_EQ(parse_read_policy("50ms"), within(50ms));
+  EXPECT_EQ(parse_read_policy("2s"), within(2s));
+  EXPECT_EQ(parse_read_policy("0ms"), within(0ms));
   for (const auto* wrong : {"", "ms", "5", "5m", "-5ms", "4000s", "99999999999ms", "5 ms", "none"})
-    EXPECT_FALSE(read_policy_of(wrong)) << wrong;
+    EXPECT_FALSE(parse_read_policy(wrong)) << wrong;
   for (const auto* text : {"linearizable", "all", "local", "50ms"})
-    EXPECT_EQ(to_string(*read_policy_of(text)), text);
+    EXPECT_EQ(to_string(*parse_read_policy(text)), text);
 }
 
 }  // namespace

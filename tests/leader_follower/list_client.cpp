@@ -74,7 +74,7 @@ std::string list_client::key_to_read() {
 void list_client::read_some() {
   auto& chance = *work_->chance;
   submit_options options{.reads = work_->reads[chance.between(0, work_->reads.size() - 1)]};
-  if (chance.between(0, 1) == 0) options.reads.after = work_->newest;
+  if (chance.between(0, 1) == 0) options.reads.min_index = work_->newest;
   const auto count = chance.between(1, 2);
   std::vector<draft> some;
   while (some.size() < count) some.push_back({key_to_read()});
@@ -107,7 +107,7 @@ void list_client::submit(const std::vector<draft>& what, const submit_options& o
         body.setItem(what[i].item);
         body.setIfEven(what[i].conditional);
       },
-      [&](std::size_t i) { return request_place{partition_of(what[i].key, work_->partitions)}; },
+      [&](std::size_t i) { return request_route{partition_of(what[i].key, work_->partitions)}; },
       128, options);
   for (auto operation : operations) under_way_[sequence.value++] = operation;
 }

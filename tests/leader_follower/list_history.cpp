@@ -61,7 +61,7 @@ std::optional<std::string> list_history::check_stale(const operation& read,
   };
   for (const auto* o : done) {
     if (o->seen.size() <= read.seen.size()) continue;
-    if (read.reads.who == read_policy::kind::bounded &&
+    if (read.reads.mode == read_policy::kind::bounded &&
         *o->ended + at_most(read.reads.staleness) < read.began)
       return saw_less(read, *o) + " longer ago than that";
     if (read.age && *o->ended + at_most(*read.age) < read.began)
@@ -77,14 +77,14 @@ std::optional<std::string> list_history::check_stale(const operation& read,
 std::optional<std::string> list_history::check_index(
     const operation& read, const std::vector<const operation*>& answered) {
   const auto by = "a read by " + to_string(read.reads);
-  if (read.index < read.reads.after)
-    return by + " tells index " + to_string(read.index) + ", and " + to_string(read.reads.after) +
+  if (read.index < read.reads.min_index)
+    return by + " tells index " + to_string(read.index) + ", and " + to_string(read.reads.min_index) +
            " was asked for";
   if (read.index.none() && !read.seen.empty()) return by + " saw items and tells no index";
   for (const auto* o : answered) {
     if (o->seen.size() <= read.seen.size() || o->index.none()) continue;
     const auto at = " at index " + to_string(o->index);
-    if (o->index <= read.reads.after) return saw_less(read, *o) + at + ", which was asked for";
+    if (o->index <= read.reads.min_index) return saw_less(read, *o) + at + ", which was asked for";
     if (o->index < read.index)
       return saw_less(read, *o) + at + ", before its own " + to_string(read.index);
   }
@@ -112,7 +112,7 @@ std::optional<std::string> list_history::check_key(
   for (const auto* o : done) {
     if (!std::equal(o->seen.begin(), o->seen.end(), longest.begin()))
       return key + ": two requests saw different orders";
-    if (o->reads.who != read_policy::kind::linearizable) continue;
+    if (o->reads.mode != read_policy::kind::linearizable) continue;
     const bool appended = !o->seen.empty() && o->seen.back() == o->item;
     if (o->conditional && !appended) {
       if (o->seen.size() % 2 == 0)
@@ -129,7 +129,7 @@ std::optional<std::string> list_history::check_key(
   const auto answered = done;
   std::vector<const operation*> stale;
   std::erase_if(done, [&](const operation* o) {
-    if (o->reads.who == read_policy::kind::linearizable) return false;
+    if (o->reads.mode == read_policy::kind::linearizable) return false;
     stale.push_back(o);
     return true;
   });

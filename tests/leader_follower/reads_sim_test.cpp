@@ -12,9 +12,9 @@ namespace {
 using namespace std::chrono_literals;
 using kind = read_policy::kind;
 
-constexpr read_policy local{.who = kind::local};
+constexpr read_policy local{.mode = kind::local};
 constexpr read_policy within(duration staleness) {
-  return {.who = kind::bounded, .staleness = staleness};
+  return {.mode = kind::bounded, .staleness = staleness};
 }
 
 class Reads : public testing::Test {
@@ -99,7 +99,7 @@ TEST_F(Reads, WhatAnAnswerHasSeenIsSeenElsewhere) {
   ASSERT_TRUE(written.done());
   ASSERT_FALSE(written.index().none());
   auto own = within(1h);
-  own.after = written.index();
+  own.min_index = written.index();
   auto read_own = read(one, own);
   auto stale = read(one, within(1h));
   cluster.sim().run_for(300ms);
@@ -121,7 +121,7 @@ TEST_F(Reads, AClientThatMovesToALaggingReplicaSeesNothingOlder) {
   ASSERT_EQ(length(seen), 1u) << seen.text();
   EXPECT_FALSE(seen.index().none()) << "it tells nothing to pass on";
   auto after = local;
-  after.after = seen.index();
+  after.min_index = seen.index();
   auto moved = read(other, after);
   auto lags = read(other, local);
   cluster.sim().run_for(300ms);

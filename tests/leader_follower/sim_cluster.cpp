@@ -26,7 +26,7 @@ using monitor_ptr = std::shared_ptr<caf::actor>;
 
 child_spec replica_child(const node_ptr& node, const monitor_ptr& monitor, const group& of) {
   const auto& partition = of.partition;
-  return {.name = partition.only() ? "seat" : "seat " + std::to_string(partition.index),
+  return {.name = partition.is_sole() ? "seat" : "seat " + std::to_string(partition.index),
           .start = [node, monitor, of](caf::actor_system& system) {
             auto watched = of;
             watched.monitor = *monitor;
@@ -72,7 +72,7 @@ node_program program_with(const cluster_options& how, group_limits limits,
 }
 
 std::string replica_name(const std::string& node, const partition_id& of) {
-  return of.only() ? node : node + " (" + group_name("lists", of) + ")";
+  return of.is_sole() ? node : node + " (" + group_name("lists", of) + ")";
 }
 
 }  // namespace
@@ -81,7 +81,7 @@ sim_cluster::sim_cluster(cluster_options how, group_limits limits, acknowledge_p
     : work_(std::make_shared<workload>()),
       witnesses_(witnesses_of(how)),
       cluster_(how, program_with(how, limits, acknowledge), "lists",
-               divided(append_service(), how.partitions)) {
+               make_partitioning(append_service(), how.partitions)) {
   work_->service_mode = acknowledge.mode;
   work_->partitions = how.partitions;
   work_->now = [this] { return cluster_.now(); };

@@ -283,10 +283,10 @@ std::vector<sweep_kind> kinds() {
 
 std::vector<read_policy> stale_reads() {
   using kind = read_policy::kind;
-  return {{.who = kind::bounded, .staleness = 0ms},
-          {.who = kind::bounded, .staleness = 15ms},
-          {.who = kind::bounded, .staleness = 200ms},
-          {.who = kind::local}};
+  return {{.mode = kind::bounded, .staleness = 0ms},
+          {.mode = kind::bounded, .staleness = 15ms},
+          {.mode = kind::bounded, .staleness = 200ms},
+          {.mode = kind::local}};
 }
 
 class Sweep : public ::testing::TestWithParam<sweep_kind> {

@@ -172,8 +172,8 @@ TEST_F(WitnessBesidePriorityZero, IsToldOfAnEntryOnceADiskHasItThatMayLead) {
 // It has no records to look into, however old they might be.
 TEST_F(Witness, PassesReadsOn) {
   append_one();
-  for (const auto& how : {read_policy{.who = read_policy::kind::local},
-                          read_policy{.who = read_policy::kind::bounded, .staleness = 10s}}) {
+  for (const auto& how : {read_policy{.mode = read_policy::kind::local},
+                          read_policy{.mode = read_policy::kind::bounded, .staleness = 10s}}) {
     auto asked = read("c", how);
     cluster.sim().run_for(200ms);
     ASSERT_TRUE(asked.done()) << asked.text();
@@ -181,7 +181,7 @@ TEST_F(Witness, PassesReadsOn) {
   }
   cluster.sim().node(cluster.leader()).kill();
   cluster.sim().node(other).kill();
-  auto alone = read("c", {.who = read_policy::kind::local});
+  auto alone = read("c", {.mode = read_policy::kind::local});
   cluster.sim().run_for(6s);
   EXPECT_EQ(alone.outcome(), outcome_kind::rejected) << "nobody has it";
 }
@@ -192,7 +192,7 @@ TEST_F(Witness, DoesNotAnswerAReadThatCameBeforeItKnew) {
   cluster.sim().node("c").restart_empty();
   std::vector<simulated_call<Register>> all;
   for (int i = 0; i < 500; ++i) {
-    all.push_back(read("c", {.who = read_policy::kind::bounded, .staleness = 15ms}));
+    all.push_back(read("c", {.mode = read_policy::kind::bounded, .staleness = 15ms}));
     cluster.sim().run_for(1ms);
   }
   ASSERT_TRUE(is_marked("c"));

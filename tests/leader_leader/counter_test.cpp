@@ -103,7 +103,7 @@ TEST(LeaderLeader, ARefusedRequestMayBeTriedAgainUnderItsName) {
   simulated_cluster cluster{leaders(3, test_seed()), shut_service};
   ASSERT_TRUE(all_lead(cluster));
   const auto named = [&] {
-    auto call = add(cluster, "a", "n", 1, {.once = 7});
+    auto call = add(cluster, "a", "n", 1, {.idempotency_key = 7});
     EXPECT_TRUE(cluster.advance_until([&] { return call.ended(); }, 10s));
     return call;
   };

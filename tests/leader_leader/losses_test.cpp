@@ -23,7 +23,7 @@ service plain_counter() {
   s.on<counter::Get, counter::Total>(
       [](counter::Get::Reader get) { return get.getName(); },
       [](record<counter::Add>& kept, counter::Get::Reader, counter::Total::Builder reply) {
-        kept.only_reads();
+        kept.read_only();
         reply.setValue(kept.read().getAmount());
       });
   return s;

@@ -56,14 +56,14 @@ service digits() {
   s.on<counter::Add, counter::Total>(
       [](counter::Add::Reader add) { return add.getName(); },
       [](record<counter::Add>& kept, counter::Add::Reader add, counter::Total::Builder) {
-        (void)kept.versions();
+        (void)kept.siblings();
         kept.reset().setAmount(add.getAmount());
       });
   s.on<counter::Get, counter::Total>(
       [](counter::Get::Reader get) { return get.getName(); },
       [](record<counter::Add>& kept, counter::Get::Reader, counter::Total::Builder reply) {
-        kept.only_reads();
-        for (const auto each : kept.versions())
+        kept.read_only();
+        for (const auto each : kept.siblings())
           reply.setValue(reply.getValue() * 10 + each.getAmount());
       });
   return s;

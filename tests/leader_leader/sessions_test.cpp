@@ -30,11 +30,11 @@ TEST(LeaderLeaderSessions, AClientThatMovesReadsWhatItHadSeen) {
   add_now(cluster, "a", "others");
   auto wrote = add(cluster, "a", "own");
   ASSERT_TRUE(cluster.advance_until([&] { return wrote.done(); }, 5s));
-  auto read = get(cluster, "a", "others", {.seen = wrote.seen()});
+  auto read = get(cluster, "a", "others", {.min_vector = wrote.seen()});
   ASSERT_TRUE(cluster.advance_until([&] { return read.done(); }, 5s));
   EXPECT_EQ(value_at(cluster, "b", "own"), 0) << "who has seen nothing waits for nothing";
-  auto own = get(cluster, "b", "own", {.seen = read.seen()});
-  auto others = get(cluster, "c", "others", {.who = read_policy::kind::local, .seen = read.seen()});
+  auto own = get(cluster, "b", "own", {.min_vector = read.seen()});
+  auto others = get(cluster, "c", "others", {.mode = read_policy::kind::local, .min_vector = read.seen()});
   cluster.advance(1s);
   EXPECT_FALSE(own.ended());
   EXPECT_FALSE(others.ended());
@@ -54,7 +54,7 @@ TEST(LeaderLeaderSessions, WhatDoesNotComeIsRefusedInTheEnd) {
   cluster.network().split({"a"}, {"b", "c"});
   auto wrote = add(cluster, "a", "x");
   ASSERT_TRUE(cluster.advance_until([&] { return wrote.done(); }, 5s));
-  auto read = get(cluster, "b", "x", {.who = read_policy::kind::local, .seen = wrote.seen()});
+  auto read = get(cluster, "b", "x", {.mode = read_policy::kind::local, .min_vector = wrote.seen()});
   ASSERT_TRUE(cluster.advance_until([&] { return read.ended(); }, 20s));
   EXPECT_EQ(read.outcome(), outcome_kind::rejected);
   EXPECT_EQ(read.text(), "this node has not got what its client has seen at another one");
@@ -66,7 +66,7 @@ TEST(LeaderLeaderSessions, AnIdleLeaderKnowsHowOldItsAnswerIs) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.advance(5s);
-  const read_policy recent{.who = read_policy::kind::bounded, .staleness = 50ms};
+  const read_policy recent{.mode = read_policy::kind::bounded, .staleness = 50ms};
   auto read = get(cluster, "b", "x", recent);
   ASSERT_TRUE(cluster.advance_until([&] { return read.ended(); }, 1s));
   ASSERT_TRUE(read.done()) << read.text();

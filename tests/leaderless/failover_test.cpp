@@ -258,7 +258,7 @@ TEST(LeaderlessFailover, ANamedRequestIsExecutedOnceWhicheverNodeIsAsked) {
   simulated_cluster cluster{owners(3, test_seed()), counter_service};
   ASSERT_TRUE(owners_begin(cluster));
   const auto named = [&](const std::string& node) {
-    auto call = add(cluster, node, "n", 1, {.once = 7});
+    auto call = add(cluster, node, "n", 1, {.idempotency_key = 7});
     EXPECT_TRUE(cluster.advance_until([&] { return call.ended(); }, 10s));
     EXPECT_TRUE(call.done()) << call.text();
     return call.done() ? call.reply().getValue() : 0;

@@ -24,10 +24,10 @@ TEST(LeaderlessSessions, AClientThatMovesReadsWhatItHadSeen) {
   auto wrote = add(cluster, "a", "x");
   ASSERT_TRUE(cluster.advance_until([&] { return wrote.done(); }, 5s));
   ASSERT_FALSE(wrote.seen().empty());
-  const read_policy local{.who = read_policy::kind::local};
+  const read_policy local{.mode = read_policy::kind::local};
   EXPECT_EQ(get(cluster, "c", "x", local).reply().getValue(), 0) << "c answers at once";
   auto own = local;
-  own.seen = wrote.seen();
+  own.min_vector = wrote.seen();
   const auto read = get(cluster, "c", "x", own);
   ASSERT_TRUE(read.done()) << read.text();
   EXPECT_EQ(read.reply().getValue(), 1);
@@ -51,7 +51,7 @@ TEST(LeaderlessSessions, ReadsOfAllOwnersSeeWhatOnlyOneHas) {
       },
       {.acknowledge = acknowledgement::async});
   ASSERT_TRUE(cluster.advance_until([&] { return wrote.done(); }, 5s));
-  const read_policy all{.who = read_policy::kind::all};
+  const read_policy all{.mode = read_policy::kind::all};
   const auto at_b = get(cluster, "b", "x", all);
   ASSERT_TRUE(at_b.done()) << at_b.text();
   EXPECT_EQ(at_b.reply().getValue(), 1);
@@ -70,7 +70,7 @@ TEST(LeaderlessSessions, WhatNobodyHasIsRefused) {
   auto wrote = add(elsewhere, "a", "x");
   ASSERT_TRUE(elsewhere.advance_until([&] { return wrote.done(); }, 5s));
   for (const auto who : {read_policy::kind::local, read_policy::kind::linearizable}) {
-    const auto read = get(cluster, "c", "x", {.who = who, .seen = wrote.seen()});
+    const auto read = get(cluster, "c", "x", {.mode = who, .min_vector = wrote.seen()});
     EXPECT_EQ(read.outcome(), outcome_kind::rejected);
     EXPECT_EQ(read.text(), "no node that was reached has all that this client has seen");
   }

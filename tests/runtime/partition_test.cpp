@@ -42,10 +42,10 @@ TEST(Partition, OfSeveralKeysIsTheirCommonOne) {
   std::string same = "b";
   while (partition_of(same, 8) != partition_of("a", 8)) same += "x";
   const std::vector<std::string_view> together{"a", same}, apart{"a", other};
-  EXPECT_EQ(place_of_keys(together, 8).partition, partition_of("a", 8));
-  EXPECT_EQ(place_of_keys(together, 8).error, "");
-  EXPECT_EQ(place_of_keys(apart, 8).error, "its keys are in different partitions");
-  EXPECT_EQ(place_of_keys(apart, 1).error, "");
+  EXPECT_EQ(route_keys(together, 8).partition, partition_of("a", 8));
+  EXPECT_EQ(route_keys(together, 8).error, "");
+  EXPECT_EQ(route_keys(apart, 8).error, "its keys are in different partitions");
+  EXPECT_EQ(route_keys(apart, 1).error, "");
 }
 
 TEST(Partition, NamesItsGroupUnlessItIsTheOnlyOne) {
@@ -59,15 +59,15 @@ TEST(ServicePlaces, ARequestAboutARecordLiesWhereTheRecordDoes) {
       [](test::ledger::Deposit::Reader deposit) { return deposit.getAccount(); },
       [](record<test::ledger::Account>&, test::ledger::Deposit::Reader,
          test::ledger::Account::Builder) {});
-  EXPECT_EQ(s.without_place(), nullptr);
+  EXPECT_EQ(s.first_unroutable(), nullptr);
   capnp::MallocMessageBuilder memory;
   memory.initRoot<test::ledger::Deposit>().setAccount("ann");
   const auto body = memory.getRoot<capnp::AnyPointer>().asReader();
   const auto type = capnp::typeId<test::ledger::Deposit>();
-  EXPECT_EQ(s.place(type, body, 8).partition, partition_of("ann", 8));
-  EXPECT_EQ(s.place(1, body, 8).error, "service ledger has no such request");
-  EXPECT_EQ(s.place(1, body, 1).error, "") << "the only one answers it";
-  EXPECT_EQ(divided(s, 8).place(type, body).partition, partition_of("ann", 8));
+  EXPECT_EQ(s.route(type, body, 8).partition, partition_of("ann", 8));
+  EXPECT_EQ(s.route(1, body, 8).error, "service ledger has no such request");
+  EXPECT_EQ(s.route(1, body, 1).error, "") << "the only one answers it";
+  EXPECT_EQ(make_partitioning(s, 8).route(type, body).partition, partition_of("ann", 8));
 }
 
 TEST(ServicePlaces, ARequestAboutSeveralRecordsHasToSayWhere) {
@@ -75,27 +75,27 @@ TEST(ServicePlaces, ARequestAboutSeveralRecordsHasToSayWhere) {
   s.on<test::ledger::Deposit, test::ledger::Account>([](records<test::ledger::Account>&,
                                                         test::ledger::Deposit::Reader,
                                                         test::ledger::Account::Builder) {});
-  ASSERT_NE(s.without_place(), nullptr);
-  EXPECT_EQ(s.without_place()->id, capnp::typeId<test::ledger::Deposit>());
+  ASSERT_NE(s.first_unroutable(), nullptr);
+  EXPECT_EQ(s.first_unroutable()->id, capnp::typeId<test::ledger::Deposit>());
   capnp::MallocMessageBuilder memory;
   memory.initRoot<test::ledger::Deposit>().setAccount("ann");
   const auto body = memory.getRoot<capnp::AnyPointer>().asReader();
-  EXPECT_EQ(s.place(capnp::typeId<test::ledger::Deposit>(), body, 8).error,
+  EXPECT_EQ(s.route(capnp::typeId<test::ledger::Deposit>(), body, 8).error,
             "it does not say which records it touches");
-  s.touches<test::ledger::Deposit>([](test::ledger::Deposit::Reader deposit) {
-    return touched{.keys = {std::string{deposit.getAccount().begin(), 1}}};
+  s.declare_keys<test::ledger::Deposit>([](test::ledger::Deposit::Reader deposit) {
+    return key_set{.keys = {std::string{deposit.getAccount().begin(), 1}}};
   });
-  EXPECT_EQ(s.without_place(), nullptr);
-  EXPECT_EQ(s.place(capnp::typeId<test::ledger::Deposit>(), body, 8).partition,
+  EXPECT_EQ(s.first_unroutable(), nullptr);
+  EXPECT_EQ(s.route(capnp::typeId<test::ledger::Deposit>(), body, 8).partition,
             partition_of("a", 8));
   EXPECT_THROW(
-      s.touches<test::ledger::Account>([](test::ledger::Account::Reader) { return touched{}; }),
+      s.declare_keys<test::ledger::Account>([](test::ledger::Account::Reader) { return key_set{}; }),
       std::logic_error);
 }
 
 TEST(ServicePlaces, RepliesOfAllPartitionsBecomeOne) {
   const auto all =
-      everywhere<test::ledger::Account>([](const std::vector<test::ledger::Account::Reader>& each,
+      all_partitions<test::ledger::Account>([](const std::vector<test::ledger::Account::Reader>& each,
                                            test::ledger::Account::Builder sum) {
         for (auto one : each) sum.setBalance(sum.getBalance() + one.getBalance());
       });
@@ -105,7 +105,7 @@ TEST(ServicePlaces, RepliesOfAllPartitionsBecomeOne) {
     memory.initRoot<test::ledger::Account>().setBalance(i);
     replies.push_back(to_bytes(memory));
   }
-  const auto merged = all.everywhere({replies.begin(), replies.end()});
+  const auto merged = all.merge_replies({replies.begin(), replies.end()});
   capnp::FlatArrayMessageReader reader{as_words(merged)};
   EXPECT_EQ(reader.getRoot<test::ledger::Account>().getBalance(), 6);
 }

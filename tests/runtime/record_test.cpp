@@ -16,7 +16,7 @@ class Record : public testing::Test {
     record<Account> made{view, key};
     made.edit().setBalance(balance);
     if (!owner.empty()) made.edit().setOwner(owner);
-    made.store();
+    made.flush();
     view.gets = view.puts = 0;
   }
   std::int64_t stored(const std::string& key) {
@@ -40,7 +40,7 @@ TEST_F(Record, OnlyReadStoresNothing) {
   record<Account> r{view, "a"};
   EXPECT_EQ(r.read().getBalance(), 5);
   EXPECT_EQ(r.read().getBalance(), 5);
-  r.store();
+  r.flush();
   EXPECT_EQ(view.puts, 0);
   EXPECT_EQ(view.gets, 1);
 }
@@ -52,7 +52,7 @@ TEST_F(Record, EditStartsFromWhatIsStored) {
   EXPECT_EQ(r.read().getBalance(), 6);
   EXPECT_EQ(r.read().getOwner(), "ada");
   EXPECT_EQ(stored("a"), 5) << "not before store()";
-  r.store();
+  r.flush();
   EXPECT_EQ(stored("a"), 6);
 }
 
@@ -60,7 +60,7 @@ TEST_F(Record, EditTwiceKeepsBothChanges) {
   record<Account> r{view, "a"};
   r.edit().setBalance(1);
   r.edit().setOwner("ada");
-  r.store();
+  r.flush();
   EXPECT_EQ(stored("a"), 1);
   EXPECT_EQ(view.puts, 1);
 }
@@ -69,7 +69,7 @@ TEST_F(Record, EditMakesItExist) {
   record<Account> r{view, "a"};
   r.edit();
   EXPECT_TRUE(r.exists());
-  r.store();
+  r.flush();
   EXPECT_EQ(stored("a"), 0);
 }
 
@@ -78,7 +78,7 @@ TEST_F(Record, ResetKeepsNothingOfTheOld) {
   record<Account> r{view, "a"};
   r.reset().setBalance(7);
   EXPECT_FALSE(r.read().hasOwner());
-  r.store();
+  r.flush();
   EXPECT_EQ(stored("a"), 7);
   EXPECT_EQ(record<Account>(view, "a").read().getOwner(), "");
 }
@@ -96,7 +96,7 @@ TEST_F(Record, EraseRemovesItAndWhatWasEdited) {
   r.erase();
   EXPECT_FALSE(r.exists());
   EXPECT_EQ(r.read().getBalance(), 0);
-  r.store();
+  r.flush();
   EXPECT_TRUE(view.records.empty());
 }
 
@@ -105,17 +105,17 @@ TEST_F(Record, EditAfterEraseStartsFromDefaults) {
   record<Account> r{view, "a"};
   r.erase();
   EXPECT_FALSE(r.edit().hasOwner());
-  r.store();
+  r.flush();
   EXPECT_EQ(stored("a"), 0);
 }
 
 TEST_F(Record, GoesOnAfterItWasStored) {
   record<Account> r{view, "a"};
   r.edit().setBalance(1);
-  r.store();
+  r.flush();
   EXPECT_EQ(r.read().getBalance(), 1);
   r.edit().setBalance(r.read().getBalance() + 1);
-  r.store();
+  r.flush();
   EXPECT_EQ(stored("a"), 2);
 }
 
@@ -154,7 +154,7 @@ TEST_F(Records, PutReplacesWhatIsOpen) {
   EXPECT_EQ(all["a"].read().getOwner(), owner);
   all["a"].edit().setOwner("eve");
   all.put("a", 4, [](Account::Builder fresh) { fresh.setBalance(8); });
-  all.store();
+  all.flush();
   EXPECT_EQ(stored("a"), 8);
   EXPECT_FALSE(record<Account>(view, "a").read().hasOwner());
 }
@@ -186,7 +186,7 @@ TEST_F(Records, MayBeEditedAfterAWalk) {
   a.edit().setBalance(1);
   EXPECT_EQ(all.size(), 1u);
   a.edit().setBalance(a.read().getBalance() + 1);
-  all.store();
+  all.flush();
   EXPECT_EQ(stored("a"), 2);
 }
 
@@ -197,7 +197,7 @@ TEST_F(Records, KeepABuilderGoodWhileTheyAreCountedAndWalked) {
   a.setBalance(static_cast<std::int64_t>(all.size()) + 5);
   all.scan(0, [](auto, auto) {});
   a.setOwner("ada");
-  all.store();
+  all.flush();
   EXPECT_EQ(stored("a"), 6);
   EXPECT_EQ(record<Account>(view, "a").read().getOwner(), "ada");
 }
@@ -213,7 +213,7 @@ TEST_F(Records, ClearLeavesNothingAndKeepsReferencesGood) {
   EXPECT_EQ(all.size(), 0u);
   EXPECT_FALSE(a.exists());
   EXPECT_FALSE(a.edit().hasOwner());
-  all.store();
+  all.flush();
   EXPECT_EQ(stored("a"), 0);
   EXPECT_EQ(stored("b"), -1);
 }

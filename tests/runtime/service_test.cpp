@@ -188,19 +188,19 @@ TEST_F(SeveralKinds, AreCountedWalkedAndClearedApart) {
 }
 
 TEST_F(SeveralKinds, WithoutNamesAreRefusedWithWhatToDo) {
-  EXPECT_EQ(tested.mistake(), "");
-  EXPECT_THAT(bank_with_holders().mistake(),
+  EXPECT_EQ(tested.validate(), "");
+  EXPECT_THAT(bank_with_holders().validate(),
               testing::AllOf(testing::HasSubstr("Account and Holder have the same keys"),
                              testing::HasSubstr("kind<Holder>(")));
-  EXPECT_EQ(bank_with_holders().kind<Holder>("").mistake(), "") << "the handlers keep them apart";
-  EXPECT_THAT(bank_with_holders().kind<Holder>("x").kind<Account>("x").mistake(),
+  EXPECT_EQ(bank_with_holders().kind<Holder>("").validate(), "") << "the handlers keep them apart";
+  EXPECT_THAT(bank_with_holders().kind<Holder>("x").kind<Account>("x").validate(),
               testing::HasSubstr("both named"));
 }
 
 TEST_F(Service, HasOneHandlerForARequest) {
-  EXPECT_EQ(tested.mistake(), "");
+  EXPECT_EQ(tested.validate(), "");
   tested.on<Deposit, Balance>([](records<Account>&, Deposit::Reader, Balance::Builder) {});
-  EXPECT_EQ(tested.mistake(), "service bank has two handlers for Deposit: remove one");
+  EXPECT_EQ(tested.validate(), "service bank has two handlers for Deposit: remove one");
 }
 
 TEST(KeyOfParts, IsNeverThatOfOtherParts) {

@@ -90,7 +90,7 @@ bool write_number(us::record_view& view, const std::string& operation, const std
     record.reset().setMillionths(*number);
   else
     return false;
-  record.store();
+  record.flush();
   return true;
 }
 
@@ -158,7 +158,7 @@ bool write_set(us::record_view& view, const words& step) {
   if (step[0] == "add" && at == members.end()) members.push_back(step[2]);
   auto list = record.edit().initMembers(static_cast<unsigned>(members.size()));
   for (unsigned i = 0; i < list.size(); ++i) list.set(i, members[i].c_str());
-  record.store();
+  record.flush();
   return true;
 }
 
@@ -192,7 +192,7 @@ bool write_map(us::record_view& view, const words& step) {
     list[at].setName(name);
     list[at++].setValue(value);
   }
-  record.store();
+  record.flush();
   return true;
 }
 
@@ -218,7 +218,7 @@ class row_type {
     if (step[0] != "put" || step.size() != 4) return false;
     const capnp::DynamicStruct::Builder row = record.edit();
     set(row, column_of(step[2]), step[3]);
-    record.store();
+    record.flush();
     return true;
   }
 
@@ -271,7 +271,7 @@ bool write_expiring(us::record_view& view, const words& step) {
   } else {
     return false;
   }
-  record.store();
+  record.flush();
   return true;
 }
 

@@ -74,7 +74,7 @@ class amounts : public random_replicas {
     } else {
       target.erase();
     }
-    target.store();
+    target.flush();
     if (!view.has_changes()) return;
     const auto id = next_id(at);
     operations_.emplace(id, std::move(made));
@@ -108,7 +108,7 @@ TEST(AddingConvergence, ASetValueIsAPlainRecord) {
     request_view view{all, 0, {}, amount_plans()};
     record<merges::Amount> target{view, "k"};
     change(target);
-    target.store();
+    target.flush();
     const dot id{{1}, all.applied()[{1}] + 1};
     ASSERT_TRUE(all.apply({id, {id.number}, "a", all.applied(), view.changes(id), {}}));
   };
@@ -161,7 +161,7 @@ class leader {
     request_view view{records, 0, {}, amount_plans()};
     record<merges::Amount> target{view, key};
     change(target);
-    target.store();
+    target.flush();
     const dot id{origin_, records.applied()[origin_] + 1};
     const entry made{id, {records.latest_timestamp().value + 1}, name_, records.applied(), view.changes(id),
                      {}};

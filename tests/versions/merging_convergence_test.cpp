@@ -123,7 +123,7 @@ class articles : public random_replicas {
     made.title = before.exists ? before.title : aged{"", stamp.value};
     made.author = before.exists ? before.author : aged{"", stamp.value};
     change_one(target, before, stamp.value, made);
-    target.store();
+    target.flush();
     if (!view.has_changes()) return;
     const auto id = next_id(at);
     operations_.emplace(id, std::move(made));

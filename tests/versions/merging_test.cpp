@@ -29,7 +29,7 @@ class two_leaders {
     request_view view{one.records, now_ms, {}, plans_};
     record<T> target{view, "k"};
     change(target);
-    target.store();
+    target.flush();
     if (!view.has_changes()) return;
     const dot id{one.origin, one.records.applied()[one.origin] + 1};
     one.clock.observe(one.records.latest_timestamp());
@@ -154,7 +154,7 @@ TEST(Merging, AServicesFunctionIsGivenAllVersionsTheNewestFirst) {
 
 std::vector<std::string> texts_of(record<merges::Plain>& of) {
   std::vector<std::string> all;
-  for (const auto each : of.versions()) all.emplace_back(each.getText().cStr());
+  for (const auto each : of.siblings()) all.emplace_back(each.getText().cStr());
   return all;
 }
 
@@ -199,7 +199,7 @@ TEST(Merging, WhatWasWrittenBeforeTheSchemaDeclaredMergesIsKept) {
   record<merges::Article> article{view, "k"};
   EXPECT_EQ(article.read().getReads(), 4);
   article.edit().setReads(5);
-  article.store();
+  article.flush();
   ASSERT_TRUE(all.apply({{{1}, 2}, {2}, "a", all.applied(), view.changes({{1}, 2}), {}}));
   request_view after{all, 0, {}, plans};
   record<merges::Article> read{after, "k"};

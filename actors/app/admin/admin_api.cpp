@@ -63,32 +63,32 @@ result<submit_options> read_options(const http_request& request) {
   if (const auto given = request.headers.find("Idempotency-Key"); given != request.headers.end()) {
     const auto& key = given->second;
     if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: it is empty"};
-    options.once = std::max<std::uint64_t>(XXH3_64bits(key.data(), key.size()), 1);
+    options.idempotency_key = std::max<std::uint64_t>(XXH3_64bits(key.data(), key.size()), 1);
   }
   if (const auto asked = query.find("acknowledge"); asked != query.end()) {
-    options.acknowledge = acknowledgement_of(asked->second);
+    options.acknowledge = parse_acknowledgement(asked->second);
     if (!options.acknowledge)
       return failure{errc::invalid_input, "acknowledge: async, quorum or all"};
   }
   if (const auto asked = query.find("reads"); asked != query.end()) {
-    const auto policy = read_policy_of(asked->second);
+    const auto policy = parse_read_policy(asked->second);
     if (!policy)
       return failure{
           errc::invalid_input,
           "reads: linearizable, quorum, all, local, or how old an answer may be, as 50ms "
           "or 2s"};
     options.reads = *policy;
-    options.only_reads = true;
+    options.read_only = true;
   }
   if (const auto asked = query.find("after"); asked != query.end())
-    if (!see_at_least(asked->second, options.reads))
+    if (!apply_read_token(asked->second, options.reads))
       return failure{errc::invalid_input, "after: the Understudy-Index of an earlier answer"};
   if (const auto given = request.headers.find(records_were_header);
       given != request.headers.end()) {
     const auto digest = whole_number(given->second);
     if (!digest)
       return failure{errc::invalid_input, records_were_header + std::string{": a digest"}};
-    options.records_were = *digest;
+    options.if_match = *digest;
   }
   return options;
 }
@@ -96,7 +96,7 @@ result<submit_options> read_options(const http_request& request) {
 /// What the client may hand on, and how old the answer is.
 http_headers headers_of(const call_outcome& outcome) {
   http_headers headers;
-  if (auto seen = seen_text(outcome.index, outcome.seen); !seen.empty())
+  if (auto seen = format_read_token(outcome.index, outcome.seen); !seen.empty())
     headers.emplace("Understudy-Index", std::move(seen));
   if (outcome.age)
     headers.emplace("Understudy-Age-Ms",
@@ -261,7 +261,7 @@ void admin_api::call(std::string_view target, const http_request& request,
   using reads = read_policy::kind;
   const auto* how = configured(name);
   const bool of_more =
-      (*options).reads.who == reads::linearizable || (*options).reads.who == reads::all;
+      (*options).reads.mode == reads::linearizable || (*options).reads.mode == reads::all;
   if (request.query.contains("reads") && of_more && how != nullptr &&
       how->replication == replication_pattern::leader_leader)
     return reject(400,
@@ -282,7 +282,7 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
   if (!gateway) return reply.give(not_done(503, "rejected", "stopping", "the node is not serving"));
   reply.otherwise(
       node_->timing.request_timeout + event_loop_grace,
-      options.only_reads
+      options.read_only
           ? rejected_response(message::Reason::TIMED_OUT,
                               "the node ended or was silent: send it again")
           : unknown_response("the node ended or was silent; it may or may not have happened"));
@@ -291,7 +291,7 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
         [reply, schema, outcome = std::move(outcome)] { reply.give(response_of(outcome, schema)); });
   };
   const auto* how = configured(name);
-  const bool chosen = how == nullptr || options.only_reads || options.once != 0;
+  const bool chosen = how == nullptr || options.read_only || options.idempotency_key != 0;
   us::post(gateway, execute_request{type.id, std::move(request), std::move(on_outcome), options,
                                     chosen ? read_policy{} : how->reads});
 }

@@ -45,27 +45,27 @@ class gateway final : public node_actor {
   using taker = std::function<void(call_outcome)>;
   struct long_call {
     execute_request asked;
-    std::unique_ptr<request_series> series;
+    std::unique_ptr<paginator> series;
     std::size_t open = 0;  ///< sent, and not answered
   };
 
   void execute(const execute_request& call) {
     const auto body = call.body->getRoot<capnp::AnyPointer>().asReader();
-    if (auto series = partitions_.series ? partitions_.series(call.type, body) : nullptr) {
+    if (auto series = partitions_.make_paginator ? partitions_.make_paginator(call.type, body) : nullptr) {
       const auto all = std::make_shared<long_call>(long_call{call, std::move(series)});
-      all->asked.options.once = 0;  // its requests are different ones, and only read
-      all->asked.options = as_read(all->asked, call.if_read.who);
+      all->asked.options.idempotency_key = 0;  // its requests are different ones, and only read
+      all->asked.options = as_read(all->asked, call.if_read.mode);
       return send_next_pages(all);
     }
-    if (call.if_read.who == reads::linearizable) return submit_as_asked(call);
+    if (call.if_read.mode == reads::linearizable) return submit_as_asked(call);
     // A write must not wait for all owners just to be told that it is none of the reads.
-    try_as_read(call, call.if_read.who == reads::all ? reads::local : call.if_read.who);
+    try_as_read(call, call.if_read.mode == reads::all ? reads::local : call.if_read.mode);
   }
 
   static submit_options as_read(const execute_request& call, reads who) {
     auto options = call.options;
     if (who == reads::linearizable) return options;
-    options.reads.who = who;
+    options.reads.mode = who;
     options.reads.staleness = call.if_read.staleness;
     return options;
   }
@@ -76,8 +76,8 @@ class gateway final : public node_actor {
     submit(call.type, *call.body, as_read(call, who), [this, call, who](call_outcome o) {
       if (o.reason == message::Reason::NOT_A_READ || o.reason == message::Reason::FAILED)
         return submit_as_asked(call);
-      if (o.kind == outcome_kind::done && who != call.if_read.who)
-        return try_as_read(call, call.if_read.who);
+      if (o.kind == outcome_kind::done && who != call.if_read.mode)
+        return try_as_read(call, call.if_read.mode);
       call.into(std::move(o));
     });
   }
@@ -97,7 +97,7 @@ class gateway final : public node_actor {
           request.getBody().set(body.getRoot<capnp::AnyPointer>().asReader());
         },
         [&](std::size_t) {
-          return partitions_.place(type, body.getRoot<capnp::AnyPointer>().asReader());
+          return partitions_.route(type, body.getRoot<capnp::AnyPointer>().asReader());
         },
         128, options);
     if (early_)
@@ -123,7 +123,7 @@ class gateway final : public node_actor {
   void send_next_pages(const std::shared_ptr<long_call>& call) {
     for (;;) {
       capnp::MallocMessageBuilder next;
-      if (!call->asked.into || !call->series->next(next.getRoot<capnp::AnyPointer>())) break;
+      if (!call->asked.into || !call->series->next_request(next.getRoot<capnp::AnyPointer>())) break;
       ++call->open;
       submit(call->asked.type, next, call->asked.options,
              [this, call](call_outcome o) { take(call, std::move(o)); });
@@ -139,7 +139,7 @@ class gateway final : public node_actor {
         call->series->take(reply.getRoot<capnp::AnyPointer>());
         send_next_pages(call);
         if (call->open > 0 || !call->asked.into) return;
-        o.reply = call->series->reply();
+        o.reply = call->series->final_reply();
       }
     } catch (const kj::Exception& e) {
       o.kind = outcome_kind::rejected;

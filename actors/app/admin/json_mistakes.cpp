@@ -206,8 +206,8 @@ std::string mistake_in(std::string_view json, capnp::StructSchema schema) {
 
 std::string missing_key(std::string_view json, const service::request_type& type,
                         capnp::AnyPointer::Reader request) {
-  if (!type.touches) return {};
-  const auto keys = type.touches(request).keys;
+  if (!type.keys_of) return {};
+  const auto keys = type.keys_of(request).keys;
   return with_value(json, [&](JsonValue::Reader value) -> std::string {
     for (auto field : type.request.getNonUnionFields()) {
       const auto name = name_of(field);
@@ -215,7 +215,7 @@ std::string missing_key(std::string_view json, const service::request_type& type
       capnp::MallocMessageBuilder other;
       other.setRoot(request);
       if (!set_another(other.getRoot<capnp::DynamicStruct>(type.request), field)) continue;
-      if (type.touches(other.getRoot<capnp::AnyPointer>().asReader()).keys == keys) continue;
+      if (type.keys_of(other.getRoot<capnp::AnyPointer>().asReader()).keys == keys) continue;
       return name + " is missing: it says what the request is about. " + shown(type.request) + " " +
              fields_of(type.request);
     }

@@ -94,7 +94,7 @@ bool list_group(const cluster_config& config, message::ClusterStatus::Reader clu
   }
   text_table rows{{"MEMBER", "KIND", "PRIORITY", "STATE", "LAG", "ADDRESS"}};
   for (auto member : seen->getMembers()) rows.push_back(row_of(config, *seen, member, leads));
-  if (!which.only()) std::printf("%s\n", name.c_str());
+  if (!which.is_sole()) std::printf("%s\n", name.c_str());
   print(rows);
   if (!seen->getMembersCommitted()) std::puts("a change is under way");
   if (!leads)

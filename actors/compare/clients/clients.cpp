@@ -53,8 +53,8 @@ std::shared_ptr<marked_request> clients::make_request(const workload::question& 
   what->type = question.type;
   what->body = capnp::messageToFlatArray(message);
   const auto* type = service_.find(question.type);
-  if (type != nullptr && type->touches)
-    if (const auto keys = type->touches(body.asReader()).keys; keys.size() == 1)
+  if (type != nullptr && type->keys_of)
+    if (const auto keys = type->keys_of(body.asReader()).keys; keys.size() == 1)
       what->key = keys.front();
   return what;
 }

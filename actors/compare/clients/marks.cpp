@@ -53,7 +53,7 @@ class watched_records final : public record_view {
     return all_.scan(from, budget, f);
   }
   std::int64_t now_ms() const override { return all_.now_ms(); }
-  void only_reads() override { all_.only_reads(); }
+  void read_only() override { all_.read_only(); }
   std::uint64_t revision(std::string_view key) override { return all_.revision(key); }
   partition_id partition() const override { return all_.partition(); }
 
@@ -69,7 +69,7 @@ void execute(const us::service& inner, record_view& all, message::Marked::Reader
   record<Marks> marks{all, marks_key(request.getKey())};
   mark_set kept{marks.read().getMarks()};
   kept.write(reply.initMarks(kept.runs()));
-  if (request.getType() == 0) return all.only_reads();
+  if (request.getType() == 0) return all.read_only();
   const auto* type = inner.find(request.getType());
   if (type == nullptr) throw rejected{"the service has no such request"};
   watched_records own{all};
@@ -82,7 +82,7 @@ void execute(const us::service& inner, record_view& all, message::Marked::Reader
   if (!own.changed() || request.getMark() == 0) return;
   kept.add(request.getMark());
   kept.write(marks.edit().initMarks(kept.runs()));
-  marks.store();
+  marks.flush();
 }
 
 /// Whether of two writes that had not seen each other both have an effect.
@@ -97,7 +97,7 @@ template <class Marks>
 us::service with_marks(const us::service& inner) {
   auto outer = inner;  // with its kinds of records, and how they merge
   outer.kind<Marks>(kind_name);
-  outer.on_bytes<message::Marked, message::MarkedReply>(
+  outer.on_raw<message::Marked, message::MarkedReply>(
       [inner](record_view& all, message::Marked::Reader request,
               message::MarkedReply::Builder reply) { execute<Marks>(inner, all, request, reply); });
   return outer;
@@ -149,7 +149,7 @@ void write(const marked_request& from, message::Marked::Builder to) {
 }
 
 us::service marked(const us::service& inner) {
-  if (const auto mistake = inner.mistake(); !mistake.empty()) throw std::invalid_argument{mistake};
+  if (const auto mistake = inner.validate(); !mistake.empty()) throw std::invalid_argument{mistake};
   return merges(inner) ? with_marks<message::MergedMarks>(inner)
                        : with_marks<message::Marks>(inner);
 }

@@ -85,7 +85,7 @@ duration transfer_delay(leader_actor* self, const balancer_state& balancer) {
 }  // namespace
 
 bool is_enabled(const role_base& self) {
-  return !self.group().partition.only() || !self.group().priorities.empty();
+  return !self.group().partition.is_sole() || !self.group().priorities.empty();
 }
 
 void tick(leader_actor* self) {
@@ -98,7 +98,7 @@ void tick(leader_actor* self) {
       partition.index, self->configuration().voters(),
       [self](node_id node) { return is_eligible(self, node); }, priorities);
   // One partition need not be spread: among equals whoever leads stays.
-  if (partition.only() && self->group().priority(preferred) == self->group().priority(local_node) &&
+  if (partition.is_sole() && self->group().priority(preferred) == self->group().priority(local_node) &&
       is_eligible(self, local_node))
     preferred = local_node;
   auto& balancer = s.balance;
@@ -116,7 +116,7 @@ void pin_leader(leader_actor* self) {
 
 duration initial_campaign_delay(const role_base& self) {
   const auto& partition = self.group().partition;
-  if (partition.only() || !self.epoch().none()) return duration{0};
+  if (partition.is_sole() || !self.epoch().none()) return duration{0};
   const auto first = rules::preferred_leader(
       partition.index, self.configuration().voters(),
       [&](node_id node) { return !self.configuration().is_witness(node); },

@@ -17,7 +17,7 @@ namespace {
 constexpr unsigned idle_heartbeats_min = 10;
 
 bool is_enabled(leader_actor* self) {
-  return !self->group().partition.only() && self->group().monitor;
+  return !self->group().partition.is_sole() && self->group().monitor;
 }
 
 bool is_caught_up(leader_actor* self, const follower_progress& f) {

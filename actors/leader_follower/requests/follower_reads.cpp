@@ -14,10 +14,10 @@ constexpr std::size_t batches_max = 4096;
 
 /// Records for a request that may only read: what it writes is dropped, and noted.
 template <class Base>
-class read_view final : public request_records {
+class read_view final : public request_view_base {
  public:
   read_view(const Base& base, std::int64_t now_ms, const partition_id& partition)
-      : request_records(now_ms, partition), base_(base) {}
+      : request_view_base(now_ms, partition), base_(base) {}
 
   record_bytes get(std::string_view key) override { return base_.get(key); }
   void put(std::string_view, std::string) override { wrote_ = true; }
@@ -29,7 +29,7 @@ class read_view final : public request_records {
     return base_.scan(from, budget, visit);
   }
 
-  bool is_pure_read() const { return reads_only() && !wrote_; }
+  bool is_pure_read() const { return is_read_only() && !wrote_; }
 
  private:
   const Base& base_;
@@ -40,13 +40,13 @@ class read_view final : public request_records {
 read_policy policy_of(message::SubmitBatch::Reader batch) {
   constexpr std::uint64_t micros_max = 3'600'000'000;
   if (batch.getReads() == message::Reads::LOCAL)
-    return {.who = read_policy::kind::local, .after = {batch.getAfter()}};
+    return {.mode = read_policy::kind::local, .min_index = {batch.getAfter()}};
   // What a newer program may ask for is at least as strict as no age at all.
   const bool is_bounded = batch.getReads() == message::Reads::BOUNDED;
   const std::uint64_t micros = is_bounded ? std::min(batch.getStaleMicros(), micros_max) : 0;
-  return {.who = read_policy::kind::bounded,
+  return {.mode = read_policy::kind::bounded,
           .staleness = std::chrono::microseconds{micros},
-          .after = {batch.getAfter()}};
+          .min_index = {batch.getAfter()}};
 }
 
 request_reply rejected_read(request_sequence sequence, message::Reason reason, std::string text) {
@@ -111,7 +111,7 @@ void send_frames(role_base* self, const sender& to, const std::vector<frame>& fr
 /// what time it was at the leader.
 std::int64_t read_time_ms(role_base* self, const pending_reads::pending_read& read) {
   const bool linearizable =
-      read.policy.who == read_policy::kind::bounded && read.policy.staleness == duration{0};
+      read.policy.mode == read_policy::kind::bounded && read.policy.staleness == duration{0};
   const auto leader_time_ms = linearizable ? self->store().staleness.time_ms() : 0;
   return leader_time_ms != 0 ? leader_time_ms : self->group_time_ms();
 }
@@ -127,9 +127,9 @@ void serve_read(role_base* self, const pending_reads::pending_read& read) {
 /// What it has waited for in vain.
 std::string timeout_reason(role_base* self, const pending_reads::pending_read& read) {
   const auto applied = consistent_applied_index(self);
-  if (applied < read.policy.after)
+  if (applied < read.policy.min_index)
     return "this node has entries up to " + to_string(applied) + ", and the request is to see entry " +
-           to_string(read.policy.after) + " (after): is that the Understudy-Index of an answer of " +
+           to_string(read.policy.min_index) + " (after): is that the Understudy-Index of an answer of " +
            self->group().name + "?";
   return "no leader has told this node in time how old its records are; with reads=local it "
          "answers however old they are";

@@ -143,7 +143,7 @@ request_batch::reply_type request_batch::run_handler(session_id session, message
   request_view view{uncommitted_, now_ms(), group_.partition};
   auto outcome = us::execute(group_.service, request, view, *node_.ports.busy_heartbeat, limits.request_bytes);
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
-  if (limits.read_only && (view.has_changes() || !view.reads_only()))
+  if (limits.read_only && (view.has_changes() || !view.is_read_only()))
     return reject(session, sequence, {message::Reason::NOT_A_READ, not_a_read_text});
   const bool conditional = request.getRecordsWere() != 0 && view.has_changes();
   const auto etags = conditional ? view.changed_record_digests() : request_view::digests{};
@@ -162,12 +162,12 @@ request_batch::reply_type request_batch::run_handler(session_id session, message
   const auto total_bytes = view.bytes() + bytes.size() + body_bytes;
   if (total_bytes > limits.request_bytes)
     return reject(session, sequence,
-                  {message::Reason::FAILED, outcome_too_long(total_bytes, limits.request_bytes)});
+                  {message::Reason::FAILED, too_large_message(total_bytes, limits.request_bytes)});
   // What changed nothing this time might if it is executed once more, by a retry that is under way
   // while its client takes this answer. So its outcome is kept too, unless it only reads.
   const bool must_log = request.getRemember() && !limits.disk_full;
   const bool repeatable =
-      !view.has_changes() && !must_log && (view.reads_only() || mutant(bug::no_op_outcome_not_logged));
+      !view.has_changes() && !must_log && (view.is_read_only() || mutant(bug::no_op_outcome_not_logged));
   if (repeatable)
     return {sequence,   message::Outcome::DONE, message::Reason::NONE,
             {},         std::move(bytes),       nullptr,
@@ -225,7 +225,7 @@ periodic_task_result request_batch::run_periodic_task(const service::periodic_ta
   if (outcome.error) return outcome;
   if (view.bytes() > limits.request_bytes)
     return {false,
-            rejection{message::Reason::FAILED, outcome_too_long(view.bytes(), limits.request_bytes)}};
+            rejection{message::Reason::FAILED, too_large_message(view.bytes(), limits.request_bytes)}};
   add_changes(view.take_changes(), next_index);
   return outcome;
 }

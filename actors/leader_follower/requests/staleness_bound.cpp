@@ -29,13 +29,13 @@ std::optional<time_point> staleness_bound::latest_sample_time() const {
 }
 
 std::optional<time_point> required_as_of(const read_policy& policy, time_point arrived_at) {
-  if (policy.who == read_policy::kind::local) return std::nullopt;
+  if (policy.mode == read_policy::kind::local) return std::nullopt;
   return arrived_at - policy.staleness;
 }
 
 bool can_serve_read(const read_policy& policy, time_point arrived_at, log_index applied,
                 std::optional<time_point> as_of) {
-  if (applied < policy.after && !mutant(bug::read_before_after)) return false;
+  if (applied < policy.min_index && !mutant(bug::read_before_after)) return false;
   const auto required = required_as_of(policy, arrived_at);
   if (!required || mutant(bug::follower_read_unbounded)) return true;
   return as_of && *as_of >= *required;

@@ -187,21 +187,21 @@ record_bytes request_view::get(std::string_view key) {
     if (local_change->kind != change_kind::put) return std::nullopt;
     return std::string_view{local_change->value};
   }
-  if (changes_.cleared()) return std::nullopt;
+  if (changes_.is_cleared()) return std::nullopt;
   auto found = base_.lookup(key);
   required_commit_ = std::max(required_commit_, found.written_by);
   return std::move(found.bytes);
 }
 
 std::uint64_t request_view::revision(std::string_view key) {
-  if (changes_.cleared() || changes_.find(key) != nullptr) return 0;
+  if (changes_.is_cleared() || changes_.find(key) != nullptr) return 0;
   const auto found = base_.lookup(key);
   required_commit_ = std::max(required_commit_, found.written_by);
   return base_.revision(key, found.bytes.has_value());
 }
 
 request_view::digests request_view::changed_record_digests() {
-  if (changes_.cleared()) return {};
+  if (changes_.is_cleared()) return {};
   records_digest before;
   records_digest after;
   std::unordered_set<std::string_view> visited;
@@ -215,9 +215,9 @@ request_view::digests request_view::changed_record_digests() {
 
 std::uint64_t request_view::size() {
   read_all_ = true;
-  std::uint64_t count = changes_.cleared() ? 0 : base_.size();
-  changes_.each_newest([&](const change& each) {
-    const bool existed = !changes_.cleared() && base_.get(each.key).has_value();
+  std::uint64_t count = changes_.is_cleared() ? 0 : base_.size();
+  changes_.for_each_latest([&](const change& each) {
+    const bool existed = !changes_.is_cleared() && base_.get(each.key).has_value();
     const bool exists = each.kind == change_kind::put;
     count += static_cast<std::uint64_t>(exists) - static_cast<std::uint64_t>(existed);
   });
@@ -232,11 +232,11 @@ bool request_view::empty() {
 std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) {
   read_all_ = true;
   std::uint32_t next = 0;
-  if (!changes_.cleared())
+  if (!changes_.is_cleared())
     next = base_.scan(from, budget, [&](std::string_view key, std::string_view value) {
       if (changes_.find(key) == nullptr) visit(key, value);
     });
-  changes_.each_newest([&](const change& each) {
+  changes_.for_each_latest([&](const change& each) {
     const auto slot = state::slot_of(each.key);
     if (each.kind == change_kind::put && slot >= from && (next == 0 || slot < next))
       visit(each.key, each.value);

@@ -108,10 +108,10 @@ class uncommitted_state {
 };
 
 /// One request's view: what it changes is kept apart until it has succeeded.
-class request_view final : public request_records {
+class request_view final : public request_view_base {
  public:
   request_view(const uncommitted_state& base, std::int64_t now_ms, const partition_id& partition = {})
-      : request_records(now_ms, partition), base_(base) {}
+      : request_view_base(now_ms, partition), base_(base) {}
 
   record_bytes get(std::string_view key) override;
   void put(std::string_view key, std::string value) override {
@@ -126,9 +126,9 @@ class request_view final : public request_records {
   std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) override;
   std::uint64_t revision(std::string_view key) override;
 
-  std::vector<change> take_changes() { return changes_.take(); }
+  std::vector<change> take_changes() { return changes_.release(); }
   bool has_changes() const { return !changes_.empty(); }
-  bool only_erases() const { return changes_.only_erases(); }
+  bool only_erases() const { return changes_.has_only_deletes(); }
   std::size_t bytes() const { return changes_.bytes(); }  ///< of what it changes
   /// Digests of the records that it changes.
   struct digests {

@@ -139,7 +139,7 @@ void run_command(us::records<Value>& records, const command& what, argument_list
 void execute(us::records<Value>& records, Command::Reader request, Reply::Builder reply) {
   const auto given = request.getArguments();
   const auto* what = understand(given, reply);
-  if (what == nullptr || (what->flags & command::readonly) != 0) records.only_reads();
+  if (what == nullptr || (what->flags & command::readonly) != 0) records.read_only();
   if (what != nullptr) run_command(records, *what, given, reply);
 }
 
@@ -151,14 +151,14 @@ void execute_all(us::records<Value>& records, Transaction::Reader request, Reply
   const auto commands = request.getCommands();
   for (auto each : commands) {
     all.push_back(understand(each.getArguments(), reply));
-    if (all.back() == nullptr) return records.only_reads();
+    if (all.back() == nullptr) return records.read_only();
     if ((all.back()->flags & command::at_once) != 0) {
       reply.setError("ERR Command not allowed inside a transaction");
-      return records.only_reads();
+      return records.read_only();
     }
     reads = reads && (all.back()->flags & command::readonly) != 0;
   }
-  if (reads) records.only_reads();
+  if (reads) records.read_only();
   if (!unchanged(records, request.getWatched())) return reply.setNilArray();
   auto replies = reply.initArray(commands.size());
   for (unsigned i = 0; i < replies.size(); ++i) {
@@ -222,22 +222,22 @@ std::string unknown_command_text(std::span<const std::string_view> arguments) {
 
 us::service make_service() {
   us::service service{"kv"};
-  service.placed_by(hash_tag);
+  service.partition_by(hash_tag);
   service.on<Command, Reply>([](us::records<Value>& records, Command::Reader request,
                                  Reply::Builder reply) { execute(records, request, reply); });
-  service.touches<Command>(
+  service.declare_keys<Command>(
       [](Command::Reader request) { return touched_by(words_of(request.getArguments())); });
-  service.in_series<Command>([](Command::Reader request, std::uint32_t partitions) {
+  service.paginate<Command>([](Command::Reader request, std::uint32_t partitions) {
     return key_series(request, partitions, next_chance() * 0x9e3779b97f4a7c15u);
   });
   service.on<Transaction, Reply>(
       [](us::records<Value>& records, Transaction::Reader request, Reply::Builder reply) {
         execute_all(records, request, reply);
       });
-  service.touches<Transaction>([](Transaction::Reader request) {
-    us::touched all;
+  service.declare_keys<Transaction>([](Transaction::Reader request) {
+    us::key_set all;
     for (auto each : request.getWatched()) all.keys.emplace_back(as_text(each.getKey()));
-    for (auto each : request.getCommands()) all.join(touched_by(words_of(each.getArguments())));
+    for (auto each : request.getCommands()) all.merge(touched_by(words_of(each.getArguments())));
     return all;
   });
   using sweeps = std::map<std::uint32_t, expiry_sweep>;  // by partition

@@ -69,17 +69,17 @@ std::string_view hash_tag(std::string_view key) {
   return key.substr(open + 1, close - open - 1);
 }
 
-us::touched touched_by(std::span<const std::string_view> arguments) {
+us::key_set touched_by(std::span<const std::string_view> arguments) {
   const auto* what = arguments.empty() ? nullptr : find_command(arguments[0]);
   // What is wrong with it is said by whoever executes it: any partition.
   if (what == nullptr || what->run == nullptr || !what->takes(arguments.size())) return {};
   if (what->name == "scan")
     return {.partition = parse_cursor(arguments[1]).value_or(0) / us::state::slot_count};
-  if (what->name == "dbsize") return us::everywhere<Reply>(add_up);
-  if (what->name == "randomkey") return us::everywhere<Reply>(one_of);
-  if (what->name == "keys") return us::everywhere<Reply>(join);
-  if (what->first_key == 0) return us::everywhere<Reply>(all_ok);
-  us::touched records;
+  if (what->name == "dbsize") return us::all_partitions<Reply>(add_up);
+  if (what->name == "randomkey") return us::all_partitions<Reply>(one_of);
+  if (what->name == "keys") return us::all_partitions<Reply>(join);
+  if (what->first_key == 0) return us::all_partitions<Reply>(all_ok);
+  us::key_set records;
   const auto count = static_cast<int>(arguments.size());
   const int last = what->last_key_in(arguments);
   for (int i = what->first_key; i <= last && i < count; i += what->key_step)
@@ -87,9 +87,9 @@ us::touched touched_by(std::span<const std::string_view> arguments) {
   return records;
 }
 
-us::request_place place_of(std::span<const std::string_view> arguments, std::uint32_t partitions) {
+us::request_route place_of(std::span<const std::string_view> arguments, std::uint32_t partitions) {
   if (partitions <= 1) return {};
-  return us::place_of(touched_by(arguments), partitions, hash_tag);
+  return us::route_of(touched_by(arguments), partitions, hash_tag);
 }
 
 bool later_writes::add_before(std::span<const std::string_view> arguments) {

@@ -7,7 +7,7 @@
 /// and FLUSHALL are executed by all partitions, side by side. A SCAN walks through one after
 /// another: its cursor is the partition times the slots of one, and the slot.
 
-#include "runtime/service/touched.hpp"
+#include "runtime/service/key_set.hpp"
 
 #include <cstdint>
 #include <set>
@@ -21,8 +21,8 @@ namespace kv {
 std::string_view hash_tag(std::string_view key);
 
 /// `arguments`: with the command's name. Of a command that is wrong: nothing.
-us::touched touched_by(std::span<const std::string_view> arguments);
-us::request_place place_of(std::span<const std::string_view> arguments, std::uint32_t partitions);
+us::key_set touched_by(std::span<const std::string_view> arguments);
+us::request_route place_of(std::span<const std::string_view> arguments, std::uint32_t partitions);
 
 /// Finds the commands of a pipeline whose records a later command writes.
 class later_writes {

@@ -81,12 +81,12 @@ void transaction::each(OnCommand command, OnReplied replied) const {
   }
 }
 
-us::request_place transaction::place(std::uint32_t partitions) const {
-  us::touched all;
+us::request_route transaction::place(std::uint32_t partitions) const {
+  us::key_set all;
   for (const auto& [key, mark] : watched_) all.keys.push_back(key);
-  each([&](std::span<const std::string_view> arguments) { all.join(touched_by(arguments)); },
+  each([&](std::span<const std::string_view> arguments) { all.merge(touched_by(arguments)); },
        [](std::string_view) {});
-  return us::place_of(all, partitions, hash_tag);
+  return us::route_of(all, partitions, hash_tag);
 }
 
 std::size_t transaction::words() const {

@@ -54,7 +54,7 @@ class transaction {
   /// Of the message that fill() makes, about.
   std::size_t bytes() const { return sum_ + watched_.bytes(); }
   /// Refused unless one partition has all its keys.
-  us::request_place place(std::uint32_t partitions) const;
+  us::request_route place(std::uint32_t partitions) const;
   std::size_t words() const;
   void fill(Transaction::Builder into) const;
   /// EXEC's reply, of the service's answer.

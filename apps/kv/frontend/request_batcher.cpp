@@ -17,23 +17,23 @@ using us::message::Reason;
 /// Returns the durability and the read consistency for a command of `client`.
 us::submit_options submit_options_for(const session& client, std::string_view command_name) {
   us::submit_options options{.acknowledge = client.acknowledge};
-  if (client.reads.who == us::read_policy::kind::linearizable) return options;
+  if (client.reads.mode == us::read_policy::kind::linearizable) return options;
   // After WATCH, a stale read could make EXEC write a value that is derived from older data than
   // WATCH has seen.
   if (client.watched.size() > 0) return options;
   const auto* spec = find_command(command_name);
   if (spec == nullptr || (spec->flags & command::readonly) == 0) return options;
   options.reads = client.reads;
-  if (options.reads.who != us::read_policy::kind::bounded) return options;
-  options.reads.after = client.seen_index;
-  options.reads.seen = client.seen_versions;
+  if (options.reads.mode != us::read_policy::kind::bounded) return options;
+  options.reads.min_index = client.seen_index;
+  options.reads.min_vector = client.seen_versions;
   return options;
 }
 
 /// Ignores `reads.after`, because a batch uses the maximum over its commands.
 bool can_share_batch(const us::submit_options& x, const us::submit_options& y) {
-  return x.acknowledge == y.acknowledge && x.reads.who == y.reads.who &&
-         x.reads.staleness == y.reads.staleness && x.reads.seen == y.reads.seen;
+  return x.acknowledge == y.acknowledge && x.reads.mode == y.reads.mode &&
+         x.reads.staleness == y.reads.staleness && x.reads.min_vector == y.reads.min_vector;
 }
 
 }  // namespace
@@ -72,13 +72,13 @@ void request_batcher::open_batch::clear() {
   transactions.clear();
   words = read_write_prefix = 0;
   has_reads = false;
-  options.reads.after = {};
+  options.reads.min_index = {};
 }
 
 bool request_batcher::add(request_origin origin, connection& source,
                           std::span<const std::string_view> arguments,
                           const transaction* executed) {
-  us::request_place route;
+  us::request_route route;
   if (partitions_ > 1)
     route = executed != nullptr ? executed->place(partitions_) : place_of(arguments, partitions_);
   if (!route.error.empty() && !origin.is_scan) return false;
@@ -106,7 +106,7 @@ bool request_batcher::add(request_origin origin, connection& source,
 /// while the client has commands in flight.
 void request_batcher::adopt_options(us::submit_options options) {
   if (!can_share_batch(open_.options, options)) flush();
-  options.reads.after = std::max(options.reads.after, open_.options.reads.after);
+  options.reads.min_index = std::max(options.reads.min_index, open_.options.reads.min_index);
   open_.options = options;
 }
 

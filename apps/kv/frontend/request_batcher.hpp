@@ -68,7 +68,7 @@ class request_batcher {
     std::vector<request_origin> origins;
     std::vector<std::string_view> arguments;  ///< Of all commands, concatenated.
     std::vector<std::size_t> argument_ends;   ///< One offset into `arguments` per command.
-    std::vector<us::request_place> routes;    ///< Empty if there is only one partition.
+    std::vector<us::request_route> routes;    ///< Empty if there is only one partition.
     std::unordered_map<std::size_t, const transaction*> transactions;  ///< By position.
     std::size_t words = 0;  ///< An estimate of the encoded size.
     bool has_reads = false;

@@ -18,12 +18,12 @@ constexpr std::size_t chunk_bytes = 256u << 10;
 constexpr std::string_view keys_at_once = "4096";
 constexpr char unreadable[] = "ERR the keys that were found cannot be read";
 
-class series final : public us::request_series {
+class series final : public us::paginator {
  public:
   series(std::span<const std::string_view> arguments, key_scan::options how)
       : scan_(arguments, how) {}
 
-  bool next(capnp::AnyPointer::Builder request) override {
+  bool next_request(capnp::AnyPointer::Builder request) override {
     const auto scan = scan_.next();
     if (!scan) return false;
     auto into = request.initAs<Command>().initArguments(static_cast<unsigned>(scan->size()));
@@ -31,7 +31,7 @@ class series final : public us::request_series {
     return true;
   }
   void take(capnp::AnyPointer::Reader reply) override { scan_.take(reply.getAs<Reply>()); }
-  std::string reply() override {
+  std::string final_reply() override {
     capnp::MallocMessageBuilder whole;
     scan_.write(whole.initRoot<Reply>());
     return us::to_bytes(whole);
@@ -164,7 +164,7 @@ void key_scan::write(Reply::Builder to) const {
     }
 }
 
-std::unique_ptr<us::request_series> key_series(Command::Reader command, std::uint32_t partitions,
+std::unique_ptr<us::paginator> key_series(Command::Reader command, std::uint32_t partitions,
                                                std::uint64_t chance) {
   std::vector<std::string_view> arguments;
   for (auto argument : command.getArguments()) arguments.push_back(as_text(argument));

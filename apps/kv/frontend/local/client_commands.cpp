@@ -134,7 +134,7 @@ void client_reads(local_call& c) {
   std::transform(policy_name.begin(), policy_name.end(), policy_name.begin(), [](char x) {
     return x >= 'A' && x <= 'Z' ? static_cast<char>(x - 'A' + 'a') : x;
   });
-  const auto policy = us::read_policy_of(policy_name);
+  const auto policy = us::parse_read_policy(policy_name);
   if (!policy)
     return c.writer.error(
         "ERR CLIENT READS takes LINEARIZABLE, QUORUM, ALL, LOCAL, or how old an answer "

@@ -57,7 +57,7 @@ struct session : session_settings {
     seen_index = std::max(seen_index, reply.index);
     if (seen_versions == reply.session_token) return;  // True for all but the first reply of a batch.
     // A bounded-staleness read carries the session's versions, so its reply already covers them.
-    const bool covers_session = reply.age && reads.who == us::read_policy::kind::bounded;
+    const bool covers_session = reply.age && reads.mode == us::read_policy::kind::bounded;
     seen_versions =
         covers_session ? std::string{reply.session_token} : us::merge_session_tokens(seen_versions, reply.session_token);
   }

@@ -11,12 +11,12 @@ namespace us::detail {
 /// Of a function or a lambda: its first parameter. `typed`: its parameters have types.
 template <class F>
 struct signature {
-  static constexpr bool typed = false;
+  static constexpr bool is_typed = false;
 };
 template <class First, bool Mutable>
 struct typed_signature {
-  static constexpr bool typed = true;
-  static constexpr bool changes_itself = Mutable;
+  static constexpr bool is_typed = true;
+  static constexpr bool is_mutable = Mutable;
   using first = std::remove_cvref_t<First>;
 };
 template <class R, class First, class... Rest>
@@ -33,16 +33,16 @@ template <class C, class R, class First, class... Rest>
 struct signature<R (C::*)(First, Rest...) noexcept> : typed_signature<First, true> {};
 
 template <class F>
-struct handler_shape : signature<F> {};
+struct handler_traits : signature<F> {};
 template <class F>
 requires requires {
   &F::operator();
 }
-struct handler_shape<F> : signature<decltype(&F::operator())> {};
+struct handler_traits<F> : signature<decltype(&F::operator())> {};
 
 /// Whether a function may keep something between its calls.
 template <class F>
-constexpr bool captures = !std::is_empty_v<F> && !std::is_pointer_v<F>;
+constexpr bool has_captures = !std::is_empty_v<F> && !std::is_pointer_v<F>;
 
 template <class T>
 constexpr bool is_record = false;
@@ -54,59 +54,59 @@ template <class T>
 constexpr bool is_records<records<T>> = true;
 
 template <class Handler>
-constexpr bool check_shape() {
-  using shape = handler_shape<Handler>;
+constexpr bool check_signature() {
+  using shape = handler_traits<Handler>;
   static_assert(
-      shape::typed,
+      shape::is_typed,
       "a handler names the types of its parameters, as in [](us::record<Total>& total, "
       "Add::Reader add, Total::Builder reply) {...}: 'auto' does not say which records it "
       "is about");
-  if constexpr (shape::typed) {
-    static_assert(!shape::changes_itself,
+  if constexpr (shape::is_typed) {
+    static_assert(!shape::is_mutable,
                   "a handler is not 'mutable': what it keeps beside the records is lost with the "
                   "leader, and the other nodes never have it. Keep it in a record");
-    return !shape::changes_itself;
+    return !shape::is_mutable;
   }
   return false;
 }
 
 template <class KeyOf, class Request>
 constexpr bool check_key() {
-  constexpr bool right = std::is_invocable_v<KeyOf, typename Request::Reader>;
-  static_assert(right,
+  constexpr bool is_valid = std::is_invocable_v<KeyOf, typename Request::Reader>;
+  static_assert(is_valid,
                 "on<Request, Reply>(key, handler): the key comes first, a function that takes the "
                 "Request::Reader and returns the name of the record that the request is about");
-  return right;
+  return is_valid;
 }
 
 template <class Handler, class Request, class Reply>
 constexpr bool check_record_handler() {
-  if constexpr (handler_shape<Handler>::typed) {
-    using first = typename handler_shape<Handler>::first;
-    constexpr bool right =
+  if constexpr (handler_traits<Handler>::is_typed) {
+    using first = typename handler_traits<Handler>::first;
+    constexpr bool is_valid =
         is_record<first> &&
         std::is_invocable_v<Handler, first&, typename Request::Reader, typename Reply::Builder>;
-    static_assert(right,
+    static_assert(is_valid,
                   "on<Request, Reply>(key, handler): the handler takes (us::record<T>&, "
                   "Request::Reader, Reply::Builder)");
-    return right;
+    return is_valid;
   }
   return false;
 }
 
 template <class Handler, class Request, class Reply>
 constexpr bool check_records_handler() {
-  using first = typename handler_shape<Handler>::first;
+  using first = typename handler_traits<Handler>::first;
   static_assert(!is_record<first>,
                 "a handler of one record needs a function before it that says which one: "
                 "on<Request, Reply>([](Request::Reader r) { return r.getName(); }, handler)");
-  constexpr bool right =
+  constexpr bool is_valid =
       is_records<first> &&
       std::is_invocable_v<Handler, first&, typename Request::Reader, typename Reply::Builder>;
-  static_assert(right || is_record<first>,
+  static_assert(is_valid || is_record<first>,
                 "on<Request, Reply>(handler): the handler takes (us::records<T>&, Request::Reader, "
                 "Reply::Builder), or without records (Request::Reader, Reply::Builder)");
-  return right;
+  return is_valid;
 }
 
 }  // namespace us::detail

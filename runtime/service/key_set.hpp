@@ -14,20 +14,20 @@
 namespace us {
 
 /// One of these, or nothing.
-struct touched {
+struct key_set {
   std::vector<std::string> keys = {};  ///< the records at these
   /// All records: each partition executes the request, and this makes one reply of theirs.
-  request_place::merge_function everywhere = nullptr;
+  request_route::merge_function merge_replies = nullptr;
   std::optional<std::uint64_t> partition = {};  ///< some records of that partition
-  bool whole = false;  ///< all records at once, which only a service without partitions has
+  bool all_records = false;  ///< all records at once, which only a service without partitions has
 
   /// One request does what two would.
-  void join(touched more);
+  void merge(key_set other);
 };
 
 /// The part of a key that decides where its record lies; null: all of it.
 using partition_key_function = std::string_view (*)(std::string_view key);
 
-request_place place_of(const touched& what, std::uint32_t partitions, partition_key_function decides = nullptr);
+request_route route_of(const key_set& accessed, std::uint32_t partitions, partition_key_function partition_key = nullptr);
 
 }  // namespace us

@@ -14,7 +14,7 @@
 namespace us {
 
 /// As in the enumeration.
-constexpr std::string_view names =
+constexpr std::string_view mutant_names =
     "none vote_given_twice vote_for_any_log vote_not_durable vote_told_early "
     "leads_on_undurable_vote pre_vote_always pre_vote_despite_leader quorum_loss_ignored "
     "work_taken_for_silence "
@@ -56,26 +56,26 @@ constexpr std::string_view names =
     "first_disk_is_enough disks_of_two_entries_added "
     "past_not_awaited echo_applied tie_by_arrival stamp_of_wall_clock origin_kept "
     "piece_for_all_slots taken_sum_forgotten ";
-static_assert(std::ranges::count(names, ' ') == static_cast<std::ptrdiff_t>(bug::count_of_bugs));
+static_assert(std::ranges::count(mutant_names, ' ') == static_cast<std::ptrdiff_t>(bug::count));
 
 namespace {
 
-bug chosen() {
-  const char* wanted = std::getenv("UNDERSTUDY_MUTANT");
-  if (wanted == nullptr || *wanted == '\0') return bug::none;
-  std::istringstream listed{std::string{names}};
+bug selected_mutant() {
+  const char* requested_name = std::getenv("UNDERSTUDY_MUTANT");
+  if (requested_name == nullptr || *requested_name == '\0') return bug::none;
+  std::istringstream name_stream{std::string{mutant_names}};
   std::string name;
-  for (unsigned i = 0; listed >> name; ++i)
-    if (name == wanted) return static_cast<bug>(i);
-  std::fprintf(stderr, "UNDERSTUDY_MUTANT: there is no mutant %s\n", wanted);
+  for (unsigned i = 0; name_stream >> name; ++i)
+    if (name == requested_name) return static_cast<bug>(i);
+  std::fprintf(stderr, "UNDERSTUDY_MUTANT: there is no mutant %s\n", requested_name);
   std::exit(2);
 }
 
 }  // namespace
 
-bool mutant(bug which) {
-  static const bug on = chosen();
-  return on == which;
+bool mutant(bug id) {
+  static const bug selected = selected_mutant();
+  return selected == id;
 }
 
 }  // namespace us

@@ -47,7 +47,7 @@ caf::behavior role_supervisor::make_behavior() {
   if (!group_->selector_name.empty()) conditions_.selection = {false, group_->selector_name + " is not known yet"};
   if (group_->vip) {
     group_->vip->watch(handle(), [this](const address_event& event) { on_address_event(event); });
-    if (!group_->vip->link_up()) conditions_.link_error = "its link is down";
+    if (!group_->vip->is_link_up()) conditions_.link_error = "its link is down";
   }
   load_lease_file();
   dispatch_table table{

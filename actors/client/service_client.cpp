@@ -4,7 +4,7 @@
 #include "actors/replica/transfer_time.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -121,7 +121,7 @@ void service_client::send(pending_batch& batch) {
   if (batch.needs_session && batch.session.none()) return;
   if (batch.is_complete() || batch.attempts.is_poison()) return;
   const auto now = channel_.now();
-  if (batch.attempts.was_sent()) probe(rare::client_retried);
+  if (batch.attempts.was_sent()) coverage_mark(coverage_point::client_retried);
   batch.attempts.record_send(now, transmit(batch) == errc::none);
 }
 
@@ -290,8 +290,8 @@ void service_client::tick() {
 
 void service_client::time_out(pending_batch& batch) {
   if (batch.is_complete()) return;
-  const bool not_executed = !batch.attempts.any_in_doubt() || mutant(bug::expiry_told_rejected);
-  probe(not_executed ? rare::client_found_nobody : rare::client_gave_up);
+  const bool not_executed = !batch.attempts.any_in_doubt() || mutant(bug::expiry_reported_as_rejected);
+  coverage_mark(not_executed ? coverage_point::client_found_no_leader : coverage_point::client_timed_out);
   const auto details = describe_timeout(batch);
   if (not_executed)
     complete_remaining(

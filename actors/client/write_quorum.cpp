@@ -28,7 +28,7 @@ bool write_quorum::was_serving_at(node_id node, time_point sent_at) const {
 
 bool write_quorum::record_ack(request_sequence request, std::uint64_t entry, node_id replica_id,
                          std::size_t needed) {
-  if (mutant(bug::first_disk_is_enough)) return true;
+  if (mutant(bug::first_ack_is_enough)) return true;
   if (std::ranges::find(replicas_, replica_id, &replica::node) == replicas_.end()) return false;
   auto& progress = requests_[request];
   progress.needed = needed;
@@ -38,7 +38,7 @@ bool write_quorum::record_ack(request_sequence request, std::uint64_t entry, nod
 }
 
 std::size_t write_quorum::request_acks::count_for_entry(std::uint64_t entry) const {
-  if (mutant(bug::disks_of_two_entries_added)) return acks.size();
+  if (mutant(bug::acks_of_two_entries_added)) return acks.size();
   return static_cast<std::size_t>(std::ranges::count(acks, entry, &ack::entry));
 }
 

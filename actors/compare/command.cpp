@@ -55,9 +55,9 @@ struct options {
 
 /// What the clients of a comparison do, on its page.
 std::string told(const clients_options& how) {
-  return "Clients ask every " + write_duration(how.interval) +
-         ", leave a node that has been silent for " + write_duration(how.silence) +
-         ", and give a request up after " + write_duration(how.timeout) + ".\n";
+  return "Clients ask every " + format_duration(how.interval) +
+         ", leave a node that has been silent for " + format_duration(how.silence) +
+         ", and give a request up after " + format_duration(how.timeout) + ".\n";
 }
 
 /// Leaves out the plans that `why_not` gives a reason against, and tells it.

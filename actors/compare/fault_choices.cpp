@@ -65,10 +65,10 @@ std::string validate_plan(const fault_plan& plan, std::size_t nodes) {
   if (length <= duration{0}) return "the plan takes no time: give it a `length`";
   for (const auto& each : plan.faults) {
     if (each.at >= length)
-      return "the plan is over after " + write_duration(length) +
+      return "the plan is over after " + format_duration(length) +
              ", before this fault begins: " + to_string(each) + "; give it a longer `length`";
     for (const auto& name : each.nodes)
-      if (name != the_leader && !is_node(name, nodes))
+      if (name != current_leader && !is_node(name, nodes))
         return "there is no node " + name + "; choose from a" +
                (nodes < 2 ? "" : std::string{" to "} + static_cast<char>('a' + nodes - 1)) +
                ", or leader";

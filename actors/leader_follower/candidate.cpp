@@ -5,7 +5,7 @@
 #include "actors/leader_follower/election/vote_messages.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include "messages/members.capnp.h"
 
@@ -21,7 +21,7 @@ void schedule_retry(candidate_actor* self) {
   const auto attempt = ++self->state.attempt;
   self->after(self->election_timeout() / 2, [self, attempt] {
     if (self->is_ending() || self->state.attempt != attempt) return;
-    if (!mutant(bug::transfer_asked_again)) self->state.by_transfer = false;
+    if (!mutant(bug::transfer_flag_kept_on_retry)) self->state.by_transfer = false;
     campaign_after_lease(self);
   });
 }
@@ -46,9 +46,9 @@ bool is_vote_certain(candidate_actor* self) {
 
 void become_leader(candidate_actor* self) {
   const auto& votes = self->state.tally;
-  if (votes.uncertain_count() > 0) probe(rare::unsure_vote_counted);
+  if (votes.uncertain_count() > 0) coverage_mark(coverage_point::uncertain_vote_counted);
   if (votes.has_certain_majority()) return self->transition_to(role::leader, self->start_reason());
-  probe(rare::majority_lost_power);
+  coverage_mark(coverage_point::majority_lost_power);
   self->store().lossy_election_epoch = self->epoch();
   self->transition_to(role::leader, self->start_reason() +
                                  "; too many replicas have lost power, or were put back from a "
@@ -126,7 +126,7 @@ void handle_vote_reply(candidate_actor* self, message::VoteReply::Reader reply,
   if (!are_votes_current(self) || !self->configuration().is_voter(from.node)) return;
   self->store().clock.advance_to(reply.getTimeMillis(), self->now());
   self->node().clocks->heard(from.node, reply.getWallMillis(), self->now());
-  const bool voter_certain = !reply.getUncertain() || mutant(bug::unsure_votes_counted);
+  const bool voter_certain = !reply.getUncertain() || mutant(bug::uncertain_votes_counted);
   if (!s.tally.grant(from.node, voter_certain)) return;
   if (in_pre_vote) return campaign(self);
   if (s.own_vote_durable || mutant(bug::leads_on_undurable_vote)) become_leader(self);

@@ -10,7 +10,7 @@
 #include "actors/leader_follower/snapshots/snapshot_receiver.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include "messages/leader_follower.capnp.h"
 #include "messages/members.capnp.h"
@@ -95,9 +95,9 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   const auto request = opened.body<message::AppendRequest>();
   auto content = log_appender::read_request(request, f);
   if (!content || is_restoring_vote(self)) return;
-  const bool is_stale = from.epoch < self->epoch() && !mutant(bug::old_epoch_append_taken);
+  const bool is_stale = from.epoch < self->epoch() && !mutant(bug::stale_epoch_append_accepted);
   if (is_stale) {  // its sender leads no more; the reply's epoch tells it
-    probe(rare::append_of_old_epoch);
+    coverage_mark(coverage_point::append_stale_epoch);
     // Its round is one of that epoch: told in this one, it could confirm a round not sent yet when
     // the same node leads again.
     return log_appender::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
@@ -131,7 +131,7 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   s.log_matched = true;
   s.round = std::max(s.round, content->round);
   const auto commit_limit = mutant(bug::unverified_committed) ? store.log->last_index() : verified;
-  if (content->commit > commit_limit) probe(rare::commit_held_back);
+  if (content->commit > commit_limit) coverage_mark(coverage_point::commit_held_back);
   store.commit_up_to(std::min(content->commit, commit_limit));
   self->maintain_state();
   follower_reads::serve_ready(self, s.reads);
@@ -154,7 +154,7 @@ void on_durable(follower_actor* self) {
 void handle_vote_request(follower_actor* self, message::VoteRequest::Reader request, const sender& from) {
   const auto ballot = read_ballot(request, from);
   if (self->state.diverged || !can_vote(self) || !rollback_detector::check_local_disk(self, request.getDurablePositions())) {
-    probe(rare::vote_rejected_recovering);
+    coverage_mark(coverage_point::vote_rejected_recovering);
     return send_vote_reply(self, ballot, request.getPreVote(), false);
   }
   const bool lease_granted = self->has_granted_lease() && !request.getTransfer();
@@ -164,7 +164,7 @@ void handle_vote_request(follower_actor* self, message::VoteRequest::Reader requ
         rules::should_grant_pre_vote(self->epoch(), self->log_end(),
                                election_timer::is_leader_alive(self, from.node) || lease_granted, ballot));
   election_timer::unquiesce(self);
-  if (lease_granted) probe(rare::vote_rejected_by_lease);
+  if (lease_granted) coverage_mark(coverage_point::vote_rejected_by_lease);
   if (ballot.epoch < self->epoch() || lease_granted) return send_vote_reply(self, ballot, false, false);
   const auto is_newer_epoch = ballot.epoch > self->epoch();
   if (!rules::should_grant_vote(self->log().vote(), self->log_end(), ballot)) {
@@ -181,7 +181,7 @@ void handle_vote_request(follower_actor* self, message::VoteRequest::Reader requ
   else
     self->store_vote({ballot.epoch, ballot.candidate}, on_vote_durable);
   election_timer::reset(self);
-  if (mutant(bug::vote_told_early)) send_vote_reply(self, ballot, false, true);
+  if (mutant(bug::vote_sent_before_durable)) send_vote_reply(self, ballot, false, true);
 }
 
 /// A client's frame goes to the leader as it is: the leader answers the client directly. What
@@ -245,7 +245,7 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
   if (!next.votes_intact && !has_voted) self->log().store_vote({from.epoch, from.node}, nullptr);
   next.admit();
   persist_recovery_state(self, std::move(next), [self] {
-    probe(rare::admitted);
+    coverage_mark(coverage_point::admitted);
     self->node().ports.log->write(self->group().partition_event_severity(),
                                   self->node().name + " has caught up and counts again");
   });
@@ -254,7 +254,7 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
 void handle_timeout_now(follower_actor* self, message::TimeoutNow::Reader request, const sender& from) {
   if (!counts_for_quorum(self) || !election_timer::can_campaign(self) || self->state.stopping) return;
   const bool from_leader = from.epoch == self->epoch() && from.node == self->leader();
-  if (!from_leader && !mutant(bug::late_lead_now_taken)) return;
+  if (!from_leader && !mutant(bug::stale_timeout_now_accepted)) return;
   if (request.getPinned()) self->store().pinned_epoch = self->store().next_epoch();
   self->store().clock.sync_to_leader(request.getTimeMillis(), self->now());
   self->transition_to(role::candidate, self->name_of(from.node) + " handed over", {}, true);

@@ -14,7 +14,7 @@
 #include "actors/replica/periodic_tasks.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -55,17 +55,17 @@ void handle_read_index(leader_actor* self, message::ReadIndex::Reader request, c
       [&](message::ReadIndexReply::Builder reply) {
         reply.setNonce(request.getNonce());
         reply.setTimeMillis(self->group_time_ms());
-        reply.setIndex(mutant(bug::read_point_unconfirmed) ? commit.value : index.value);
+        reply.setIndex(mutant(bug::read_index_unconfirmed) ? commit.value : index.value);
       },
       8);
-  if (mutant(bug::read_point_unconfirmed)) return (void)self->node().send(from.node, reply_frame);
+  if (mutant(bug::read_index_unconfirmed)) return (void)self->node().send(from.node, reply_frame);
   commit_pipeline::enqueue_reply(self, {index, 0, from.where(), {reply_frame}, acknowledgement::quorum});
 }
 
 void handle_submit_batch(leader_actor* self, message::SubmitBatch::Reader batch, const sender& from) {
   if (batch.getReads() != message::Reads::LEADER) return handle_reads(self, batch, from);
   const auto flush_entry = [self] {
-    probe(rare::batch_in_entries);
+    coverage_mark(coverage_point::batch_split);
     commit_pipeline::append(self, self->state.batch->seal());
     return self->log().last_index().next();
   };
@@ -121,7 +121,7 @@ void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
   switch (replicator::handle_append_reply(self, reply, from)) {
     case replicator::reply_effect::none: return;
     case replicator::reply_effect::newer_epoch:
-      probe(rare::newer_epoch_heard);
+      coverage_mark(coverage_point::newer_epoch_seen);
       return self->transition_to(role::follower, self->name_of(from.node) + " has a newer epoch");
     case replicator::reply_effect::advanced: break;
   }
@@ -149,7 +149,7 @@ void schedule_heartbeat(leader_actor* self) {
     discount_local_pause(self, self->now() - due);
     const duration quorum_timeout = 2 * self->node().timing.election_timeout_min;
     if (!replicator::has_quorum_contact(self, quorum_timeout)) {
-      probe(rare::majority_lost);
+      coverage_mark(coverage_point::quorum_lost);
       return self->transition_to(role::follower,
                           "a majority was not heard for " + std::to_string(quorum_timeout / 1ms) + " ms");
     }

@@ -7,7 +7,7 @@
 #include "runtime/log/recovery.hpp"
 #include "runtime/log/segment_files.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -61,7 +61,7 @@ class store_loader {
     store.history = std::move(snapshot.epochs);
     store.configurations.restore(std::move(snapshot.members));
     const auto& info = snapshot.info;
-    store.applied = mutant(bug::snapshot_claims_its_end) ? info.consistent_index : info.id.index;
+    store.applied = mutant(bug::fuzzy_snapshot_skips_replay) ? info.consistent_index : info.id.index;
     // What lies on the disk by itself was committed.
     store.consistent_index = std::max(info.consistent_index, store.state->applied().index);
     store.commit = std::max({store.commit, store.applied, store.state->applied().index});
@@ -69,7 +69,7 @@ class store_loader {
     if (!info.installed) store.commit = std::max(store.commit, store.consistent_index);
     if (info.installed) resolve_covered_losses();
     if (snapshot.use != rules::snapshot_use::resets_log) return false;
-    probe(rare::snapshot_without_log);
+    coverage_mark(coverage_point::snapshot_without_log);
     store.commit = store.applied;
     log.reset_after(info.id.index, info.id.epoch);
     store.resolve_losses_from_snapshot();
@@ -161,7 +161,7 @@ class startup_recovery {
     const bool recovery_is_stale =
         recovery && (recovery->is_copy || (recovery->kind == recovery_kind::fresh &&
                                           !(*opened)->log->last_index().none()));
-    maybe_rolled_back_ = (*copied || recovery_is_stale) && !mutant(bug::older_disk_trusted);
+    maybe_rolled_back_ = (*copied || recovery_is_stale) && !mutant(bug::rolled_back_disk_trusted);
     const bool empty = (*opened)->log->disk_bytes() == 0 && (*opened)->applied.none();
     if (!recovery) return initialize(std::move(*opened), empty);
     if (recovery->can_vote() && empty && !mutant(bug::votes_after_disk_loss))
@@ -180,14 +180,14 @@ class startup_recovery {
   /// What was found is synced now; what comes is marked before any of it is told.
   result<std::unique_ptr<replica_store>> resume(std::unique_ptr<replica_store> store,
                                                us::recovery_state recovery) {
-    const bool lost_unsynced = limits_.log.tail_state == unsynced_tail::lost && !mutant(bug::boot_ignored);
+    const bool lost_unsynced = limits_.log.tail_state == unsynced_tail::lost && !mutant(bug::boot_id_ignored);
     if (!lost_unsynced && !maybe_rolled_back_ && recovery.boot_id == boot_id_)
       return with_recovery_state(std::move(store), recovery);
     recovery.boot_id = boot_id_;
     if (maybe_rolled_back_) {
       mark_rolled_back(recovery);
     } else if (lost_unsynced && recovery.kind != recovery_kind::fresh) {
-      probe(rare::power_lost);
+      coverage_mark(coverage_point::power_lost);
       recovery.votes_intact = recovery.can_vote() && !recovery.rolled_back;
       recovery.kind = recovery_kind::recovering;
       recovery.disk_id = new_disk_id();
@@ -202,7 +202,7 @@ class startup_recovery {
 
   /// A backup was put back, or another replica's files were copied here.
   void mark_rolled_back(us::recovery_state& recovery) {
-    probe(rare::disk_went_back);
+    coverage_mark(coverage_point::disk_rolled_back);
     recovery.mark_rolled_back(new_disk_id());
     ports_.log->write(severity::event,
                      directory_ +
@@ -242,7 +242,7 @@ class startup_recovery {
 
   /// It votes for nobody before anything of the old is touched.
   result<std::unique_ptr<replica_store>> rebuild(const std::string& reason, bool quarantine) {
-    probe(rare::data_damaged);
+    coverage_mark(coverage_point::data_corrupted);
     us::recovery_state next{
         .kind = recovery_kind::recovering, .disk_id = new_disk_id(), .initial_members = {}, .boot_id = boot_id_};
     if (boot_id_ != 0) limits_.log.tail_state = unsynced_tail::lost;

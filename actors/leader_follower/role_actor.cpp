@@ -96,7 +96,7 @@ std::string role_base::removed_text() const {
 }
 
 bool role_base::has_granted_lease() const {
-  return now() < store_->lease_granted_until && !mutant(bug::promise_forgotten);
+  return now() < store_->lease_granted_until && !mutant(bug::lease_grant_ignored);
 }
 
 duration role_base::election_timeout() {

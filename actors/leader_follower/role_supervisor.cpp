@@ -94,7 +94,7 @@ void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> sto
   if (!(*store)->epoch().none()) (*store)->epochs_to_skip = (*store)->incarnation >> 1 & epochs_skipped_max;
   (*store)->last_leader_epoch = (*store)->epoch();
   // A restart forgets the lease promise, and whether there was one: assume the longest.
-  if (!fresh && !mutant(bug::promise_forgotten_at_start))
+  if (!fresh && !mutant(bug::lease_grant_lost_on_restart))
     (*store)->lease_granted_until = now() + node().timing.election_timeout_min;
   start_role(fresh ? role::bootstrap : role::follower,
         std::make_shared<std::unique_ptr<replica_store>>(std::move(*store)), "the node started",

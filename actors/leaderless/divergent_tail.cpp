@@ -12,7 +12,7 @@ log_index first_divergent_index(const multi_writer::log_directory& log,
   const auto elsewhere = [&](const multi_writer::entry_range& what) {
     return std::ranges::any_of(peer_vectors, [&](const auto& has) { return has.covers(what.last_dot()); });
   };
-  if (mutant(bug::own_tail_kept)) return {};
+  if (mutant(bug::divergent_tail_kept)) return {};
   if (peer_vectors.empty() || tail.last < log.first() || elsewhere(log.at(tail.last))) return {};
   const auto origin = log.at(tail.last).origin;
   log_index first;

@@ -89,7 +89,7 @@ std::vector<typed_handler> replica::extra_frame_handlers() {
           }),
           on<message::WatchReplica>([this](auto watch, const us::sender& from) {
             tracker_.reply_to_watch(from.where());
-            if (watch.getSwitchedAway() && !mutant(bug::leaving_node_executed_for))
+            if (watch.getSwitchedAway() && !mutant(bug::executes_for_leaving_node))
               forwarding_buffer_.on_node_switched_away(from.node);
             if (!watch.getReconnected() || !majority_quorum_) return;
             if (watch.getMayHaveExecuted()) expect_status(from.node);
@@ -262,7 +262,7 @@ void replica::on_local_progress() {
 
 /// It cannot tell whether a request that is under way was executed, so that one would end unknown.
 void replica::on_snapshot_installed() {
-  if (!mutant(bug::executes_right_after_records)) yield_until_ = now() + yield_after_snapshot;
+  if (!mutant(bug::executes_right_after_snapshot)) yield_until_ = now() + yield_after_snapshot;
   on_serving_changed();
 }
 

@@ -231,7 +231,7 @@ void anti_entropy::send_status(peer& to) {
   const auto base = std::ranges::find(heartbeat_history_, to.acked_heartbeat, &heartbeat_record::heartbeat);
   const bool full_vector = base == heartbeat_history_.end();
   std::string vector;
-  const auto& on_disk = mutant(bug::unsynced_told) ? store_.records().applied() : store_.durable_vector();
+  const auto& on_disk = mutant(bug::unsynced_advertised) ? store_.records().applied() : store_.durable_vector();
   (full_vector ? on_disk : on_disk.difference(base->advertised_vector)).encode(vector);
   std::string received;
   if (group_.strict) store_.records().applied().difference(store_.durable_vector()).encode(received);

@@ -22,7 +22,7 @@ const std::pair<request_sequence, executed_requests::reply_range>* executed_requ
 }
 
 bool executed_requests::record_entry(const crdt::entry& applied, const request_metadata& metadata) {
-  if (!metadata.reply || mutant(bug::executed_elsewhere_forgotten)) return false;
+  if (!metadata.reply || mutant(bug::remote_execution_ignored)) return false;
   const auto& reply = *metadata.reply;
   if (last_reply_ == nullptr || last_reply_->body != reply.reply_body)
     last_reply_ = std::make_shared<const cached_reply>(
@@ -52,7 +52,7 @@ executed_requests::request_state executed_requests::state_of(session_id id, requ
     if (sequence < at->second.first_open) return request_state::acknowledged;
     if (at->second.find_range(sequence) != nullptr) return request_state::executed;
   }
-  const bool any = evicted_until_ > crdt::hlc_timestamp{} && !mutant(bug::forgotten_executed);
+  const bool any = evicted_until_ > crdt::hlc_timestamp{} && !mutant(bug::evicted_request_executed);
   return any && first_sent_at <= evicted_until_ ? request_state::evicted : request_state::fresh;
 }
 

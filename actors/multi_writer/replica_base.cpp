@@ -365,7 +365,7 @@ void replica_base::quit_if_drained() {
     return each.reachable && each.durable_vector[local_origin] < store_->records().applied()[local_origin];
   };
   // Leaderless: an owner that lacks some of these entries would execute their requests again.
-  const bool replicated = group_.strict && !mutant(bug::stops_before_all_have)
+  const bool replicated = group_.strict && !mutant(bug::stops_before_replicated)
                          ? std::ranges::none_of(peers, lacks_own)
                          : std::ranges::any_of(peers, has_all_entries);
   const bool any_reachable = std::ranges::any_of(peers, [](const auto& each) { return each.reachable; });

@@ -60,7 +60,7 @@ std::uint64_t request_fingerprint(message::Request::Reader request) {
 /// Whether executing that request once more would do no harm. `view`: as its handler left it.
 bool is_repeatable(const tracking_view& view, const message::Request::Reader& request) {
   return !view.has_changes() && view.is_read_only() &&
-         (!request.getRemember() || mutant(bug::pipelined_read_forgotten));
+         (!request.getRemember() || mutant(bug::pipelined_read_not_logged));
 }
 
 using request_list = capnp::List<message::Request>::Reader;
@@ -230,7 +230,7 @@ crdt::dot request_executor::execute_one(batch_context& batch_state, const reques
   }
   // A refusal for want of other owners is no answer for a client that has asked more than once.
   if (batch_state.reject_with) return reject(reply, *batch_state.reject_with);
-  const bool passed = reply.sequence < batch_state.last_executed && !mutant(bug::passed_request_executed);
+  const bool passed = reply.sequence < batch_state.last_executed && !mutant(bug::overtaken_request_executed);
   const auto written = run_handler(batch_state, request, !batch_state.batch.getOnlyReads() && !passed, fingerprint, reply);
   // A read that was to be remembered would show what the requests after it have written.
   if (passed && (reply.reason == message::Reason::NOT_A_READ || request.getRemember()))
@@ -308,7 +308,7 @@ crdt::dot request_executor::run_handler(batch_context& batch_state, const reques
   // Another replica may be asked for it. So it gets an entry even if it has changed nothing: a DEL
   // that found no record would otherwise be executed there again, after the SET that followed it.
   const bool needs_entry = !is_repeatable(view, request) && logs_reply_of(request) && may_write && !full &&
-                    !mutant(bug::idle_write_without_entry);
+                    !mutant(bug::no_op_write_not_logged);
   crdt::dot written;
   if (view.has_changes() || needs_entry) {
     try {

@@ -37,14 +37,14 @@ namespace detail {
 
 /// Failed expectations of one run are part of its outcome, not of the test: the run may be one of
 /// many that look for a shorter plan.
-inline scenario_outcome judge_expectations(
-    const std::function<void(const cluster_options&)>& scenario, const cluster_options& how) {
+inline scenario_error run_capturing_failures(
+    const std::function<void(const cluster_options&)>& scenario, const cluster_options& options) {
   testing::TestPartResultArray results;
-  scenario_outcome thrown;
+  scenario_error thrown;
   {
     using reporter = testing::ScopedFakeTestPartResultReporter;
     reporter interceptor{reporter::INTERCEPT_ONLY_CURRENT_THREAD, &results};
-    thrown = judge(scenario, how);
+    thrown = run_scenario(scenario, options);
   }
   std::string text = thrown.value_or("");
   for (int i = 0; i < results.size(); ++i) {
@@ -54,17 +54,17 @@ inline scenario_outcome judge_expectations(
     text += (text.empty() ? "" : "\n") + file + ":" + std::to_string(part.line_number()) + ": " +
             part.message();
   }
-  return text.empty() ? std::nullopt : scenario_outcome{text};
+  return text.empty() ? std::nullopt : scenario_error{text};
 }
 
-inline std::string replay_command(const seed_failure& failed) {
+inline std::string replay_command(const seed_failure& failure) {
   const auto* test = testing::UnitTest::GetInstance()->current_test_info();
   const auto name = std::string{test->test_suite_name()} + "." + test->name();
-  auto file_name = name + "-" + std::to_string(failed.seed) + ".toml";
+  auto file_name = name + "-" + std::to_string(failure.seed) + ".toml";
   std::replace(file_name.begin(), file_name.end(), '/', '-');  // of parameterized tests
   const auto file = testing::TempDir() + file_name;
-  const bool saved = static_cast<bool>(std::ofstream{file} << to_toml(failed.plan));
-  return "UNDERSTUDY_SEED=" + std::to_string(failed.seed) +
+  const bool saved = static_cast<bool>(std::ofstream{file} << to_toml(failure.plan));
+  return "UNDERSTUDY_SEED=" + std::to_string(failure.seed) +
          (saved ? " UNDERSTUDY_PLAN=" + file : "") + " " + program_invocation_name +
          " --gtest_filter=" + name;
 }
@@ -72,11 +72,11 @@ inline std::string replay_command(const seed_failure& failed) {
 }  // namespace detail
 
 /// Runs the scenario for `seeds` seeds from how.seed on. See above.
-inline void sweep(cluster_options how, std::uint64_t seeds,
+inline void sweep(cluster_options options, std::uint64_t seeds,
                   const std::function<void(const cluster_options&)>& scenario) {
-  auto first = how.seed;
-  if (const auto one = sim::number_from_environment("UNDERSTUDY_SEED")) {
-    first = *one;
+  auto first = options.seed;
+  if (const auto fixed_seed = sim::number_from_environment("UNDERSTUDY_SEED")) {
+    first = *fixed_seed;
     seeds = 1;
   } else {
     seeds = sim::number_from_environment("UNDERSTUDY_SEEDS").value_or(seeds);
@@ -84,16 +84,16 @@ inline void sweep(cluster_options how, std::uint64_t seeds,
   if (const auto* file = std::getenv("UNDERSTUDY_PLAN"); file != nullptr && *file != '\0') {
     auto plan = load_fault_plan(file);
     if (!plan) FAIL() << plan.error().text;
-    how.plan = std::move(*plan);
+    options.plan = std::move(*plan);
   }
   const auto shrink_runs = sim::number_from_environment("UNDERSTUDY_SHRINK_RUNS").value_or(200);
-  for (how.seed = first; how.seed < first + seeds; ++how.seed) {
-    const auto failed = run_seed(
-        how,
-        [&](const cluster_options& with) { return detail::judge_expectations(scenario, with); },
+  for (options.seed = first; options.seed < first + seeds; ++options.seed) {
+    const auto failure = run_seed(
+        options,
+        [&](const cluster_options& run_options) { return detail::run_capturing_failures(scenario, run_options); },
         shrink_runs);
-    if (!failed) continue;
-    ADD_FAILURE() << failed->report(detail::replay_command(*failed));
+    if (!failure) continue;
+    ADD_FAILURE() << failure->report(detail::replay_command(*failure));
     return;
   }
 }

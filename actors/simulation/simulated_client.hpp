@@ -35,15 +35,15 @@ namespace detail {
 struct call_state {
   std::optional<outcome_kind> outcome;
   message::Reason reason = message::Reason::NONE;
-  std::string text;
+  std::string error_message;
   log_index index;
   std::optional<duration> age;
-  std::string seen;
+  std::string session_token;
   kj::Array<capnp::word> reply;
   std::unique_ptr<capnp::FlatArrayMessageReader> reader;
-  std::function<void()> then;
+  std::function<void()> on_complete;
 
-  void end(const us::outcome& how);
+  void complete(const us::outcome& result);
 };
 
 }  // namespace detail
@@ -54,17 +54,17 @@ class simulated_call {
  public:
   explicit simulated_call(std::shared_ptr<detail::call_state> state) : state_(std::move(state)) {}
 
-  bool ended() const { return state_->outcome.has_value(); }
+  bool completed() const { return state_->outcome.has_value(); }
   std::optional<outcome_kind> outcome() const { return state_->outcome; }
   bool done() const { return state_->outcome == outcome_kind::done; }
   /// Whether the service itself said no: its handler threw.
   bool handler_failed() const { return state_->reason == message::Reason::FAILED; }
   /// Why it is rejected or unknown, for people.
-  const std::string& text() const { return state_->text; }
+  const std::string& error_message() const { return state_->error_message; }
   /// Of a call that is done; see us::outcome.
   log_index index() const { return state_->index; }
   std::optional<duration> age() const { return state_->age; }
-  const std::string& seen() const { return state_->seen; }
+  const std::string& session_token() const { return state_->session_token; }
   /// The reply of a call that is done; throws std::logic_error otherwise.
   typename Reply::Reader reply() const {
     if (!done()) throw std::logic_error{"the call is not done: it has no reply"};
@@ -74,9 +74,9 @@ class simulated_call {
   /// time, and not at the simulation's nodes.
   template <class F>
   void then(F f) {
-    if (ended()) return f(*this);
+    if (completed()) return f(*this);
     // The state holds the function: a strong reference in it would keep both for ever.
-    state_->then = [weak = std::weak_ptr{state_}, f = std::move(f)] {
+    state_->on_complete = [weak = std::weak_ptr{state_}, f = std::move(f)] {
       if (auto state = weak.lock()) f(simulated_call{state});
     };
   }
@@ -87,56 +87,56 @@ class simulated_call {
 
 class simulated_client {
  public:
-  using fill = std::function<void(message::Request::Builder)>;
+  using request_builder = std::function<void(message::Request::Builder)>;
 
   /// Of this service on this node, which outlives it. `number` tells the clients of a node apart.
-  simulated_client(sim::node& at, std::string service, unsigned number,
+  simulated_client(sim::node& host, std::string service, unsigned client_index,
                    partitioning partitions = {});
   /// Of a seat that is not the service's, and whose refusals are final: a singleton's proxy.
-  simulated_client(sim::node& at, std::string service, unsigned number, actor_key target);
+  simulated_client(sim::node& host, std::string service, unsigned client_index, actor_key target);
   /// Calls that are still open stay so, and tell nobody.
   ~simulated_client();
   simulated_client(simulated_client&&) = delete;
 
   template <class Request, class Reply, class Fill>
-  simulated_call<Reply> call(Fill f, const submit_options& what = {}) {
+  simulated_call<Reply> call(Fill f, const submit_options& options = {}) {
     return call_any<Reply>(
-        [&f](message::Request::Builder to) {
-          to.setType(capnp::typeId<Request>());
-          f(to.getBody().template initAs<Request>());
+        [&f](message::Request::Builder out) {
+          out.setType(capnp::typeId<Request>());
+          f(out.getBody().template initAs<Request>());
         },
-        what);
+        options);
   }
   /// A request of a type that is known only now: `f` sets type and body.
   template <class Reply = capnp::AnyPointer>
-  simulated_call<Reply> call_any(const fill& f, const submit_options& what = {}) {
-    return simulated_call<Reply>{submit({&f, 1}, what).front()};
+  simulated_call<Reply> call_any(const request_builder& f, const submit_options& options = {}) {
+    return simulated_call<Reply>{submit({&f, 1}, options).front()};
   }
   /// Several in one batch, as a Redis client's pipeline: those of one partition are executed in
   /// this order. Returns a call for each.
   template <class Reply = capnp::AnyPointer>
-  std::vector<simulated_call<Reply>> pipeline(const std::vector<fill>& all,
-                                              const submit_options& what = {}) {
-    const auto calls = submit(all, what);
+  std::vector<simulated_call<Reply>> pipeline(const std::vector<request_builder>& builders,
+                                              const submit_options& options = {}) {
+    const auto calls = submit(builders, options);
     return std::vector<simulated_call<Reply>>(calls.begin(), calls.end());
   }
 
   /// How many calls have no outcome yet.
-  std::size_t open() const;
+  std::size_t pending_count() const;
 
  private:
   struct connection;
 
-  std::vector<std::shared_ptr<detail::call_state>> submit(std::span<const fill> all,
-                                                          const submit_options& what);
+  std::vector<std::shared_ptr<detail::call_state>> submit(std::span<const request_builder> builders,
+                                                          const submit_options& options);
   void connect();
 
-  sim::node& at_;
+  sim::node& node_;
   std::string service_;
-  unsigned number_;
+  unsigned client_index_;
   actor_key target_;  ///< none: the service's
   partitioning partitions_;
-  std::uint64_t connections_ = 0;
+  std::uint64_t connection_count_ = 0;
   std::shared_ptr<connection> connection_;
 };
 

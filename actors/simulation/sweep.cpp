@@ -6,44 +6,44 @@
 
 namespace us {
 
-scenario_outcome judge(const std::function<void(const cluster_options&)>& scenario,
-                       const cluster_options& how) {
+scenario_error run_scenario(const std::function<void(const cluster_options&)>& scenario,
+                       const cluster_options& options) {
   try {
-    scenario(how);
+    scenario(options);
     return std::nullopt;
   } catch (const std::exception& e) {
     return e.what();
   }
 }
 
-std::string seed_failure::report(const std::string& replay) const {
-  std::string text = "seed " + std::to_string(seed) + " fails: " + what + "\n";
+std::string seed_failure::report(const std::string& replay_command) const {
+  std::string text = "seed " + std::to_string(seed) + " fails: " + message + "\n";
   text += plan.faults.empty() ? "without any fault\n"
                               : "with these faults, the shortest part found of " +
-                                    std::to_string(faults_at_first) + ":\n" + to_string(plan);
+                                    std::to_string(original_fault_count) + ":\n" + to_string(plan);
   text += "what the nodes did until then:\n" + timeline;
-  return text + "replay: " + replay + "\n";
+  return text + "replay: " + replay_command + "\n";
 }
 
-std::optional<seed_failure> run_seed(const cluster_options& how, const judged_scenario& scenario,
+std::optional<seed_failure> run_seed(const cluster_options& options, const checked_scenario& scenario,
                                      std::size_t shrink_runs) {
-  auto with = how;
-  with.timeline_at_end = std::make_shared<std::string>();
-  with.plan = plan_of(how);
-  auto outcome = scenario(with);
+  auto run_options = options;
+  run_options.final_timeline = std::make_shared<std::string>();
+  run_options.plan = fault_plan_of(options);
+  auto outcome = scenario(run_options);
   if (!outcome) return std::nullopt;
-  seed_failure failed{how.seed, *with.plan, with.plan->faults.size(), *outcome,
-                      *with.timeline_at_end};
+  seed_failure failure{options.seed, *run_options.plan, run_options.plan->faults.size(), *outcome,
+                      *run_options.final_timeline};
   const auto fails = [&](const fault_plan& plan) {
-    with.plan = plan;
-    auto again = scenario(with);
-    if (!again) return false;
-    failed.what = *again;
-    failed.timeline = *with.timeline_at_end;
+    run_options.plan = plan;
+    auto error = scenario(run_options);
+    if (!error) return false;
+    failure.message = *error;
+    failure.timeline = *run_options.final_timeline;
     return true;
   };
-  failed.plan = shrink(failed.plan, fails, shrink_runs);
-  return failed;
+  failure.plan = shrink(failure.plan, fails, shrink_runs);
+  return failure;
 }
 
 }  // namespace us

@@ -16,68 +16,68 @@ double seconds(duration d) {
 }
 
 /// A JSON string that may also stand inside a script element.
-std::string json_text(std::string_view text) {
-  std::string all = "\"";
+std::string script_json_string(std::string_view text) {
+  std::string result = "\"";
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
     if (c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' || byte < 0x20)
-      fmt::format_to(std::back_inserter(all), "\\u{:04x}", byte);
+      fmt::format_to(std::back_inserter(result), "\\u{:04x}", byte);
     else
-      all += c;
+      result += c;
   }
-  return all + '"';
+  return result + '"';
 }
 
-std::string escaped(std::string_view text) {
-  std::string all;
+std::string escape_html(std::string_view text) {
+  std::string result;
   for (const char c : text) {
     switch (c) {
-      case '<': all += "&lt;"; break;
-      case '>': all += "&gt;"; break;
-      case '&': all += "&amp;"; break;
-      default: all += c;
+      case '<': result += "&lt;"; break;
+      case '>': result += "&gt;"; break;
+      case '&': result += "&amp;"; break;
+      default: result += c;
     }
   }
-  return all;
+  return result;
 }
 
 template <class List, class Write>
-std::string list_of(const List& list, Write write) {
-  std::string all = "[";
+std::string json_array(const List& list, Write write) {
+  std::string result = "[";
   for (const auto& each : list) {
-    if (all.size() > 1) all += ",\n";
-    all += write(each);
+    if (result.size() > 1) result += ",\n";
+    result += write(each);
   }
-  return all + "]";
+  return result + "]";
 }
 
-std::string_view name_of(sim::frame_seen::fate what) {
-  switch (what) {
-    case sim::frame_seen::fate::arrives: return "arrives";
-    case sim::frame_seen::fate::damaged: return "damaged";
-    case sim::frame_seen::fate::lost: return "lost";
-    case sim::frame_seen::fate::cut: return "cut";
+std::string_view name_of(sim::frame_event::outcome result) {
+  switch (result) {
+    case sim::frame_event::outcome::delivered: return "arrives";
+    case sim::frame_event::outcome::damaged: return "damaged";
+    case sim::frame_event::outcome::lost: return "lost";
+    case sim::frame_event::outcome::cut: return "cut";
   }
   return "?";
 }
 
-std::string data_of(const trace_record& run) {
-  const auto nodes = list_of(run.nodes, [](const auto& name) { return json_text(name); });
-  const auto spans = list_of(run.spans, [](const trace_span& s) {
-    return fmt::format("[{},{},{},{:.6f},{:.6f}]", json_text(s.node), json_text(s.what), s.epoch,
+std::string trace_data_script(const trace_record& run) {
+  const auto nodes = json_array(run.nodes, [](const auto& name) { return script_json_string(name); });
+  const auto spans = json_array(run.spans, [](const trace_span& s) {
+    return fmt::format("[{},{},{},{:.6f},{:.6f}]", script_json_string(s.node), script_json_string(s.state), s.epoch,
                        seconds(s.from), seconds(s.to));
   });
-  const auto faults = list_of(run.faults, [](const fault& f) {
+  const auto faults = json_array(run.faults, [](const fault& f) {
     return fmt::format("[{:.6f},{:.6f},{}]", seconds(f.at), seconds(f.at + f.lasts),
-                       json_text(to_string(f)));
+                       script_json_string(to_string(f)));
   });
-  const auto frames = list_of(run.frames, [](const trace_frame& f) {
-    return fmt::format("[{},{},{},{:.6f},{:.6f},{}]", json_text(f.from), json_text(f.to),
-                       json_text(f.type), seconds(f.sent), seconds(f.arrives),
-                       json_text(name_of(f.what)));
+  const auto frames = json_array(run.frames, [](const trace_frame& f) {
+    return fmt::format("[{},{},{},{:.6f},{:.6f},{}]", script_json_string(f.from), script_json_string(f.to),
+                       script_json_string(f.type), seconds(f.sent_at), seconds(f.arrives_at),
+                       script_json_string(name_of(f.result)));
   });
-  const auto events = list_of(run.events, [](const sim::timeline_entry& e) {
-    return fmt::format("[{:.6f},{},{}]", seconds(e.at), json_text(e.node), json_text(e.what));
+  const auto events = json_array(run.events, [](const sim::timeline_entry& e) {
+    return fmt::format("[{:.6f},{},{}]", seconds(e.time), script_json_string(e.node), script_json_string(e.message));
   });
   return fmt::format(
       "const run = {{length: {:.6f}, nodes: {}, spans: {},\nfaults: {},\nframes: {},\nevents: "
@@ -89,15 +89,15 @@ std::string data_of(const trace_record& run) {
 
 std::string trace_page(const trace_record& run, const std::string& title) {
   std::string verdict = run.failure.empty() ? "<p class=\"right\">nothing was wrong</p>"
-                                            : "<pre>" + escaped(run.failure) + "</pre>";
-  if (run.frames_left_out > 0)
-    verdict += fmt::format("<p>{} later frames are not drawn</p>", run.frames_left_out);
+                                            : "<pre>" + escape_html(run.failure) + "</pre>";
+  if (run.frames_omitted > 0)
+    verdict += fmt::format("<p>{} later frames are not drawn</p>", run.frames_omitted);
   return fmt::format(
       "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><title>{0}</title>\n"
       "<style>{1}</style></head>\n<body><h1>{0}</h1>\n{2}\n<div id=\"key\"></div>\n"
       "<canvas id=\"lanes\"></canvas><div "
       "id=\"what\"></div>\n<script>\n{3}{4}</script></body></html>\n",
-      escaped(title), trace_style(), verdict, data_of(run), trace_script());
+      escape_html(title), trace_style(), verdict, trace_data_script(run), trace_script());
 }
 
 }  // namespace us

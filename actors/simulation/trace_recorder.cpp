@@ -13,10 +13,10 @@ namespace {
 
 template <class... Bodies>
 std::map<std::uint64_t, std::string> names_of(const std::vector<std::string>& names) {
-  std::map<std::uint64_t, std::string> all;
+  std::map<std::uint64_t, std::string> result;
   std::size_t i = 0;
-  ((all[capnp::typeId<Bodies>()] = names[i++]), ...);
-  return all;
+  ((result[capnp::typeId<Bodies>()] = names[i++]), ...);
+  return result;
 }
 
 std::string type_name(std::uint64_t type) {
@@ -25,8 +25,8 @@ std::string type_name(std::uint64_t type) {
                                      SubmitBatch, ReplyBatch, OpenSession, SessionOpened>(
       {"VoteRequest", "VoteReply", "AppendRequest", "AppendReply", "LeadNow", "SubmitBatch",
        "ReplyBatch", "OpenSession", "SessionOpened"});
-  const auto at = names.find(type);
-  if (at != names.end()) return at->second;
+  const auto it = names.find(type);
+  if (it != names.end()) return it->second;
   char text[24];
   std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(type));
   return text;
@@ -38,55 +38,55 @@ trace_recorder::trace_recorder(simulated_cluster& cluster, std::size_t frames_ma
     : cluster_(cluster), frames_max_(frames_max) {
   record_.nodes = cluster.nodes();
   record_.faults = cluster.plan().faults;
-  cluster.network().watch([this](const sim::frame_seen& seen) { see(seen); });
-  cluster.world().check("trace", [this]() -> std::optional<std::string> {
-    look();
+  cluster.network().set_observer([this](const sim::frame_event& event) { on_frame(event); });
+  cluster.world().add_check("trace", [this]() -> std::optional<std::string> {
+    sample_nodes();
     return std::nullopt;
   });
 }
 
-void trace_recorder::look() {
+void trace_recorder::sample_nodes() {
   for (const auto& name : record_.nodes) {
     auto& node = cluster_.node(name);
-    std::string what = "starting";
+    std::string state = "starting";
     std::uint64_t epoch = 0;
-    if (!node.running()) what = "down";
+    if (!node.running()) state = "down";
     for (const auto* replica : node.replicas()) {
       const auto now = replica->view();
-      what = now.role;
+      state = now.role;
       epoch = now.epoch.value;
     }
-    if (node.paused()) what = "paused";
+    if (node.paused()) state = "paused";
     auto& lane = lanes_[name];
-    if (lane.what == what && lane.epoch == epoch) continue;
+    if (lane.state == state && lane.epoch == epoch) continue;
     const auto now = cluster_.now();
-    if (!lane.what.empty()) record_.spans.push_back({name, lane.what, lane.epoch, lane.since, now});
-    lane = {std::move(what), epoch, now};
+    if (!lane.state.empty()) record_.spans.push_back({name, lane.state, lane.epoch, lane.since, now});
+    lane = {std::move(state), epoch, now};
   }
 }
 
-void trace_recorder::see(const sim::frame_seen& seen) {
-  if (seen.type == capnp::typeId<message::Heartbeat>()) return;
+void trace_recorder::on_frame(const sim::frame_event& event) {
+  if (event.type == capnp::typeId<message::Heartbeat>()) return;
   // The members come first; a node that a test adds has no lane.
-  if (seen.from >= record_.nodes.size() || seen.to >= record_.nodes.size()) return;
+  if (event.from >= record_.nodes.size() || event.to >= record_.nodes.size()) return;
   if (record_.frames.size() >= frames_max_) {
-    ++record_.frames_left_out;
+    ++record_.frames_omitted;
     return;
   }
-  record_.frames.push_back({record_.nodes[seen.from], record_.nodes[seen.to], type_name(seen.type),
-                            seen.sent, seen.arrives, seen.what});
+  record_.frames.push_back({record_.nodes[event.from], record_.nodes[event.to], type_name(event.type),
+                            event.sent_at, event.arrives_at, event.result});
 }
 
 trace_record trace_recorder::record(const std::string& failure) const {
-  auto all = record_;
-  all.length = cluster_.now();
-  all.failure = failure;
+  auto result = record_;
+  result.length = cluster_.now();
+  result.failure = failure;
   for (const auto& [name, lane] : lanes_)
-    all.spans.push_back({name, lane.what, lane.epoch, lane.since, all.length});
+    result.spans.push_back({name, lane.state, lane.epoch, lane.since, result.length});
   for (const auto& entry : cluster_.world().timeline().entries())
     if (entry.level != severity::debug && entry.level != severity::info)
-      all.events.push_back(entry);
-  return all;
+      result.events.push_back(entry);
+  return result;
 }
 
 }  // namespace us

@@ -17,7 +17,7 @@ namespace us {
 /// What a node was from one time to another.
 struct trace_span {
   std::string node;
-  std::string what;  ///< a role; "down", "paused", "starting"
+  std::string state;  ///< a role; "down", "paused", "starting"
   std::uint64_t epoch;
   duration from;
   duration to;
@@ -26,9 +26,9 @@ struct trace_span {
 struct trace_frame {
   std::string from, to;
   std::string type;
-  duration sent;
-  duration arrives;
-  sim::frame_seen::fate what;
+  duration sent_at;
+  duration arrives_at;
+  sim::frame_event::outcome result;
 };
 
 struct trace_record {
@@ -37,7 +37,7 @@ struct trace_record {
   std::vector<trace_span> spans;
   std::vector<fault> faults;
   std::vector<trace_frame> frames;
-  std::uint64_t frames_left_out = 0;
+  std::uint64_t frames_omitted = 0;
   std::vector<sim::timeline_entry> events;  ///< what nodes logged as events, warnings and errors
   std::string failure;                      ///< empty: the run was right
 };
@@ -51,13 +51,13 @@ class trace_recorder {
 
  private:
   struct lane {
-    std::string what;
+    std::string state;
     std::uint64_t epoch = 0;
     duration since{0};
   };
 
-  void look();
-  void see(const sim::frame_seen& seen);
+  void sample_nodes();
+  void on_frame(const sim::frame_event& event);
 
   simulated_cluster& cluster_;
   std::size_t frames_max_;

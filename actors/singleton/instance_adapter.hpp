@@ -26,7 +26,7 @@ class instance_adapter final : public vip_manager {
 
   const std::vector<ip_prefix>& addresses() const override { return no_addresses_; }
   hardware_address hardware() const override { return {}; }
-  bool link_up() const override { return true; }
+  bool is_link_up() const override { return true; }
 
  private:
   template <class F>

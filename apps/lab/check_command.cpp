@@ -36,7 +36,7 @@ us::checkers::search_limits limits_of(const check_options& chosen) {
     using clock = std::chrono::steady_clock;
     const auto end = clock::now() + std::chrono::duration_cast<clock::duration>(
                                         std::chrono::duration<double>{chosen.seconds});
-    limits.stop = [end] { return clock::now() >= end; };
+    limits.should_stop = [end] { return clock::now() >= end; };
   }
   return limits;
 }
@@ -56,7 +56,7 @@ us::result<us::checkers::history> read(const check_options& chosen,
   return us::checkers::read_history(in, chosen.file, model, format);
 }
 
-int print(const us::checkers::linearizability& checked) {
+int print(const us::checkers::linearizability_result& checked) {
   switch (checked.verdict) {
     case us::checkers::verdict::linearizable:
       std::cout << "linearizable: true" << std::endl;

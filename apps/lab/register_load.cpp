@@ -19,7 +19,7 @@ register_load::register_load(us::simulated_cluster& cluster, load_options how)
     : cluster_(cluster), how_(how), busy_(how.clients) {}
 
 void register_load::start() {
-  cluster_.every(us::duration{std::chrono::seconds{1}} / how_.requests_per_second,
+  cluster_.run_every(us::duration{std::chrono::seconds{1}} / how_.requests_per_second,
                  [this] { return begin_one(); });
 }
 
@@ -55,20 +55,20 @@ us::checkers::history::index register_load::begin(std::uint32_t who, const char*
                                                   us::checkers::history_value expected) {
   busy_[who] = true;
   ++begun_;
-  us::checkers::operation_call call;
+  us::checkers::invocation call;
   call.process = who;
   call.f = f;
   call.key = key;
   call.input = std::move(input);
   call.expected = std::move(expected);
-  call.at_ns = cluster_.now().count();
-  return history_.begin(std::move(call));
+  call.time_ns = cluster_.now().count();
+  return history_.invoke(std::move(call));
 }
 
 void register_load::end(std::uint32_t who, us::checkers::history::index which, us::outcome_kind how,
-                        us::checkers::operation_end done) {
+                        us::checkers::completion done) {
   busy_[who] = false;
-  done.at_ns = cluster_.now().count();
+  done.time_ns = cluster_.now().count();
   switch (how) {
     case us::outcome_kind::done: ++counts_.done; break;
     case us::outcome_kind::unknown:
@@ -82,7 +82,7 @@ void register_load::end(std::uint32_t who, us::checkers::history::index which, u
           history_[which].f == "cas" ? operation_outcome::open : operation_outcome::failed;
       break;
   }
-  history_.end(which, std::move(done));
+  history_.complete(which, std::move(done));
 }
 
 void register_load::read(std::uint32_t who, const std::string& key) {
@@ -90,7 +90,7 @@ void register_load::read(std::uint32_t who, const std::string& key) {
   connection(who)
       .call<message::Read, message::Register>([&](message::Read::Builder to) { to.setKey(key); })
       .then([this, who, which](const us::simulated_call<message::Register>& call) {
-        us::checkers::operation_end done;
+        us::checkers::completion done;
         if (call.done() && call.reply().getWritten())
           done.output = std::int64_t{call.reply().getValue()};
         end(who, which, *call.outcome(), std::move(done));
@@ -124,7 +124,7 @@ void register_load::cas(std::uint32_t who, const std::string& key) {
         to.setValue(value);
       })
       .then([this, who, which](const us::simulated_call<message::Swapped>& call) {
-        us::checkers::operation_end done;
+        us::checkers::completion done;
         if (call.done() && !call.reply().getMatched()) done.outcome = operation_outcome::failed;
         end(who, which, *call.outcome(), std::move(done));
       });

@@ -54,7 +54,7 @@ class register_load {
                                      us::checkers::history_value input,
                                      us::checkers::history_value expected = {});
   void end(std::uint32_t who, us::checkers::history::index which, us::outcome_kind how,
-           us::checkers::operation_end done);
+           us::checkers::completion done);
 
   us::simulated_cluster& cluster_;
   load_options how_;

@@ -22,8 +22,8 @@ void check_history(us::simulated_cluster& cluster, const us::checkers::history& 
 
 void go(us::simulated_cluster& cluster, register_load& load) {
   load.start();
-  cluster.safety_phase();
-  cluster.liveness_phase();
+  cluster.run_safety_phase();
+  cluster.run_liveness_phase();
   load.stop();
   // What began under faults ends by its own timeout.
   if (!cluster.advance_until([&] { return load.idle(); }, 30s))

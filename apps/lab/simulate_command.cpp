@@ -80,7 +80,7 @@ void print_failure(const simulate_options& chosen, run_options how, std::uint64_
   const auto failed = us::run_seed(how.cluster, [&](const us::cluster_options& with) {
     auto again = how;
     again.cluster = with;
-    return us::judge([&](const us::cluster_options&) { (void)run_register(again); }, with);
+    return us::run_scenario([&](const us::cluster_options&) { (void)run_register(again); }, with);
   });
   if (!failed) throw std::runtime_error{"seed " + std::to_string(seed) + " failed and then held"};
   const auto file = "seed-" + std::to_string(seed) + ".toml";

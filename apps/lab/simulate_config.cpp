@@ -36,8 +36,8 @@ run_options read_run(const us::toml_reader& from) {
 run_options default_run() {
   run_options run;
   run.cluster.nodes = 5;
-  run.cluster.faults = us::intensity::rough;
-  run.cluster.length = 10s;
+  run.cluster.fault_intensity = us::intensity::rough;
+  run.cluster.fault_duration = 10s;
   return run;
 }
 

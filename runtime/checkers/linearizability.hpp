@@ -18,35 +18,35 @@
 
 namespace us::checkers {
 
-struct linearizability {
+struct linearizability_result {
   enum verdict verdict = verdict::linearizable;
   std::string key;          ///< the first one that is not linearizable, or not decided
   std::string explanation;  ///< lines for a person; empty when linearizable
-  search_result found;      ///< of that key; indices are of the whole history
+  search_result details;      ///< of that key; indices are of the whole history
 };
 
 /// By the two models of ours.
-linearizability check_linearizable(const history& h, object_model model,
+linearizability_result check_linearizable(const history& hist, object_model model,
                                    const search_limits& limits = {});
 
 /// What the checkers of single keys see: the operations that matter, by key.
-std::vector<std::pair<std::string, std::vector<std::size_t>>> operations_by_key(const history& h);
+std::vector<std::pair<std::string, std::vector<std::size_t>>> operations_by_key(const history& hist);
 
 /// Why a key's operations are not linearizable, in lines.
-std::string explain(const history& h, const std::string& key, const search_result& found);
+std::string explain(const history& hist, const std::string& key, const search_result& search);
 
 /// Checks each key by `search(subset)`, and stops at the first that is not linearizable.
 template <class Search>
-linearizability check_keys(const history& h, Search search) {
-  linearizability result;
-  for (const auto& [key, subset] : operations_by_key(h)) {
+linearizability_result check_keys(const history& hist, Search search) {
+  linearizability_result result;
+  for (const auto& [key, subset] : operations_by_key(hist)) {
     auto found = search(subset);
     if (found.verdict == verdict::linearizable) continue;
     if (found.verdict == verdict::undecided && result.verdict == verdict::undecided) continue;
     result.verdict = found.verdict;
     result.key = key;
-    result.explanation = explain(h, key, found);
-    result.found = std::move(found);
+    result.explanation = explain(hist, key, found);
+    result.details = std::move(found);
     if (result.verdict == verdict::not_linearizable) break;
   }
   return result;
@@ -54,10 +54,10 @@ linearizability check_keys(const history& h, Search search) {
 
 /// By any sequential model.
 template <sequential_model Model>
-linearizability check_linearizable(const history& h, const Model& model,
+linearizability_result check_linearizable(const history& hist, const Model& model,
                                    const search_limits& limits = {}) {
-  return check_keys(h, [&](const std::vector<std::size_t>& subset) {
-    return wing_gong_search<Model>{h, subset, model, limits}.run();
+  return check_keys(hist, [&](const std::vector<std::size_t>& subset) {
+    return wing_gong_search<Model>{hist, subset, model, limits}.run();
   });
 }
 

@@ -8,23 +8,23 @@ namespace us::checkers {
 
 namespace {
 
-constexpr std::size_t named_max = 20;
+constexpr std::size_t listed_max = 20;
 
-std::string shown(const std::string& text) {
+std::string format_value(const std::string& text) {
   return to_text(history_value{text});
 }
 
-std::string line_of(const char* what, const std::vector<std::string>& names) {
+std::string format_list(const char* label, const std::vector<std::string>& names) {
   if (names.empty()) return {};
-  auto line = std::to_string(names.size()) + " " + what + ":";
-  for (std::size_t at = 0; at < std::min(names.size(), named_max); ++at)
-    line += " " + shown(names[at]);
-  return line + (names.size() > named_max ? " ...\n" : "\n");
+  auto line = std::to_string(names.size()) + " " + label + ":";
+  for (std::size_t i = 0; i < std::min(names.size(), listed_max); ++i)
+    line += " " + format_value(names[i]);
+  return line + (names.size() > listed_max ? " ...\n" : "\n");
 }
 
-std::string held_as(const replica_contents& contents, const std::string& key) {
+std::string describe_value(const replica_contents& contents, const std::string& key) {
   const auto found = contents.find(key);
-  return found == contents.end() ? "nothing" : shown(found->second);
+  return found == contents.end() ? "nothing" : format_value(found->second);
 }
 
 /// The first key on which two replicas differ; nullptr: none.
@@ -38,43 +38,43 @@ const std::string* first_difference(const replica_contents& a, const replica_con
 
 }  // namespace
 
-reconciliation reconcile(const request_outcomes& told, const std::vector<std::string>& applied) {
-  std::map<std::string, std::size_t> times;
-  for (const auto& name : applied) ++times[name];
-  reconciliation result;
-  for (const auto& name : told.acknowledged)
-    if (!times.contains(name)) result.lost.push_back(name);
-  for (const auto& [name, count] : times) {
+reconciliation_result reconcile(const request_outcomes& outcomes, const std::vector<std::string>& applied) {
+  std::map<std::string, std::size_t> apply_counts;
+  for (const auto& name : applied) ++apply_counts[name];
+  reconciliation_result result;
+  for (const auto& name : outcomes.acknowledged)
+    if (!apply_counts.contains(name)) result.lost.push_back(name);
+  for (const auto& [name, count] : apply_counts) {
     if (count > 1) result.duplicated.push_back(name);
-    if (!told.acknowledged.contains(name) && !told.unknown.contains(name))
-      result.unasked.push_back(name);
+    if (!outcomes.acknowledged.contains(name) && !outcomes.unknown.contains(name))
+      result.unexpected.push_back(name);
   }
-  result.explanation = line_of("acknowledged and lost", result.lost) +
-                       line_of("applied more than once", result.duplicated) +
-                       line_of("applied and never acknowledged or open", result.unasked);
+  result.explanation = format_list("acknowledged and lost", result.lost) +
+                       format_list("applied more than once", result.duplicated) +
+                       format_list("applied and never acknowledged or open", result.unexpected);
   return result;
 }
 
-convergence check_convergence(const std::map<std::string, replica_contents>& replicas) {
+convergence_result check_convergence(const std::map<std::string, replica_contents>& replicas) {
   if (replicas.empty()) return {};
   const auto& [first, contents] = *replicas.begin();
   for (const auto& [name, other] : replicas) {
     const auto* key = first_difference(contents, other);
     if (key == nullptr) continue;
     return {false, first, name, *key,
-            "key " + shown(*key) + ": replica " + first + " has " + held_as(contents, *key) +
-                ", replica " + name + " has " + held_as(other, *key) + "\n"};
+            "key " + format_value(*key) + ": replica " + first + " has " + describe_value(contents, *key) +
+                ", replica " + name + " has " + describe_value(other, *key) + "\n"};
   }
   return {};
 }
 
-convergence check_convergence(const std::map<std::string, std::string>& digests) {
+convergence_result check_convergence(const std::map<std::string, std::string>& digests) {
   for (const auto& [name, digest] : digests) {
     const auto& [first, expected] = *digests.begin();
     if (digest == expected) continue;
     return {false, first, name, "",
-            "replica " + first + " has digest " + shown(expected) + ", replica " + name + " has " +
-                shown(digest) + "\n"};
+            "replica " + first + " has digest " + format_value(expected) + ", replica " + name + " has " +
+                format_value(digest) + "\n"};
   }
   return {};
 }

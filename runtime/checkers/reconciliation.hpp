@@ -21,21 +21,21 @@ struct request_outcomes {
   std::set<std::string> unknown;  ///< may be in the final state, once
 };
 
-struct reconciliation {
+struct reconciliation_result {
   std::vector<std::string> lost;        ///< acknowledged, and not there
   std::vector<std::string> duplicated;  ///< there more than once
-  std::vector<std::string> unasked;     ///< there, though rejected or never asked
+  std::vector<std::string> unexpected;     ///< there, though rejected or never asked
   std::string explanation;              ///< empty when all is as it should be
-  bool held() const { return lost.empty() && duplicated.empty() && unasked.empty(); }
+  bool ok() const { return lost.empty() && duplicated.empty() && unexpected.empty(); }
 };
 
 /// `applied`: the requests whose effect the final state has, in any order, each as often as it has
 /// it.
-reconciliation reconcile(const request_outcomes& told, const std::vector<std::string>& applied);
+reconciliation_result reconcile(const request_outcomes& outcomes, const std::vector<std::string>& applied);
 
 using replica_contents = std::map<std::string, std::string>;  ///< key to value, or key to digest
 
-struct convergence {
+struct convergence_result {
   bool converged = true;
   std::string first_replica;  ///< the two that differ first, by name
   std::string second_replica;
@@ -43,8 +43,8 @@ struct convergence {
   std::string explanation;  ///< empty when converged
 };
 
-convergence check_convergence(const std::map<std::string, replica_contents>& replicas);
+convergence_result check_convergence(const std::map<std::string, replica_contents>& replicas);
 /// By one digest per replica.
-convergence check_convergence(const std::map<std::string, std::string>& digests);
+convergence_result check_convergence(const std::map<std::string, std::string>& digests);
 
 }  // namespace us::checkers

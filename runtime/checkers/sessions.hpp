@@ -25,12 +25,12 @@ struct session_violation {
   history::index later = 0;    ///< the read that returned something older
 };
 
-struct session_check {
+struct session_result {
   std::vector<session_violation> violations;  ///< in the order in which they happened
   std::string explanation;                    ///< a line for each of the first; empty when none
-  bool held() const { return violations.empty(); }
+  bool ok() const { return violations.empty(); }
 };
 
-session_check check_sessions(const history& h);
+session_result check_sessions(const history& hist);
 
 }  // namespace us::checkers

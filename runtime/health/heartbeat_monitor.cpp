@@ -175,7 +175,7 @@ void heartbeat_monitor::judge(monitored_node& m, time_point at) {
   // Before the next beat is due nothing can be unusual.
   if (m.state != node_state::alive || m.rhythm.silence(at) < node().timing.heartbeat) return;
   // Who is at work cannot beat: that is no silence.
-  const auto at_work = node().ports.busy_heartbeat->at_work(m.who.id);
+  const auto at_work = node().ports.busy_heartbeat->last_busy_at(m.who.id);
   if (at - at_work < m.rhythm.silence(at)) m.rhythm.listen_from(at_work);
   const auto silence = m.rhythm.silence(at);
   const auto phi = m.rhythm.phi(at);

@@ -92,7 +92,7 @@ void live_busy_heartbeat::believe(node_id node, std::uint64_t incarnation) {
   peer.believed = machine_time();
 }
 
-time_point live_busy_heartbeat::at_work(node_id node) const {
+time_point live_busy_heartbeat::last_busy_at(node_id node) const {
   std::lock_guard lock{mutex_};
   const auto at = peers_.find(node);
   return at == peers_.end() ? time_point{} : at->second.at_work;

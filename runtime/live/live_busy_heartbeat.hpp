@@ -43,7 +43,7 @@ class live_busy_heartbeat final : public busy_heartbeat {
   void on_loop_iteration() override { loop_.on_loop_iteration(machine_time()); }
   void runs(const char* what) override { loop_.runs(what); }
   void believe(node_id node, std::uint64_t incarnation) override;
-  time_point at_work(node_id node) const override;
+  time_point last_busy_at(node_id node) const override;
 
  private:
   struct peer_state {

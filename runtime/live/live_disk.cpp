@@ -86,7 +86,7 @@ class live_file final : public file {
     return done{};
   }
 
-  std::uint64_t made() const override {
+  std::uint64_t birth_time() const override {
     struct statx about {};
     if (::statx(descriptor_, "", AT_EMPTY_PATH, STATX_BTIME, &about) != 0) return 0;
     if ((about.stx_mask & STATX_BTIME) == 0) return 0;

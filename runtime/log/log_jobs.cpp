@@ -74,7 +74,7 @@ void write_job::run() noexcept {
 }
 
 status write_job::write() {
-  if (previous_segment && !mutant(bug::former_segment_not_synced))
+  if (previous_segment && !mutant(bug::previous_segment_not_synced))
     if (auto synced = files->sync(*previous_segment); !synced) return synced;
   auto position = offset;
   for (const auto slice : slices_) {

@@ -2,7 +2,7 @@
 
 #include "runtime/log/corruption.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -169,7 +169,7 @@ bool verify_records(std::span<const std::byte> bytes, const recovered_segment& s
 status rewrite_tail(disk& storage, const std::string& path, const recovered_segment& segment,
                     std::uint64_t from) {
   const auto& content = segment.content;
-  probe(content.dirty_end > content.end ? rare::torn_tail : rare::tail_rewritten);
+  coverage_mark(content.dirty_end > content.end ? coverage_point::torn_tail : coverage_point::tail_rewritten);
   auto opened = storage.open(path, open_mode::read_write);
   if (!opened) return opened.error();
   std::vector<std::byte> tail(static_cast<std::size_t>(content.dirty_end - from));

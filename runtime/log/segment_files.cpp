@@ -116,7 +116,7 @@ status extend_segment(segment_file& segment, std::uint64_t bytes, preallocation 
 }
 
 std::uint32_t file_id_of(const file& handle) {
-  const auto identity = handle.made();
+  const auto identity = handle.birth_time();
   return identity == 0 ? 0 : static_cast<std::uint32_t>(XXH3_64bits(&identity, sizeof identity)) | 1;
 }
 

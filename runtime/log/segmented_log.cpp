@@ -2,7 +2,7 @@
 
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -115,7 +115,7 @@ void segmented_log::attach(caf::actor owner, callbacks handlers) {
   // The executor sends the completions of running jobs to the previous owner. Lanes are FIFO, so an
   // empty job on the same lane reports each completion to the new owner.
   if (writing_) {
-    probe(rare::owner_changed_during_write);
+    coverage_mark(coverage_point::owner_changed_during_write);
     executor_->run(
         lane::log, [] {}, attachment_->owner, write_done_task_);
   }
@@ -158,10 +158,10 @@ void segmented_log::truncate_after(log_index last) {
   auto epoch = epochs_.at(last);
   ensure(epoch.has_value(), last.value, epochs_.first().value, epochs_.last().value);
   if (last == epochs_.last()) return;
-  if (writing_) probe(rare::truncation_waited);
+  if (writing_) coverage_mark(coverage_point::truncation_waited);
   epochs_.truncate_after(last, *epoch);
   cache_.truncate_after(last);
-  if (!mutant(bug::durable_not_cut)) {
+  if (!mutant(bug::durable_index_not_truncated)) {
     durable_ = std::min(durable_, last);
     synced_ = std::min(synced_, last);
     writing_up_to_ = std::min(writing_up_to_, last);
@@ -545,7 +545,7 @@ void segmented_log::on_remove_done() {
 
 void segmented_log::fail(const failure& reason) {
   if (failure_) return;
-  probe(rare::disk_failed);
+  coverage_mark(coverage_point::disk_failed);
   failure_ = reason;
   pending_.clear();
   pending_votes_.clear();

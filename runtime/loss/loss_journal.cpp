@@ -1,7 +1,7 @@
 #include "runtime/loss/loss_journal.hpp"
 
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -160,7 +160,7 @@ void loss_journal::on_entry_survived(us::epoch epoch, log_index index) {
   for (auto it = losses_.lower_bound({epoch, index, 0});
        it != losses_.end() && it->first <= loss_key{epoch, index, rest_of_entry}; ++it) {
     if (!is_lost(it->second.state)) continue;
-    probe(rare::loss_survived);
+    coverage_mark(coverage_point::loss_survived);
     record_update(it->first, loss_state::SURVIVED);
   }
   if (lost_count_ != lost_before) publish_updates();
@@ -170,7 +170,7 @@ void loss_journal::on_request_executed(session_id session, request_sequence sequ
   const auto lost_before = lost_count_;
   for (auto it = by_request_.find({session, sequence}); it != by_request_.end();
        it = by_request_.find({session, sequence})) {
-    probe(rare::loss_executed_again);
+    coverage_mark(coverage_point::loss_reexecuted);
     const auto key = it->second;
     record_update(key, changed ? loss_state::EXECUTED_AGAIN : loss_state::WITHOUT_EFFECT);
   }
@@ -184,7 +184,7 @@ void loss_journal::reevaluate(
     if (!is_lost(tracked.state)) continue;
     const auto state = evaluate(key, tracked.session, tracked.sequence);
     if (state == loss_state::LOST) continue;
-    if (state == loss_state::UNCERTAIN) probe(rare::loss_uncertain);
+    if (state == loss_state::UNCERTAIN) coverage_mark(coverage_point::loss_uncertain);
     record_update(key, state);
   }
   if (lost_count_ != lost_before) publish_updates();

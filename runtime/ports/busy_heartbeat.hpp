@@ -30,7 +30,7 @@ class busy_heartbeat {
   }
   /// When `node`, which may be this one, was last known to be busy with one long piece of work: it
   /// lived then. The clock's epoch: never.
-  virtual time_point at_work(node_id node) const {
+  virtual time_point last_busy_at(node_id node) const {
     (void)node;
     return {};
   }

@@ -41,7 +41,7 @@ class file {
   virtual status reserve(std::uint64_t size) = 0;
   /// When the file was made, as a number that no copy of the file shares, whatever times the copy
   /// was given. It stays when the file is renamed. 0: the file system does not tell.
-  virtual std::uint64_t made() const { return 0; }
+  virtual std::uint64_t birth_time() const { return 0; }
 };
 
 enum class open_mode { read, read_write, create };  ///< create: read_write, made when missing

@@ -62,7 +62,7 @@ class vip_manager {
 
   virtual const std::vector<ip_prefix>& addresses() const = 0;
   virtual hardware_address hardware() const = 0;
-  virtual bool link_up() const = 0;
+  virtual bool is_link_up() const = 0;
 };
 
 }  // namespace us

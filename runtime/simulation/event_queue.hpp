@@ -25,9 +25,9 @@ struct event {
   event_kind kind = event_kind::call;
   std::uint32_t from = 0;
   std::uint32_t to = 0;
-  std::uint64_t start = 0;  ///< timer, disk_job: which start of the node it belongs to
+  std::uint64_t start_count = 0;  ///< timer, disk_job: which start of the node it belongs to
   time_point deadline{};    ///< timer: by the node's own clock
-  frame content{};
+  frame payload{};
   caf::actor receiver{};
   task work{};  ///< timer, call
 };
@@ -36,9 +36,9 @@ class event_queue {
  public:
   bool empty() const { return heap_.empty(); }
   std::size_t size() const { return heap_.size(); }
-  duration next_time() const { return heap_.front().at; }
+  duration next_time() const { return heap_.front().time; }
 
-  void push(duration at, event e);
+  void push(duration time, event e);
   /// The first one, removed.
   event pop();
   void clear();
@@ -46,21 +46,21 @@ class event_queue {
  private:
   // Heap entries stay small: events themselves lie still in slots that are used again.
   struct entry {
-    duration at;
+    duration time;
     std::uint64_t sequence;
     std::uint32_t slot;
   };
-  struct later {
+  struct later_first {
     bool operator()(const entry& x, const entry& y) const {
       // Without a branch: which of two comes first cannot be predicted.
-      return (x.at > y.at) | ((x.at == y.at) & (x.sequence > y.sequence));
+      return (x.time > y.time) | ((x.time == y.time) & (x.sequence > y.sequence));
     }
   };
 
   std::vector<entry> heap_;
   std::vector<event> slots_;
-  std::vector<std::uint32_t> free_;
-  std::uint64_t sequence_ = 0;
+  std::vector<std::uint32_t> free_slots_;
+  std::uint64_t next_sequence_ = 0;
 };
 
 }  // namespace us::sim

@@ -27,12 +27,12 @@ inline std::optional<std::uint64_t> number_from_environment(const char* name) {
 class seed_reporter final : public testing::EmptyTestEventListener {
  public:
   static seed_reporter& instance() {
-    static auto* made = [] {
+    static auto* singleton = [] {
       auto* reporter = new seed_reporter;
       testing::UnitTest::GetInstance()->listeners().Append(reporter);
       return reporter;
     }();
-    return *made;
+    return *singleton;
   }
 
   std::optional<std::uint64_t> seed;
@@ -50,9 +50,9 @@ class seed_reporter final : public testing::EmptyTestEventListener {
 }  // namespace sim
 
 /// The seed of this test: UNDERSTUDY_SEED, or the default given.
-inline std::uint64_t test_seed(std::uint64_t otherwise = 1) {
+inline std::uint64_t test_seed(std::uint64_t default_seed = 1) {
   auto& reporter = sim::seed_reporter::instance();
-  reporter.seed = sim::number_from_environment("UNDERSTUDY_SEED").value_or(otherwise);
+  reporter.seed = sim::number_from_environment("UNDERSTUDY_SEED").value_or(default_seed);
   return *reporter.seed;
 }
 
@@ -72,16 +72,16 @@ void for_each_seed(std::uint64_t first, std::uint64_t count, F f) {
 /// Prints the end of a simulation's timeline when the test has failed by the end of the scope.
 class timeline_on_failure {
  public:
-  explicit timeline_on_failure(const simulation& watched, std::size_t lines = 200)
-      : watched_(watched), lines_(lines) {}
+  explicit timeline_on_failure(const simulation& sim, std::size_t lines = 200)
+      : sim_(sim), lines_(lines) {}
   ~timeline_on_failure() {
-    if (testing::Test::HasFailure()) std::printf("%s", watched_.timeline().text(lines_).c_str());
+    if (testing::Test::HasFailure()) std::printf("%s", sim_.timeline().text(lines_).c_str());
   }
   timeline_on_failure(const timeline_on_failure&) = delete;
   timeline_on_failure& operator=(const timeline_on_failure&) = delete;
 
  private:
-  const simulation& watched_;
+  const simulation& sim_;
   std::size_t lines_;
 };
 

@@ -19,25 +19,25 @@ class executor_port;
 
 class incarnation {
  public:
-  world* where = nullptr;
-  std::uint32_t node = 0;   ///< its index
-  std::uint64_t start = 0;  ///< counts the node's starts, from 1
+  world* sim = nullptr;
+  std::uint32_t node_index = 0;   ///< its index
+  std::uint64_t start_count = 0;  ///< counts the node's starts, from 1
   std::string name;
   bool alive = true;
   time_point died_at{};
   clock_state* clock = nullptr;
 
   std::shared_ptr<disk_access> disk;
-  std::shared_ptr<executor_port> jobs;
+  std::shared_ptr<executor_port> executor;
   node_ptr context;
   caf::actor root;
-  std::vector<caf::actor> guests;
+  std::vector<caf::actor> extra_actors;
   /// Its actors that have not ended.
-  std::int64_t actors = 0;
+  std::int64_t live_actors = 0;
   /// The root ended by itself, and why.
-  bool root_ended = false;
-  bool in_order = false;
-  std::string reason;
+  bool root_exited = false;
+  bool graceful_exit = false;
+  std::string exit_reason;
 };
 
 }  // namespace us::sim

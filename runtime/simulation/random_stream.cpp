@@ -41,11 +41,11 @@ duration random_stream::between(duration low, duration high) {
                    between(std::uint64_t{0}, static_cast<std::uint64_t>((high - low).count())))};
 }
 
-bool random_stream::chance(double p) {
-  if (p <= 0) return false;
-  if (p >= 1) return true;
+bool random_stream::bernoulli(double probability) {
+  if (probability <= 0) return false;
+  if (probability >= 1) return true;
   // 53 bits: what a double holds, so the comparison is the same in every build.
-  return static_cast<double>(next() >> 11) * 0x1.0p-53 < p;
+  return static_cast<double>(next() >> 11) * 0x1.0p-53 < probability;
 }
 
 random_stream seed_tree::stream(std::string_view name) const {

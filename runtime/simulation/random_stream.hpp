@@ -23,7 +23,7 @@ class random_stream final : public random_source {
   /// Uniform in [low, high].
   duration between(duration low, duration high);
   /// True with probability p; draws only when 0 < p < 1.
-  bool chance(double p);
+  bool bernoulli(double probability);
 
  private:
   std::array<std::uint64_t, 4> state_;

@@ -16,22 +16,22 @@
 
 namespace us::sim {
 
-node::node(world& where, std::size_t index, std::string name, node_program program, bool is_member,
+node::node(world& sim, std::size_t index, std::string name, node_program program, bool is_member,
            std::optional<foreign_identity> identity)
-    : world_(where),
+    : world_(sim),
       index_(index),
       name_(std::move(name)),
       foreign_(std::move(identity)),
-      id_(node_id_of(foreign_ ? foreign_->called : name_)),
+      id_(node_id_of(foreign_ ? foreign_->claimed_name : name_)),
       is_member_(is_member),
       program_(std::move(program)),
-      seeds_(where.seeds().branch("node/" + name_)),
-      life_chance_(seeds_.stream("life")),
-      executor_chance_(seeds_.stream("executor")),
-      clock_(where.now()),
+      seeds_(sim.seeds().branch("node/" + name_)),
+      lifecycle_random_(seeds_.stream("life")),
+      executor_random_(seeds_.stream("executor")),
+      clock_(sim.now()),
       disk_(std::make_unique<disk_image>(seeds_.stream("disk"))) {
-  disk_->when_mended([this] {
-    if (incarnation_) incarnation_->jobs->continue_parked();
+  disk_->on_unhang([this] {
+    if (incarnation_) incarnation_->executor->resume_parked();
   });
 }
 
@@ -52,80 +52,80 @@ const std::vector<const inspected*>& node::replicas() const {
 }
 
 std::shared_ptr<incarnation> node::make_incarnation() {
-  auto who = std::make_shared<incarnation>();
-  who->where = &world_;
-  who->node = static_cast<std::uint32_t>(index_);
-  who->start = ++starts_;
-  who->name = name_;
-  who->clock = &clock_;
-  who->disk = std::make_shared<disk_access>(*disk_);
-  who->jobs = std::make_shared<executor_port>(who, executor_chance_, *disk_);
+  auto process = std::make_shared<incarnation>();
+  process->sim = &world_;
+  process->node_index = static_cast<std::uint32_t>(index_);
+  process->start_count = ++start_count_;
+  process->name = name_;
+  process->clock = &clock_;
+  process->disk = std::make_shared<disk_access>(*disk_);
+  process->executor = std::make_shared<executor_port>(process, executor_random_, *disk_);
   auto context = std::make_shared<node_context>();
   context->cluster = world_.options().cluster;
-  context->name = foreign_ ? foreign_->called : name_;
+  context->name = foreign_ ? foreign_->claimed_name : name_;
   context->id = id_;
-  context->incarnation = life_chance_.next() | 1;
+  context->incarnation = lifecycle_random_.next() | 1;
   context->nodes = world_.members();
   context->timing = world_.options().timing;
   context->ports = {
-      make_clock_port(who),
-      std::make_shared<random_stream>(seeds_.stream("random/" + std::to_string(starts_))),
-      make_disk_port(who->disk),
-      who->jobs,
-      make_network_port(who),
-      make_log_port(who),
-      make_busy_heartbeat_port(who)};
+      make_clock_port(process),
+      std::make_shared<random_stream>(seeds_.stream("random/" + std::to_string(start_count_))),
+      make_disk_port(process->disk),
+      process->executor,
+      make_network_port(process),
+      make_log_port(process),
+      make_busy_heartbeat_port(process)};
   context->metrics = std::make_shared<us::metrics>();
   context->directory = std::make_shared<us::directory>();
   context->inspection = std::make_shared<us::inspection>();
   context->identity->learn(load_cluster_id(*context->ports.disk));
-  who->context = std::move(context);
-  return who;
+  process->context = std::move(context);
+  return process;
 }
 
 void node::start() {
   // One that is asked to stop still runs: it starts again once it has ended.
   if (incarnation_) {
-    start_again_ = stopping_;
+    restart_pending_ = stopping_;
     return;
   }
   using std::chrono::seconds;
-  clock_.boot(life_chance_.between(seconds{1}, seconds{100'000}));
-  exit_text_.clear();
-  paused_ = stopping_ = start_again_ = powerless_ = false;
-  work_began_ = worked_ = std::nullopt;
+  clock_.boot(lifecycle_random_.between(seconds{1}, seconds{100'000}));
+  exit_message_.clear();
+  paused_ = stopping_ = restart_pending_ = powered_off_ = false;
+  stall_started_at_ = last_busy_heartbeat_ = std::nullopt;
   incarnation_ = make_incarnation();
-  world_.note("start " + name_);
-  auto who = incarnation_;
+  world_.log_event("start " + name_);
+  auto process = incarnation_;
   run_iteration([&] {
     try {
-      who->root = program_(world_.system(), who->context);
-      if (!who->root) who->reason = "the program gave no root";
+      process->root = program_(world_.system(), process->context);
+      if (!process->root) process->exit_reason = "the program gave no root";
     } catch (const std::exception& e) {
-      who->reason = e.what();
+      process->exit_reason = e.what();
     }
-    if (!who->root) {
-      who->root_ended = true;
+    if (!process->root) {
+      process->root_exited = true;
       return;
     }
-    who->root->attach_functor([who](const caf::error& reason) {
-      who->root_ended = true;
-      who->in_order = !reason || reason == caf::exit_reason::user_shutdown;
-      who->reason = to_string(reason);
+    process->root->attach_functor([process](const caf::error& reason) {
+      process->root_exited = true;
+      process->graceful_exit = !reason || reason == caf::exit_reason::user_shutdown;
+      process->exit_reason = to_string(reason);
     });
   });
 }
 
 void node::crash() {
   if (!incarnation_) return;
-  world_.note("crash " + name_);
-  end(death::power_loss);
+  world_.log_event("crash " + name_);
+  terminate(exit_kind::power_loss);
 }
 
 void node::kill() {
   if (!incarnation_) return;
-  world_.note("kill " + name_);
-  end(death::process);
+  world_.log_event("kill " + name_);
+  terminate(exit_kind::process_crash);
 }
 
 void node::restart() {
@@ -135,57 +135,57 @@ void node::restart() {
 
 void node::restart_empty() {
   crash();
-  world_.note("new disk for " + name_);
-  disk_->erase();
+  world_.log_event("new disk for " + name_);
+  disk_->wipe();
   start();
 }
 
 void node::pause() {
-  if (!incarnation_ || (paused_ && !work_began_)) return;
-  world_.note("pause " + name_);
+  if (!incarnation_ || (paused_ && !stall_started_at_)) return;
+  world_.log_event("pause " + name_);
   paused_ = true;
-  end_work();
+  end_stall();
 }
 
-void node::work() {
+void node::stall() {
   if (!incarnation_ || paused_) return;
-  world_.note("work " + name_);
+  world_.log_event("work " + name_);
   paused_ = true;
-  work_began_ = world_.now();
+  stall_started_at_ = world_.now();
 }
 
-std::optional<duration> node::worked() const {
+std::optional<duration> node::last_busy_heartbeat() const {
   if (!incarnation_) return std::nullopt;
-  if (!work_began_) return worked_;
-  return std::min(world_.now(), *work_began_ + world_.options().timing.work_max);
+  if (!stall_started_at_) return last_busy_heartbeat_;
+  return std::min(world_.now(), *stall_started_at_ + world_.options().timing.work_max);
 }
 
-void node::end_work() {
-  worked_ = worked();
-  work_began_.reset();
+void node::end_stall() {
+  last_busy_heartbeat_ = last_busy_heartbeat();
+  stall_started_at_.reset();
 }
 
 void node::resume() {
   if (!paused_) return;
-  world_.note("resume " + name_);
+  world_.log_event("resume " + name_);
   paused_ = false;
-  end_work();
-  world_.release(std::exchange(held_, {}));
+  end_stall();
+  world_.requeue(std::exchange(deferred_events_, {}));
 }
 
-void node::hold(event e) {
-  held_.push_back(std::move(e));
+void node::defer(event e) {
+  deferred_events_.push_back(std::move(e));
 }
 
 void node::upgrade() {
   if (!next_program_) return;
-  world_.note("upgrade " + name_);
+  world_.log_event("upgrade " + name_);
   program_ = std::exchange(next_program_, {});
 }
 
-void node::ask_to_stop() {
+void node::request_stop() {
   if (!incarnation_) return;
-  world_.note("stop " + name_);
+  world_.log_event("stop " + name_);
   stopping_ = true;
   resume();
   auto root = incarnation_->root;
@@ -193,19 +193,19 @@ void node::ask_to_stop() {
 }
 
 bool node::stop(duration limit) {
-  ask_to_stop();
+  request_stop();
   return world_.run_until([this] { return !incarnation_; }, limit);
 }
 
-caf::actor node::host(const std::function<caf::actor(caf::actor_system&, const node_ptr&)>& make) {
+caf::actor node::spawn(const std::function<caf::actor(caf::actor_system&, const node_ptr&)>& factory) {
   if (!incarnation_) world_.fail("node " + name_ + " is down and can host no actor");
-  auto who = incarnation_;
-  caf::actor guest;
+  auto process = incarnation_;
+  caf::actor actor;
   run_iteration([&] {
-    guest = make(world_.system(), who->context);
-    who->guests.push_back(guest);
+    actor = factory(world_.system(), process->context);
+    process->extra_actors.push_back(actor);
   });
-  return guest;
+  return actor;
 }
 
 void node::call(const std::function<void()>& f) {
@@ -214,54 +214,54 @@ void node::call(const std::function<void()>& f) {
 }
 
 void node::run_iteration(const std::function<void()>& f) {
-  auto who = incarnation_;
-  world_.run_iteration(*who, f);
-  if (!who->alive) return;
-  if (who->root_ended) return notice_exit();
-  if (who->context->inspection->take_reached()) world_.inspect(*this);
+  auto process = incarnation_;
+  world_.run_iteration(*process, f);
+  if (!process->alive) return;
+  if (process->root_exited) return handle_root_exit();
+  if (process->context->inspection->take_reached()) world_.check_replicas(*this);
 }
 
-void node::notice_exit() {
-  auto who = incarnation_;
-  const auto in_order = who->in_order && stopping_;
-  exit_text_ = "ended: " + who->reason;
-  world_.note(name_ + " " + exit_text_, in_order ? severity::info : severity::warning);
-  for (const auto& guest : std::exchange(who->guests, {}))
-    world_.run_iteration(*who, [&] { caf::anon_send_exit(guest, caf::exit_reason::kill); });
-  if (who->actors != 0)
-    world_.fail(std::to_string(who->actors) + " actors of " + name_ + " outlive its root");
-  end(in_order ? death::in_order : death::process);
-  const auto wait = start_again_ ? duration{1} : world_.options().restart_exited;
-  if ((stopping_ && !start_again_) || wait <= duration{0}) return;
-  world_.schedule_call(wait, [this, start = starts_] {
-    if (starts_ == start) this->start();
+void node::handle_root_exit() {
+  auto process = incarnation_;
+  const auto graceful = process->graceful_exit && stopping_;
+  exit_message_ = "ended: " + process->exit_reason;
+  world_.log_event(name_ + " " + exit_message_, graceful ? severity::info : severity::warning);
+  for (const auto& actor : std::exchange(process->extra_actors, {}))
+    world_.run_iteration(*process, [&] { caf::anon_send_exit(actor, caf::exit_reason::kill); });
+  if (process->live_actors != 0)
+    world_.fail(std::to_string(process->live_actors) + " actors of " + name_ + " outlive its root");
+  terminate(graceful ? exit_kind::graceful : exit_kind::process_crash);
+  const auto restart_delay = restart_pending_ ? duration{1} : world_.options().restart_delay;
+  if ((stopping_ && !restart_pending_) || restart_delay <= duration{0}) return;
+  world_.schedule_call(restart_delay, [this, start = start_count_] {
+    if (start_count_ == start) this->start();
   });
 }
 
-void node::end(death how) {
-  auto who = incarnation_;
-  who->died_at = clock_.now();
-  who->alive = false;
-  if (how == death::in_order)
-    who->jobs->drain();
+void node::terminate(exit_kind kind) {
+  auto process = incarnation_;
+  process->died_at = clock_.now();
+  process->alive = false;
+  if (kind == exit_kind::graceful)
+    process->executor->drain();
   else
-    who->jobs->cut_off();
-  who->disk->close();
+    process->executor->crash();
+  process->disk->close();
   incarnation_.reset();
   paused_ = false;
-  powerless_ = how == death::power_loss;
-  world_.release(std::exchange(held_, {}));
-  world_.run_iteration(*who, [&] {
-    if (who->root) caf::anon_send_exit(who->root, caf::exit_reason::kill);
-    for (const auto& guest : who->guests) caf::anon_send_exit(guest, caf::exit_reason::kill);
+  powered_off_ = kind == exit_kind::power_loss;
+  world_.requeue(std::exchange(deferred_events_, {}));
+  world_.run_iteration(*process, [&] {
+    if (process->root) caf::anon_send_exit(process->root, caf::exit_reason::kill);
+    for (const auto& actor : process->extra_actors) caf::anon_send_exit(actor, caf::exit_reason::kill);
   });
-  who->root = {};
-  who->guests.clear();
-  who->jobs.reset();
-  who->context.reset();
-  if (how == death::power_loss) disk_->lose_unsynced();
-  if (who->actors != 0)
-    world_.fail(std::to_string(who->actors) + " actors of " + name_ + " survived its end");
+  process->root = {};
+  process->extra_actors.clear();
+  process->executor.reset();
+  process->context.reset();
+  if (kind == exit_kind::power_loss) disk_->lose_unsynced();
+  if (process->live_actors != 0)
+    world_.fail(std::to_string(process->live_actors) + " actors of " + name_ + " survived its end");
 }
 
 }  // namespace us::sim

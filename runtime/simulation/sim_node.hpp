@@ -26,13 +26,13 @@ struct event;
 
 /// Of a node of another cluster that has the same name: see foreign_cluster.hpp.
 struct foreign_identity {
-  std::string called;    ///< as it calls itself
-  std::string mistaken;  ///< whose address its configuration file has from this cluster
+  std::string claimed_name;    ///< as it calls itself
+  std::string target_node;  ///< whose address its configuration file has from this cluster
 };
 
 class node {
  public:
-  node(world& where, std::size_t index, std::string name, node_program program, bool is_member,
+  node(world& sim, std::size_t index, std::string name, node_program program, bool is_member,
        std::optional<foreign_identity> identity = {});
   ~node();
 
@@ -58,33 +58,33 @@ class node {
   /// Nothing of the node is scheduled, and what is for it waits (SIGSTOP); clocks go on.
   void pause();
   /// Its loop is at one long piece of work: as pause(), but its pulse says so.
-  void work();
+  void stall();
   /// Ends either.
   void resume();
   /// Asks the root to end in order (user_shutdown) and runs until it has. False: it did not
   /// within the limit of virtual time.
   [[nodiscard]] bool stop(duration limit = std::chrono::seconds{10});
   /// Asks the root to end in order and does not wait.
-  void ask_to_stop();
+  void request_stop();
   /// The program that upgrade(), and with it the fault of that name, puts in place: another
   /// version, say.
-  void upgrade_to(node_program next) { next_program_ = std::move(next); }
+  void set_next_program(node_program next) { next_program_ = std::move(next); }
   /// From the next start on the node runs what upgrade_to() gave; without that, what it ran.
   void upgrade();
 
   bool running() const { return incarnation_ != nullptr; }
   /// It is down since it lost power: there is no kernel either that would refuse a connection.
-  bool powerless() const { return powerless_; }
+  bool powered_off() const { return powered_off_; }
   bool paused() const { return paused_; }
   /// It runs, and was asked to end in order: ways in are closed first, so that no client connects.
   bool stopping() const { return stopping_; }
   /// When its pulse has told last that it is at work, in virtual time; nullopt: not since it
   /// started.
-  std::optional<duration> worked() const;
+  std::optional<duration> last_busy_heartbeat() const;
   /// How often it was started.
-  std::uint64_t starts() const { return starts_; }
+  std::uint64_t start_count() const { return start_count_; }
   /// Why the last incarnation ended by itself or did not start; empty otherwise.
-  const std::string& exit_text() const { return exit_text_; }
+  const std::string& exit_message() const { return exit_message_; }
 
   // -- inside
   /// The running incarnation's context; null when the node is down.
@@ -94,7 +94,7 @@ class node {
   /// What can be looked at now; empty when the node is down.
   const std::vector<const inspected*>& replicas() const;
   /// Starts an actor beside the program's, e.g. a client; it ends with the incarnation.
-  caf::actor host(const std::function<caf::actor(caf::actor_system&, const node_ptr&)>& make);
+  caf::actor spawn(const std::function<caf::actor(caf::actor_system&, const node_ptr&)>& factory);
   /// Runs `f` as if an event had come to this node: the way to call into its actors.
   void call(const std::function<void()>& f);
   disk_image& disk() { return *disk_; }
@@ -102,19 +102,19 @@ class node {
 
   // -- for the world
   std::size_t index() const { return index_; }
-  incarnation* current() const { return incarnation_.get(); }
+  incarnation* current_incarnation() const { return incarnation_.get(); }
   /// Runs `f` and the coordinator, and counts this node's actors.
   void run_iteration(const std::function<void()>& f);
   /// Keeps an event that came while the node was paused.
-  void hold(event e);
+  void defer(event e);
 
  private:
-  enum class death { power_loss, process, in_order };
+  enum class exit_kind { power_loss, process_crash, graceful };
 
   std::shared_ptr<incarnation> make_incarnation();
-  void end_work();
-  void end(death how);
-  void notice_exit();
+  void end_stall();
+  void terminate(exit_kind kind);
+  void handle_root_exit();
 
   world& world_;
   std::size_t index_;
@@ -125,20 +125,20 @@ class node {
   node_program program_;
   node_program next_program_;
   seed_tree seeds_;
-  random_stream life_chance_;
-  random_stream executor_chance_;
+  random_stream lifecycle_random_;
+  random_stream executor_random_;
   clock_state clock_;
   std::unique_ptr<disk_image> disk_;
   std::shared_ptr<incarnation> incarnation_;
-  std::uint64_t starts_ = 0;
+  std::uint64_t start_count_ = 0;
   bool paused_ = false;
-  bool powerless_ = false;
-  std::optional<duration> work_began_;  ///< while it is at work
-  std::optional<duration> worked_;
+  bool powered_off_ = false;
+  std::optional<duration> stall_started_at_;  ///< while it is at work
+  std::optional<duration> last_busy_heartbeat_;
   bool stopping_ = false;
-  bool start_again_ = false;
-  std::vector<event> held_;
-  std::string exit_text_;
+  bool restart_pending_ = false;
+  std::vector<event> deferred_events_;
+  std::string exit_message_;
 };
 
 }  // namespace us::sim

@@ -7,11 +7,11 @@
 
 namespace us {
 
-simulation::simulation(simulation_options how, node_program program) {
-  const auto names = how.nodes;
-  const auto start = how.start;
-  world_ = std::make_unique<sim::world>(std::move(how));
-  for (const auto& name : names) world_->add(name, program, true);
+simulation::simulation(simulation_options options, node_program program) {
+  const auto names = options.nodes;
+  const auto start = options.auto_start;
+  world_ = std::make_unique<sim::world>(std::move(options));
+  for (const auto& name : names) world_->add_node(name, program, true);
   if (!start) return;
   for (auto& each : world_->nodes()) each->start();
 }
@@ -42,67 +42,67 @@ const std::vector<std::string>& simulation::nodes() const {
   return world_->names();
 }
 
-sim::fabric& simulation::network() {
+sim::sim_network& simulation::network() {
   return world_->network();
 }
 
 sim::node& simulation::add_node(const std::string& name, node_program program, bool is_member) {
-  return world_->add(name, std::move(program), is_member);
+  return world_->add_node(name, std::move(program), is_member);
 }
 
 sim::random_stream& simulation::random() {
-  return world_->workload();
+  return world_->workload_random();
 }
 
 fault_plan simulation::play(fault_plan plan) {
   return sim::play(*world_, std::move(plan));
 }
 
-void simulation::aim(std::function<std::string()> leader) {
-  world_->aim(std::move(leader));
+void simulation::set_leader_locator(std::function<std::string()> locator) {
+  world_->set_leader_locator(std::move(locator));
 }
 
-void simulation::guard_disks(std::function<bool(const std::string&)> guard) {
-  world_->guard_disks(std::move(guard));
+void simulation::set_disk_loss_guard(std::function<bool(const std::string&)> guard) {
+  world_->set_disk_loss_guard(std::move(guard));
 }
 
-fault_plan simulation::unleash(intensity how, duration length) {
-  return unleash({.how = how, .length = length});
+fault_plan simulation::run_with_faults(intensity level, duration length) {
+  return run_with_faults({.level = level, .length = length});
 }
 
-fault_plan simulation::unleash(const plan_recipe& recipe) {
-  auto plan = play({{}, recipe.length, recipe});
-  run_for(recipe.length);
-  heal_everything();
+fault_plan simulation::run_with_faults(const generator_options& generator) {
+  auto plan = play({{}, generator.length, generator});
+  run_for(generator.length);
+  heal_all();
   return plan;
 }
 
-void simulation::heal_everything() {
-  sim::heal_everything(*world_);
+void simulation::heal_all() {
+  sim::heal_all(*world_);
 }
 
-void simulation::between_steps(std::function<void(const std::string&)> f) {
-  world_->between_steps(std::move(f));
+void simulation::set_step_hook(std::function<void(const std::string&)> f) {
+  world_->set_step_hook(std::move(f));
 }
 
-void simulation::check(std::string name, std::function<std::optional<std::string>()> f) {
+void simulation::add_check(std::string name, std::function<std::optional<std::string>()> f) {
   world_->add_check(std::move(name), std::move(f));
 }
 
-void simulation::check_replicas(replica_check f) {
-  world_->check_replicas(std::move(f));
+void simulation::add_replica_check(replica_check f) {
+  world_->add_replica_check(std::move(f));
 }
 
 std::uint64_t simulation::trace_hash() const {
   return world_->hash();
 }
 
-const probe_counts& simulation::probes() const {
-  return world_->probes();
+const coverage_counts& simulation::coverage() const {
+  return world_->coverage();
 }
 
 std::uint64_t simulation::event_count() const {
-  return world_->events();
+  return world_->event_count();
 }
 
 std::uint64_t simulation::seed() const {
@@ -113,8 +113,8 @@ const sim::timeline& simulation::timeline() const {
   return world_->log();
 }
 
-void simulation::fail(const std::string& what) const {
-  world_->fail(what);
+void simulation::fail(const std::string& message) const {
+  world_->fail(message);
 }
 
 }  // namespace us

@@ -22,7 +22,7 @@
 
 #include "runtime/node/program.hpp"
 #include "runtime/node/timing.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 #include "runtime/simulation/faults/fault_plan.hpp"
 #include "runtime/simulation/faults/timeline.hpp"
 #include "runtime/simulation/ports/sim_network.hpp"
@@ -49,17 +49,17 @@ struct simulation_options {
   std::string cluster = "simulated";
   us::timing timing = {};
   /// Whether the constructor starts every node.
-  bool start = true;
+  bool auto_start = true;
   /// A node whose root ended by itself starts again after this long, as under a launcher.
   /// 0: it stays down.
-  duration restart_exited{0};
+  duration restart_delay{0};
   /// Whether debug logs go into the timeline too.
-  bool debug = false;
+  bool debug_logs = false;
 };
 
 class simulation {
  public:
-  simulation(simulation_options how, node_program program);
+  simulation(simulation_options options, node_program program);
   ~simulation();
   simulation(const simulation&) = delete;
   simulation& operator=(const simulation&) = delete;
@@ -74,12 +74,12 @@ class simulation {
   void after(duration delay, std::function<void()> f);
   /// Calls `f` between any two steps of a node's actors, also within one event. There it may send
   /// that node's actors what another thread of the process would: a socket's, HTTP's.
-  void between_steps(std::function<void(const std::string& node)> f);
+  void set_step_hook(std::function<void(const std::string& node)> f);
 
   // -- parts
   sim::node& node(std::string_view name);
   const std::vector<std::string>& nodes() const;  ///< names, sorted
-  sim::fabric& network();
+  sim::sim_network& network();
   /// Adds a node, not started. A member is in the `members` of nodes started from now on;
   /// a client outside of the cluster is none.
   sim::node& add_node(const std::string& name, node_program program, bool is_member = true);
@@ -90,34 +90,34 @@ class simulation {
   /// Schedules the faults of a plan, relative to now. Returns it with what its recipe gave.
   fault_plan play(fault_plan plan);
   /// Who leads, for faults that strike the leader. Without it they strike the first node.
-  void aim(std::function<std::string()> leader);
+  void set_leader_locator(std::function<std::string()> locator);
   /// Asked before a fault takes a node's disk away (fault_kind::replace); false: it does not.
-  void guard_disks(std::function<bool(const std::string& node)> guard);
+  void set_disk_loss_guard(std::function<bool(const std::string& node)> guard);
   /// Safety phase: runs under a plan made from the seed for `length`, then heals everything.
   /// Returns the plan. Call run_for or run_until for the liveness phase.
-  fault_plan unleash(intensity how, duration length);
-  fault_plan unleash(const plan_recipe& recipe);
+  fault_plan run_with_faults(intensity level, duration length);
+  fault_plan run_with_faults(const generator_options& generator);
   /// Network healed, disks mended, paused nodes resumed, stopped or crashed ones restarted. Cancels
   /// what is left of the plans being played.
-  void heal_everything();
+  void heal_all();
 
   // -- checking
   /// Called after every event; returns what is wrong, or nullopt.
-  void check(std::string name, std::function<std::optional<std::string>()> f);
+  void add_check(std::string name, std::function<std::optional<std::string>()> f);
   /// Called for each replica of a node after every event of that node, its own invariants being
   /// checked already; returns what is wrong, or nullopt.
   using replica_check = std::function<std::optional<std::string>(sim::node&, const inspected&)>;
-  void check_replicas(replica_check f);
+  void add_replica_check(replica_check f);
   /// Hash over every event so far: time, kind, from, to, type and bytes of frames.
   std::uint64_t trace_hash() const;
   std::uint64_t event_count() const;
   /// Which rare branches the nodes took so far, and how often.
-  const probe_counts& probes() const;
+  const coverage_counts& coverage() const;
   std::uint64_t seed() const;
   /// What nodes logged, and the faults, oldest first; bounded.
   const sim::timeline& timeline() const;
   /// Ends the run: throws simulation_failure with the seed and the timeline's end.
-  [[noreturn]] void fail(const std::string& what) const;
+  [[noreturn]] void fail(const std::string& message) const;
 
  private:
   std::unique_ptr<sim::world> world_;

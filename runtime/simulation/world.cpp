@@ -21,12 +21,12 @@ constexpr std::size_t iteration_jobs_max = 1'000'000;
 
 }  // namespace
 
-world::world(simulation_options how)
-    : options_(std::move(how)),
+world::world(simulation_options options)
+    : options_(std::move(options)),
       seeds_(options_.seed),
-      workload_(seeds_.stream("workload")),
+      workload_random_(seeds_.stream("workload")),
       foreign_(*this),
-      fabric_(*this) {
+      network_(*this) {
   system().await_actors_before_shutdown(false);
 }
 
@@ -45,10 +45,10 @@ world::~world() {
   nodes_.clear();
 }
 
-node& world::add(const std::string& name, node_program program, bool is_member) {
+node& world::add_node(const std::string& name, node_program program, bool is_member) {
   names_.insert(std::lower_bound(names_.begin(), names_.end(), name), name);
   nodes_.push_back(std::make_unique<node>(*this, nodes_.size(), name, std::move(program), is_member));
-  fabric_.grow(nodes_.size());
+  network_.grow(nodes_.size());
   return *nodes_.back();
 }
 
@@ -65,23 +65,23 @@ node* world::find(node_id id) {
 }
 
 std::string world::leader() const {
-  auto named = leader_ ? leader_() : std::string{};
-  return named.empty() && !names_.empty() ? names_.front() : named;
+  auto leader_name = leader_locator_ ? leader_locator_() : std::string{};
+  return leader_name.empty() && !names_.empty() ? names_.front() : leader_name;
 }
 
-node& world::add_foreign_node(const std::string& name, node_program program, foreign_identity traits) {
+node& world::add_foreign_node(const std::string& name, node_program program, foreign_identity identity) {
   nodes_.push_back(std::make_unique<node>(*this, nodes_.size(), name, std::move(program), false,
-                                          std::move(traits)));
-  fabric_.grow(nodes_.size());
+                                          std::move(identity)));
+  network_.grow(nodes_.size());
   return *nodes_.back();
 }
 
 std::vector<peer> world::members() const {
-  std::vector<peer> all;
+  std::vector<peer> peers;
   for (const auto& each : nodes_)
-    if (each->is_member()) all.push_back({each->id(), each->name()});
-  std::sort(all.begin(), all.end(), [](const peer& x, const peer& y) { return x.name < y.name; });
-  return all;
+    if (each->is_member()) peers.push_back({each->id(), each->name()});
+  std::sort(peers.begin(), peers.end(), [](const peer& x, const peer& y) { return x.name < y.name; });
+  return peers;
 }
 
 void world::schedule_frame(std::uint32_t from, std::uint32_t to, duration delay, frame f,
@@ -89,25 +89,25 @@ void world::schedule_frame(std::uint32_t from, std::uint32_t to, duration delay,
   queue_.push(now_ + delay, {.kind = damaged ? event_kind::damaged_frame : event_kind::frame,
                              .from = from,
                              .to = to,
-                             .content = std::move(f)});
+                             .payload = std::move(f)});
 }
 
-void world::schedule_timer(const incarnation& who, duration local_delay, caf::actor receiver,
+void world::schedule_timer(const incarnation& process, duration local_delay, caf::actor receiver,
                            task work) {
-  queue_.push(now_ + who.clock->virtual_delay(local_delay),
+  queue_.push(now_ + process.clock->virtual_delay(local_delay),
               {.kind = event_kind::timer,
-               .to = who.node,
-               .start = who.start,
-               .deadline = who.clock->now() + local_delay,
+               .to = process.node_index,
+               .start_count = process.start_count,
+               .deadline = process.clock->now() + local_delay,
                .receiver = std::move(receiver),
                .work = std::move(work)});
 }
 
-void world::schedule_disk_job(const incarnation& who, std::size_t lane, duration delay) {
+void world::schedule_disk_job(const incarnation& process, std::size_t lane, duration delay) {
   queue_.push(now_ + delay, {.kind = event_kind::disk_job,
                              .from = static_cast<std::uint32_t>(lane),
-                             .to = who.node,
-                             .start = who.start});
+                             .to = process.node_index,
+                             .start_count = process.start_count});
 }
 
 void world::schedule_call(duration delay, std::function<void()> f) {
@@ -115,78 +115,78 @@ void world::schedule_call(duration delay, std::function<void()> f) {
               {.kind = event_kind::call, .work = task{std::move(f)}});
 }
 
-void world::release(std::vector<event> held) {
-  for (auto& each : held) queue_.push(now_, std::move(each));
+void world::requeue(std::vector<event> deferred) {
+  for (auto& each : deferred) queue_.push(now_, std::move(each));
 }
 
 bool world::step(duration limit) {
   if (queue_.empty() || queue_.next_time() > limit) return false;
-  events_now_ = queue_.next_time() == now_ ? events_now_ + 1 : 0;
-  if (events_now_ > iteration_jobs_max) fail("timers without delay keep time from going on");
+  events_at_current_time_ = queue_.next_time() == now_ ? events_at_current_time_ + 1 : 0;
+  if (events_at_current_time_ > iteration_jobs_max) fail("timers without delay keep time from going on");
   now_ = queue_.next_time();
-  perform(queue_.pop());
+  dispatch(queue_.pop());
   return true;
 }
 
-void world::perform(event e) {
-  ++events_;
-  record(e);
+void world::dispatch(event e) {
+  ++event_count_;
+  hash_event(e);
   if (e.kind == event_kind::call)
     e.work();
   else
-    perform_for_node(*nodes_[e.to], e);
+    dispatch_to_node(*nodes_[e.to], e);
   run_checks();
 }
 
-void world::perform_for_node(node& where, event& e) {
-  auto* who = where.current();
-  auto of_node = e.kind == event_kind::timer || e.kind == event_kind::disk_job;
-  if (of_node && (who == nullptr || who->start != e.start)) return;
-  if (where.paused()) return where.hold(std::move(e));
+void world::dispatch_to_node(node& target, event& e) {
+  auto* process = target.current_incarnation();
+  auto bound_to_incarnation = e.kind == event_kind::timer || e.kind == event_kind::disk_job;
+  if (bound_to_incarnation && (process == nullptr || process->start_count != e.start_count)) return;
+  if (target.paused()) return target.defer(std::move(e));
   switch (e.kind) {
-    case event_kind::frame: return fabric_.arrive(e.from, e.to, std::move(e.content), false);
-    case event_kind::damaged_frame: return fabric_.arrive(e.from, e.to, std::move(e.content), true);
-    case event_kind::timer: return fire(where, e);
-    case event_kind::disk_job: return where.run_iteration([&] { who->jobs->finish(e.from); });
+    case event_kind::frame: return network_.on_arrival(e.from, e.to, std::move(e.payload), false);
+    case event_kind::damaged_frame: return network_.on_arrival(e.from, e.to, std::move(e.payload), true);
+    case event_kind::timer: return fire_timer(target, e);
+    case event_kind::disk_job: return target.run_iteration([&] { process->executor->finish_job(e.from); });
     case event_kind::call: return;
   }
 }
 
-void world::fire(node& where, event& e) {
-  auto& clock = where.clock();
+void world::fire_timer(node& target, event& e) {
+  auto& clock = target.clock();
   // The clock was slowed after the timer was set: not yet time.
-  if (auto left = e.deadline - clock.now(); left > duration{0}) {
-    queue_.push(now_ + std::max(clock.virtual_delay(left), duration{1}), std::move(e));
+  if (auto remaining = e.deadline - clock.now(); remaining > duration{0}) {
+    queue_.push(now_ + std::max(clock.virtual_delay(remaining), duration{1}), std::move(e));
     return;
   }
-  where.run_iteration([&] { hand(*where.current(), e.receiver, std::move(e.work)); });
+  target.run_iteration([&] { deliver(*target.current_incarnation(), e.receiver, std::move(e.work)); });
 }
 
-void world::record(const event& e) {
+void world::hash_event(const event& e) {
   hash_.add(static_cast<std::uint64_t>(now_.count()));
   hash_.add(static_cast<std::uint64_t>(e.kind) << 32 | e.from);
-  hash_.add(e.start << 32 | e.to);
-  if (e.content.empty()) return;
-  hash_.add(e.content.type());
-  e.content.for_each_fragment(0, e.content.size(), [this](auto bytes) { hash_.add(bytes); });
+  hash_.add(e.start_count << 32 | e.to);
+  if (e.payload.empty()) return;
+  hash_.add(e.payload.type());
+  e.payload.for_each_fragment(0, e.payload.size(), [this](auto bytes) { hash_.add(bytes); });
 }
 
 void world::run_checks() {
   if (violation_) fail(*violation_);
-  for (const auto& [name, holds] : checks_)
-    if (auto wrong = holds()) fail(name + ": " + *wrong);
+  for (const auto& [name, check] : checks_)
+    if (auto violation = check()) fail(name + ": " + *violation);
 }
 
-void world::inspect(node& where) {
+void world::check_replicas(node& target) {
   try {
-    for (const auto* replica : where.replicas()) {
+    for (const auto* replica : target.replicas()) {
       replica->check_invariants();
-      if (where.foreign()) continue;
+      if (target.foreign()) continue;
       for (const auto& check : replica_checks_)
-        if (auto wrong = check(where, *replica)) violated(where.name() + ": " + *wrong);
+        if (auto violation = check(target, *replica)) report_violation(target.name() + ": " + *violation);
     }
   } catch (const invariant_violation& e) {
-    violated(where.name() + ": " + e.what());
+    report_violation(target.name() + ": " + e.what());
   }
 }
 
@@ -206,58 +206,58 @@ bool world::run_until(const std::function<bool()>& done, duration limit) {
   return true;
 }
 
-void world::run_iteration(incarnation& who, const std::function<void()>& f) {
+void world::run_iteration(incarnation& process, const std::function<void()>& f) {
   if (in_iteration_) {
     // CAF takes what an actor throws: the run must end all the same.
-    violated("the simulation was called from within an actor of " + who.name);
+    report_violation("the simulation was called from within an actor of " + process.name);
     fail(*violation_);
   }
   in_iteration_ = true;
-  const probe_scope probing{probes_};
-  const auto before = static_cast<std::int64_t>(system().registry().running());
+  const coverage_scope coverage_guard{coverage_};
+  const auto actors_before = static_cast<std::int64_t>(system().registry().running());
   caf::logger::set_current_actor_system(nullptr);  // else each message asks its logger for more
   f();
-  const auto jobs = run_actors(who);
-  who.actors += static_cast<std::int64_t>(system().registry().running()) - before;
+  const auto jobs = run_actors(process);
+  process.live_actors += static_cast<std::int64_t>(system().registry().running()) - actors_before;
   in_iteration_ = false;
-  if (jobs >= iteration_jobs_max) fail("the actors of " + who.name + " never come to rest");
+  if (jobs >= iteration_jobs_max) fail("the actors of " + process.name + " never come to rest");
 }
 
-std::size_t world::run_actors(const incarnation& who) {
+std::size_t world::run_actors(const incarnation& process) {
   std::size_t jobs = 0;
   while (jobs < iteration_jobs_max && system_.step()) {
     ++jobs;
-    if (between_steps_) between_steps_(who.name);
+    if (step_hook_) step_hook_(process.name);
   }
   return jobs;
 }
 
-void world::note(std::string what, severity level) {
-  hash_.add(what);
-  timeline_.add({now_, {}, level, std::move(what)});
+void world::log_event(std::string message, severity level) {
+  hash_.add(message);
+  timeline_.add({now_, {}, level, std::move(message)});
 }
 
-void world::log(const incarnation& who, severity level, std::string what) {
-  hash_.add(what);
-  timeline_.add({now_, who.name, level, std::move(what)});
+void world::log(const incarnation& process, severity level, std::string message) {
+  hash_.add(message);
+  timeline_.add({now_, process.name, level, std::move(message)});
 }
 
-void world::violated(std::string what) {
-  if (!violation_) violation_ = std::move(what);
+void world::report_violation(std::string message) {
+  if (!violation_) violation_ = std::move(message);
 }
 
 void world::add_check(std::string name, std::function<std::optional<std::string>()> f) {
   checks_.emplace_back(std::move(name), std::move(f));
 }
 
-void world::fail(const std::string& what) {
+void world::fail(const std::string& message) {
   failed_ = true;
-  char place[96];
-  std::snprintf(place, sizeof place,
+  char prefix[96];
+  std::snprintf(prefix, sizeof prefix,
                 "seed %llu, event %llu, %.6f s: ", static_cast<unsigned long long>(options_.seed),
-                static_cast<unsigned long long>(events_),
+                static_cast<unsigned long long>(event_count_),
                 std::chrono::duration<double>(now_).count());
-  throw simulation_failure{place + what + "\n" + timeline_.text()};
+  throw simulation_failure{prefix + message + "\n" + timeline_.text()};
 }
 
 }  // namespace us::sim

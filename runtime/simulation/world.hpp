@@ -7,7 +7,7 @@
 /// that has ended. CAF's own clock and timeouts are not used: they stand still.
 
 #include "runtime/caf/systems.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 #include "runtime/simulation/event_queue.hpp"
 #include "runtime/simulation/faults/foreign_cluster.hpp"
 #include "runtime/simulation/incarnation.hpp"
@@ -25,7 +25,7 @@ namespace us::sim {
 
 class world {
  public:
-  explicit world(simulation_options how);
+  explicit world(simulation_options options);
   ~world();
 
   // -- what there is
@@ -33,32 +33,32 @@ class world {
   const simulation_options& options() const { return options_; }
   const seed_tree& seeds() const { return seeds_; }
   caf::actor_system& system() { return system_.actors(); }
-  fabric& network() { return fabric_; }
+  sim_network& network() { return network_; }
   timeline& log() { return timeline_; }
-  random_stream& workload() { return workload_; }
+  random_stream& workload_random() { return workload_random_; }
   std::vector<std::unique_ptr<node>>& nodes() { return nodes_; }
   const std::vector<std::string>& names() const { return names_; }
-  node& add(const std::string& name, node_program program, bool is_member);
-  node& add_foreign_node(const std::string& name, node_program program, foreign_identity traits);
+  node& add_node(const std::string& name, node_program program, bool is_member);
+  node& add_foreign_node(const std::string& name, node_program program, foreign_identity identity);
   us::sim::foreign_cluster& foreign() { return foreign_; }
   node& find(std::string_view name);
   node* find(node_id id);
   std::vector<peer> members() const;
 
   /// Whom a fault aimed at the leader strikes: whom aim() tells, else the first node.
-  void aim(std::function<std::string()> leader) { leader_ = std::move(leader); }
+  void set_leader_locator(std::function<std::string()> locator) { leader_locator_ = std::move(locator); }
   std::string leader() const;
   /// Whether a fault may take this node's disk away; without a guard it may.
-  void guard_disks(std::function<bool(const std::string&)> guard) { guard_ = std::move(guard); }
-  bool may_lose_disk(const std::string& node) const { return !guard_ || guard_(node); }
+  void set_disk_loss_guard(std::function<bool(const std::string&)> guard) { disk_loss_guard_ = std::move(guard); }
+  bool may_lose_disk(const std::string& node) const { return !disk_loss_guard_ || disk_loss_guard_(node); }
 
   // -- scheduling
   void schedule_frame(std::uint32_t from, std::uint32_t to, duration delay, frame f, bool damaged);
-  void schedule_timer(const incarnation& who, duration local_delay, caf::actor receiver, task work);
-  void schedule_disk_job(const incarnation& who, std::size_t lane, duration delay);
+  void schedule_timer(const incarnation& process, duration local_delay, caf::actor receiver, task work);
+  void schedule_disk_job(const incarnation& process, std::size_t lane, duration delay);
   void schedule_call(duration delay, std::function<void()> f);
   /// Takes back what waited for a paused node.
-  void release(std::vector<event> held);
+  void requeue(std::vector<event> deferred);
 
   // -- running
   /// Does the next event if it is not after `limit`.
@@ -66,38 +66,38 @@ class world {
   void run_to(duration end);
   bool run_until(const std::function<bool()>& done, duration limit);
   /// Runs `f` and all that the actors make of it; counts what `who` gained or lost in actors.
-  void run_iteration(incarnation& who, const std::function<void()>& f);
+  void run_iteration(incarnation& process, const std::function<void()>& f);
   /// Has an actor of `who` handle a frame or a task, as the first thing in its turn.
-  template <class What>
-  void hand(const incarnation& who, const caf::actor& to, What what) {
-    system_.hand(to, std::move(what));
-    if (between_steps_) between_steps_(who.name);
+  template <class Message>
+  void deliver(const incarnation& process, const caf::actor& to, Message message) {
+    system_.hand(to, std::move(message));
+    if (step_hook_) step_hook_(process.name);
   }
-  void between_steps(std::function<void(const std::string&)> f) { between_steps_ = std::move(f); }
+  void set_step_hook(std::function<void(const std::string&)> f) { step_hook_ = std::move(f); }
 
   // -- watching
-  void note(std::string what, severity level = severity::info);
-  void log(const incarnation& who, severity level, std::string what);
+  void log_event(std::string message, severity level = severity::info);
+  void log(const incarnation& process, severity level, std::string message);
   /// An actor broke an invariant: the run fails after this turn.
-  void violated(std::string what);
+  void report_violation(std::string message);
   void add_check(std::string name, std::function<std::optional<std::string>()> f);
-  void check_replicas(simulation::replica_check f) { replica_checks_.push_back(std::move(f)); }
+  void add_replica_check(simulation::replica_check f) { replica_checks_.push_back(std::move(f)); }
   /// Looks at the replicas of a node that has just had an event, if that reached one.
-  void inspect(node& where);
-  const probe_counts& probes() const { return probes_; }
+  void check_replicas(node& target);
+  const coverage_counts& coverage() const { return coverage_; }
   std::uint64_t hash() const { return hash_.value(); }
-  std::uint64_t events() const { return events_; }
-  [[noreturn]] void fail(const std::string& what);
+  std::uint64_t event_count() const { return event_count_; }
+  [[noreturn]] void fail(const std::string& message);
 
   /// Plans played before the last heal_everything() no longer act.
   std::uint64_t plan_generation = 0;
 
  private:
-  std::size_t run_actors(const incarnation& who);
-  void perform(event e);
-  void perform_for_node(node& where, event& e);
-  void fire(node& where, event& e);
-  void record(const event& e);
+  std::size_t run_actors(const incarnation& process);
+  void dispatch(event e);
+  void dispatch_to_node(node& target, event& e);
+  void fire_timer(node& target, event& e);
+  void hash_event(const event& e);
   void run_checks();
 
   simulation_options options_;
@@ -107,19 +107,19 @@ class world {
   event_queue queue_;
   timeline timeline_;
   trace_hash hash_;
-  probe_counts probes_;
-  std::uint64_t events_ = 0;
-  std::uint64_t events_now_ = 0;  ///< at this very time
-  random_stream workload_;
+  coverage_counts coverage_;
+  std::uint64_t event_count_ = 0;
+  std::uint64_t events_at_current_time_ = 0;  ///< at this very time
+  random_stream workload_random_;
   std::vector<std::unique_ptr<node>> nodes_;  ///< in the order added: the index in events
-  std::function<std::string()> leader_;
-  std::function<bool(const std::string&)> guard_;
+  std::function<std::string()> leader_locator_;
+  std::function<bool(const std::string&)> disk_loss_guard_;
   std::vector<std::string> names_;  ///< sorted
   us::sim::foreign_cluster foreign_;
-  fabric fabric_;
+  sim_network network_;
   std::vector<std::pair<std::string, std::function<std::optional<std::string>()>>> checks_;
   std::vector<simulation::replica_check> replica_checks_;
-  std::function<void(const std::string&)> between_steps_;
+  std::function<void(const std::string&)> step_hook_;
   std::optional<std::string> violation_;
   bool in_iteration_ = false;
   bool failed_ = false;

@@ -85,7 +85,7 @@ result<apply_outcome> record_store::apply(const entry& incoming, std::vector<con
   if (!incoming.missing_base.none() && applied_.covers(incoming.missing_base))
     return failure{errc::corrupted,
                    "an entry tells what it had seen by a landmark that is forgotten here"};
-  const bool dependencies_applied = applied_.covers(incoming.context) || mutant(bug::past_not_awaited);
+  const bool dependencies_applied = applied_.covers(incoming.context) || mutant(bug::causal_order_ignored);
   if (!incoming.missing_base.none() || !dependencies_applied) return apply_outcome::missing_dependencies;
   return apply_changes(incoming, incoming.context.covers(applied_), conflicts);
 }

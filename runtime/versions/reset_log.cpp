@@ -17,7 +17,7 @@ constexpr std::size_t gc_steps_per_pass = 1000;
 
 void reset_log::add(location key, const counter_reset& reset, const version_vector& stable_vector) {
   // Each later entry of an origin has seen its own writes.
-  if (reset.reset_by.origin == key.origin || mutant(bug::taken_sum_forgotten)) return;
+  if (reset.reset_by.origin == key.origin || mutant(bug::counter_reset_ignored)) return;
   origin_contexts_.try_emplace(key.origin);
   const auto [it, added] = resets_.try_emplace(std::move(key), reset);
   if (!added && it->second.until < reset.until) it->second = reset;

@@ -29,7 +29,7 @@ const char* name_of(us::checkers::verdict v) {
 void decide(const us::checkers::history& h, us::checkers::object_model model, double seconds_max) {
   const auto start = clock_type::now();
   us::checkers::search_limits limits;
-  limits.stop = [&] { return seconds_since(start) > seconds_max; };
+  limits.should_stop = [&] { return seconds_since(start) > seconds_max; };
   const auto checked = us::checkers::check_linearizable(h, model, limits);
   rusage used{};
   getrusage(RUSAGE_SELF, &used);

@@ -10,16 +10,16 @@ using testing::ElementsAre;
 
 TEST(Reconciliation, HoldsWhenAllThatWasAcknowledgedIsThereOnce) {
   EXPECT_TRUE(
-      reconcile({.acknowledged = {"a", "b"}, .unknown = {"c", "d"}}, {"b", "c", "a"}).held());
+      reconcile({.acknowledged = {"a", "b"}, .unknown = {"c", "d"}}, {"b", "c", "a"}).ok());
 }
 
 TEST(Reconciliation, ListsWhatIsLostDuplicatedAndUnasked) {
   const auto found =
       reconcile({.acknowledged = {"a", "b"}, .unknown = {"c"}}, {"b", "b", "c", "c", "z"});
-  EXPECT_FALSE(found.held());
+  EXPECT_FALSE(found.ok());
   EXPECT_THAT(found.lost, ElementsAre("a"));
   EXPECT_THAT(found.duplicated, ElementsAre("b", "c"));
-  EXPECT_THAT(found.unasked, ElementsAre("z"));
+  EXPECT_THAT(found.unexpected, ElementsAre("z"));
   EXPECT_EQ(found.explanation,
             "1 acknowledged and lost: \"a\"\n"
             "2 applied more than once: \"b\" \"c\"\n"

@@ -40,13 +40,13 @@ TEST(HistoryFile, ReadsWhatHappened) {
   EXPECT_EQ(cas.outcome, operation_outcome::failed);
   EXPECT_EQ(cas.expected, history_value{std::int64_t{1}});
   EXPECT_EQ(cas.input, history_value{"b"});
-  EXPECT_EQ(cas.at_ns, 5);
-  EXPECT_EQ(cas.ended_ns, 7);
-  EXPECT_EQ(cas.end_line, 4u);
+  EXPECT_EQ(cas.time_ns, 5);
+  EXPECT_EQ(cas.completed_ns, 7);
+  EXPECT_EQ(cas.completion_line, 4u);
   EXPECT_EQ((*h)[1].output, history_value{std::int64_t{2}});
   EXPECT_EQ((*h)[2].outcome, operation_outcome::open);
   EXPECT_EQ((*h)[2].key, "");
-  EXPECT_EQ((*h)[2].ended, operation::never);
+  EXPECT_EQ((*h)[2].completed_at, operation::never);
   EXPECT_EQ((*h)[3].outcome, operation_outcome::open);
 }
 
@@ -127,7 +127,7 @@ TEST(HistoryFile, SurvivesDepthAndLength) {
   EXPECT_EQ(error_of(deep).substr(0, 31), "h.json:1: is not a JSON object:");
   std::istringstream in{invoke_write + std::string(1000, ' ') + "\n"};
   const auto h = read_history(in, "h.json", object_model::cas_register, history_format::json_lines,
-                              {.line_bytes = 100, .operations = 10});
+                              {.line_bytes_max = 100, .operations_max = 10});
   ASSERT_FALSE(h);
   EXPECT_EQ(h.error().text, "h.json:2: the line is longer than 100 bytes");
 }
@@ -144,7 +144,7 @@ TEST(HistoryFile, IsReadAgainAsItWasWritten) {
     for (history::index i = 0; i < h.size(); ++i) {
       EXPECT_EQ(to_text((*again)[i]), to_text(h[i]));
       EXPECT_EQ((*again)[i].key, h[i].key);
-      EXPECT_EQ((*again)[i].at_ns, h[i].at_ns);
+      EXPECT_EQ((*again)[i].time_ns, h[i].time_ns);
     }
     std::ostringstream twice;
     ASSERT_TRUE(write_history(twice, *again));
@@ -154,7 +154,7 @@ TEST(HistoryFile, IsReadAgainAsItWasWritten) {
 
 TEST(HistoryFile, IsNotWrittenWithWhatJsonCannotCarry) {
   history h;
-  h.begin({.process = 0, .f = "write", .key = "", .input = "\xff", .expected = {}});
+  h.invoke({.process = 0, .f = "write", .key = "", .input = "\xff", .expected = {}});
   std::ostringstream out;
   EXPECT_FALSE(write_history(out, h));
 }

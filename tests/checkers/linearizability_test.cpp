@@ -27,11 +27,11 @@ class script {
   script& at_once(int process, const std::string& f, const std::string& value) {
     return line(process, "invoke", f, value).line(process, "ok", f, value);
   }
-  linearizability check() const {
+  linearizability_result check() const {
     std::istringstream in{text_};
     auto h = read_history(in, "script", model_);
     return h ? check_linearizable(*h, model_)
-             : linearizability{verdict::undecided, "", h.error().text, {}};
+             : linearizability_result{verdict::undecided, "", h.error().text, {}};
   }
   bool holds() const { return check().verdict == verdict::linearizable; }
 
@@ -128,20 +128,20 @@ TEST(Explanation, NamesTheKeyTheShortestBeginningAndWhatDidNotFit) {
 TEST(Limits, EndAsUndecided) {
   const auto h = random_history({.clients = 10, .operations = 400}, 1);
   search_limits limits;
-  limits.stop = [] { return true; };
+  limits.should_stop = [] { return true; };
   const auto checked = check_linearizable(h, register_model{}, limits);
   EXPECT_TRUE(checked.verdict == verdict::linearizable || checked.verdict == verdict::undecided);
   // Appends of one text in any order, and a get of what they cannot make: everything must be tried.
   history hard;
   for (int process = 0; process < 24; ++process)
-    hard.begin({.process = process,
+    hard.invoke({.process = process,
                 .f = "put",
                 .key = "",
                 .input = std::to_string(process),
                 .expected = {}});
-  for (int process = 0; process < 24; ++process) hard.end(static_cast<history::index>(process), {});
-  const auto read = hard.begin({.process = 99, .f = "get", .key = "", .input = {}, .expected = {}});
-  hard.end(read, {operation_outcome::done, "none of them", 0, 0});
+  for (int process = 0; process < 24; ++process) hard.complete(static_cast<history::index>(process), {});
+  const auto read = hard.invoke({.process = 99, .f = "get", .key = "", .input = {}, .expected = {}});
+  hard.complete(read, {operation_outcome::done, "none of them", 0, 0});
   search_limits small;
   small.memory_bytes = 1u << 20;
   const auto undecided = check_linearizable(hard, kv_model{}, small);
@@ -166,15 +166,15 @@ struct counter_model {
 TEST(UserModel, IsSearchedLikeOurs) {
   history h;
   const auto add = [&](std::int64_t process) {
-    return h.begin(
+    return h.invoke(
         {.process = process, .f = "add", .key = "hits", .input = std::int64_t{1}, .expected = {}});
   };
   const auto a = add(1);
   const auto b = add(2);
-  h.end(a, {operation_outcome::done, std::int64_t{2}, 0, 0});
-  h.end(b, {operation_outcome::done, std::int64_t{1}, 0, 0});
+  h.complete(a, {operation_outcome::done, std::int64_t{2}, 0, 0});
+  h.complete(b, {operation_outcome::done, std::int64_t{1}, 0, 0});
   EXPECT_EQ(check_linearizable(h, counter_model{}).verdict, verdict::linearizable);
-  h.end(add(1), {operation_outcome::done, std::int64_t{2}, 0, 0});
+  h.complete(add(1), {operation_outcome::done, std::int64_t{2}, 0, 0});
   const auto checked = check_linearizable(h, counter_model{});
   EXPECT_EQ(checked.verdict, verdict::not_linearizable);
   EXPECT_THAT(checked.explanation, HasSubstr("process 1: add(1) -> 2"));
@@ -208,7 +208,7 @@ TEST(LargeHistories, OfFiftyClientsWithOneWrongReadAreDecided) {
   const auto h = with_one_wrong_read(random_history(shape, 7), 7);
   const auto checked = check_linearizable(h, object_model::cas_register);
   EXPECT_EQ(checked.verdict, verdict::not_linearizable);
-  EXPECT_NE(checked.found.blocked, search_result::none);
+  EXPECT_NE(checked.details.blocked, search_result::none);
 }
 
 }  // namespace

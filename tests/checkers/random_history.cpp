@@ -12,7 +12,7 @@ namespace {
 struct client {
   enum class stage { idle, begun, happened } stage = stage::idle;
   history::index operation = 0;
-  operation_end end;
+  completion end;
 };
 
 class world {
@@ -39,24 +39,24 @@ class world {
       case client::stage::begun: return happen(c);
       case client::stage::happened: break;
     }
-    c.end.at_ns = now_;
-    history_.end(c.operation, c.end);
+    c.end.time_ns = now_;
+    history_.complete(c.operation, c.end);
     c.stage = client::stage::idle;
     --busy_;
   }
 
   void begin(client& c, std::int64_t who) {
     if (history_.size() == shape_.operations) return;
-    operation_call call{.process = who,
+    invocation call{.process = who,
                         .f = verb(),
                         .key = "k" + std::to_string(below(shape_.keys)),
                         .input = {},
                         .expected = {},
-                        .at_ns = now_};
+                        .time_ns = now_};
     if (call.f == "cas") call.expected = states_[call.key];
     if (call.f == "cas" && chance(40)) call.expected = value();
     if (call.f != "read" && call.f != "get") call.input = value();
-    c.operation = history_.begin(call);
+    c.operation = history_.invoke(call);
     c.stage = client::stage::begun;
     ++busy_;
   }
@@ -113,21 +113,21 @@ struct event {
 history copy_with(const history& h, history::index changed, const history_value& output) {
   std::map<std::size_t, event> events;
   for (history::index i = 0; i < h.size(); ++i) {
-    events[h[i].begun] = {i, true};
-    if (h[i].ended != operation::never) events[h[i].ended] = {i, false};
+    events[h[i].invoked_at] = {i, true};
+    if (h[i].completed_at != operation::never) events[h[i].completed_at] = {i, false};
   }
   history copy;
   std::map<std::int64_t, history::index> busy;
   for (const auto& [position, e] : events) {
     const auto& o = h[e.operation];
     if (!e.begins) {
-      copy.end(e.operation, {o.outcome, e.operation == changed ? output : o.output, 0, o.ended_ns});
+      copy.complete(e.operation, {o.outcome, e.operation == changed ? output : o.output, 0, o.completed_ns});
       busy.erase(o.process);
       continue;
     }
     if (busy.contains(o.process))
-      copy.end(busy[o.process], {operation_outcome::open, {}, 0, o.at_ns});
-    copy.begin(o);
+      copy.complete(busy[o.process], {operation_outcome::open, {}, 0, o.time_ns});
+    copy.invoke(o);
     busy[o.process] = e.operation;
   }
   return copy;

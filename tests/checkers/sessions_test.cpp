@@ -10,11 +10,11 @@ class session_history {
   session_history& add(std::int64_t process, const std::string& f, std::uint64_t version,
                        const std::string& key = "x") {
     const auto index =
-        h_.begin({.process = process, .f = f, .key = key, .input = {}, .expected = {}});
-    h_.end(index, {operation_outcome::done, {}, version, 0});
+        h_.invoke({.process = process, .f = f, .key = key, .input = {}, .expected = {}});
+    h_.complete(index, {operation_outcome::done, {}, version, 0});
     return *this;
   }
-  session_check check() const { return check_sessions(h_); }
+  session_result check() const { return check_sessions(h_); }
 
  private:
   history h_;
@@ -22,7 +22,7 @@ class session_history {
 
 TEST(Sessions, HoldWhereVersionsGrow) {
   EXPECT_TRUE(
-      session_history{}.add(1, "write", 1).add(1, "read", 1).add(1, "read", 3).check().held());
+      session_history{}.add(1, "write", 1).add(1, "read", 1).add(1, "read", 3).check().ok());
 }
 
 TEST(Sessions, FindAReadThatIsOlderThanTheLast) {
@@ -50,7 +50,7 @@ TEST(Sessions, KeepKeysAndSessionsApartAndPassOverWhatHasNoVersion) {
                   .add(2, "read", 3)
                   .add(1, "read", 0)
                   .check()
-                  .held());
+                  .ok());
 }
 
 }  // namespace

@@ -43,7 +43,7 @@ experiment counters(std::vector<fault> faults) {
 }
 
 fault of_leader(fault_kind kind, duration lasts, double amount = 0) {
-  return {1s, lasts, kind, {the_leader}, amount};
+  return {1s, lasts, kind, {current_leader}, amount};
 }
 
 fault slow_disks(duration at, duration lasts) {
@@ -167,7 +167,7 @@ TEST(Compare, ShowsWhatMoreNodesCost) {
 // Its loss journal goes with the disk, before the others have elected another leader.
 TEST(Compare, ShowsLossesThatNobodyTells) {
   const auto seen = run(counters(
-      {of_leader(fault_kind::partition, 2s), {1140ms, 1s, fault_kind::replace, {the_leader}}}));
+      {of_leader(fault_kind::partition, 2s), {1140ms, 1s, fault_kind::replace, {current_leader}}}));
   EXPECT_GT(seen[async].lost, seen[async].told);
   EXPECT_EQ(seen[quorum].lost, 0u);
 }
@@ -216,7 +216,7 @@ TEST(Compare, SaysWhyAPlanCannotBePlayedAsItIsMeant) {
                           nodes);
   };
   EXPECT_EQ(why(1s, "c", 4s, 3), "");
-  EXPECT_EQ(why(1s, the_leader, 4s, 1), "");
+  EXPECT_EQ(why(1s, current_leader, 4s, 1), "");
   EXPECT_THAT(why(1s, "c", 4s, 2), HasSubstr("there is no node c; choose from a to b, or leader"));
   EXPECT_THAT(why(1s, "cellar", 4s, 3), HasSubstr("there is no node cellar"));
   EXPECT_THAT(why(4s, "a", 4s, 3),

@@ -56,7 +56,7 @@ auto pay(const char* to, std::int64_t amount) {
 TEST(BankPage, MovesMoneyWithinAPartitionAndCountsInAll) {
   us::simulated_cluster cluster{{.nodes = 3, .seed = us::test_seed(), .partitions = 8},
                                 bank_service};
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   auto& client = cluster.client_at("a");
   std::vector<us::simulated_call<Total>> paid;
   for (const auto* name : {"ann", "bob", "cyd"})
@@ -72,7 +72,7 @@ TEST(BankPage, MovesMoneyWithinAPartitionAndCountsInAll) {
     return moved;
   };
   EXPECT_EQ(move("ann", "ann", 3).reply().getValue(), 10);
-  EXPECT_EQ(move("ann", "ann", 30).text(), "not enough money");
+  EXPECT_EQ(move("ann", "ann", 30).error_message(), "not enough money");
   ASSERT_NE(us::partition_of("ann", 8), us::partition_of("bob", 8));
   EXPECT_EQ(move("ann", "bob", 3).outcome(), us::outcome_kind::rejected);
   auto count = client.call<Count, Total>([](Count::Builder) {});

@@ -30,10 +30,10 @@ struct counter_model {
 // docs/checkers.md
 TEST(CheckersPage, ChecksARegister) {
   checkers::history h;
-  const auto write = h.begin({.process = 1, .f = "write", .key = "x", .input = std::int64_t{3}});
-  h.end(write, {.outcome = checkers::operation_outcome::done});
-  const auto read = h.begin({.process = 2, .f = "read", .key = "x"});
-  h.end(read, {.outcome = checkers::operation_outcome::done, .output = std::int64_t{3}});
+  const auto write = h.invoke({.process = 1, .f = "write", .key = "x", .input = std::int64_t{3}});
+  h.complete(write, {.outcome = checkers::operation_outcome::done});
+  const auto read = h.invoke({.process = 2, .f = "read", .key = "x"});
+  h.complete(read, {.outcome = checkers::operation_outcome::done, .output = std::int64_t{3}});
 
   const auto checked = checkers::check_linearizable(h, checkers::object_model::cas_register);
   EXPECT_EQ(checked.verdict, checkers::verdict::linearizable) << checked.explanation;
@@ -44,8 +44,8 @@ TEST(CheckersPage, ChecksARegister) {
 
 TEST(CheckersPage, ChecksAModelOfOnesOwn) {
   checkers::history h;
-  const auto add = h.begin({.process = 1, .f = "add", .key = "hits", .input = std::int64_t{2}});
-  h.end(add, {.outcome = checkers::operation_outcome::done, .output = std::int64_t{1}});
+  const auto add = h.invoke({.process = 1, .f = "add", .key = "hits", .input = std::int64_t{2}});
+  h.complete(add, {.outcome = checkers::operation_outcome::done, .output = std::int64_t{1}});
 
   const auto counted = checkers::check_linearizable(h, counter_model{});
   EXPECT_EQ(counted.verdict, checkers::verdict::not_linearizable);

@@ -49,15 +49,15 @@ class Expiry : public ::testing::TestWithParam<milliseconds> {
  protected:
   void SetUp() override {
     cluster.node("a").clock().jump(GetParam());
-    ASSERT_TRUE(cluster.elects_leader());
+    ASSERT_TRUE(cluster.wait_for_leader());
     cluster.advance(1s);
   }
   std::string run(const words& arguments, const us::submit_options& what = {}) {
     auto call = send(cluster, "b", arguments, 0, what);
-    EXPECT_TRUE(cluster.advance_until([&] { return call.ended(); }, 5s));
+    EXPECT_TRUE(cluster.advance_until([&] { return call.completed(); }, 5s));
     return text_of(call);
   }
-  void lead(const std::string& node) { ASSERT_TRUE(cluster.elect(node)) << node; }
+  void lead(const std::string& node) { ASSERT_TRUE(cluster.transfer_leadership(node)) << node; }
 
   us::simulated_cluster cluster{{.seed = us::test_seed()}, make_service};
 };
@@ -107,14 +107,14 @@ TEST_P(Expiry, AReplicaThatAnswersReadsSeesTheGroupsTime) {
   for (const auto& how : {us::read_policy{.mode = us::read_policy::kind::local},
                           us::read_policy{.mode = us::read_policy::kind::bounded}}) {
     auto there = send(cluster, "a", {"GET", "k"}, 0, {.reads = how});
-    ASSERT_TRUE(cluster.advance_until([&] { return there.ended(); }, 5s));
+    ASSERT_TRUE(cluster.advance_until([&] { return there.completed(); }, 5s));
     EXPECT_EQ(text_of(there), "v");
   }
   cluster.advance(10s);
   for (const auto& how : {us::read_policy{.mode = us::read_policy::kind::local},
                           us::read_policy{.mode = us::read_policy::kind::bounded}}) {
     auto there = send(cluster, "a", {"GET", "k"}, 0, {.reads = how});
-    ASSERT_TRUE(cluster.advance_until([&] { return there.ended(); }, 5s));
+    ASSERT_TRUE(cluster.advance_until([&] { return there.completed(); }, 5s));
     EXPECT_EQ(text_of(there), "nil");
   }
 }
@@ -126,7 +126,7 @@ TEST_P(Expiry, GoesOnWhileAllAreDown) {
   for (const auto& node : cluster.nodes()) cluster.node(node).crash();
   cluster.advance(24h);
   for (const auto& node : cluster.nodes()) cluster.node(node).restart();
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   EXPECT_EQ(run({"GET", "an-hour"}), "nil");
   EXPECT_EQ(run({"GET", "two-days"}), "v");
 }
@@ -198,27 +198,27 @@ class key_watch {
 
 /// The plan of a seed in which only one clock is wrong, and that by hours.
 us::fault_plan with_one_wrong_clock(const us::cluster_options& how) {
-  auto plan = us::plan_of(how);
+  auto plan = us::fault_plan_of(how);
   std::erase_if(plan.faults, [](const us::fault& f) {
     return f.kind == us::fault_kind::clock_drift;  // monotonic clocks are relied on
   });
   for (auto& each : plan.faults)
     if (each.kind == us::fault_kind::clock_jump) each.nodes = {"a"};
-  for (us::duration at = 500ms; at < how.length; at += 3s)
+  for (us::duration at = 500ms; at < how.fault_duration; at += 3s)
     plan.faults.push_back({at, 0s, us::fault_kind::clock_jump, {"a"}, at % 2s == 0s ? 9e6 : -7e6});
   std::ranges::sort(plan.faults, {}, &us::fault::at);
   return plan;
 }
 
 TEST(ExpirySweep, KeysLiveForTheirTimeAndStayGone) {
-  us::sweep({.faults = us::intensity::rough, .length = 15s}, 12,
+  us::sweep({.fault_intensity = us::intensity::rough, .fault_duration = 15s}, 12,
             [](const us::cluster_options& how) {
               auto with = how;
               with.plan = with_one_wrong_clock(how);
               us::simulated_cluster cluster{with, make_service};
               key_watch watch{cluster};
               std::size_t turn = 0;
-              cluster.every(37ms, [&] {
+              cluster.run_every(37ms, [&] {
                 ++turn;
                 const auto& nodes = cluster.nodes();
                 watch.take_lock(nodes[turn % 3]);
@@ -228,8 +228,8 @@ TEST(ExpirySweep, KeysLiveForTheirTimeAndStayGone) {
                     watch.read_key(nodes[(turn + back) % 3], watch.keys() - back);
                 return cluster.now() < 18s;
               });
-              cluster.safety_phase();
-              cluster.liveness_phase();
+              cluster.run_safety_phase();
+              cluster.run_liveness_phase();
               EXPECT_GT(watch.gone, 0u);
             });
 }

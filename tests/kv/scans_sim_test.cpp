@@ -30,8 +30,8 @@ std::string key_of(int i) {
 
 /// While nothing fails.
 reply done(us::simulated_cluster& cluster, reply asked) {
-  if (!cluster.advance_until([&] { return asked.ended(); }, 10s) || !asked.done())
-    throw std::runtime_error{"not executed: " + asked.text()};
+  if (!cluster.advance_until([&] { return asked.completed(); }, 10s) || !asked.done())
+    throw std::runtime_error{"not executed: " + asked.error_message()};
   return asked;
 }
 
@@ -53,7 +53,7 @@ void set_lasting_keys(us::simulated_cluster& cluster, const words& expiry = {}) 
 class lister {
  public:
   explicit lister(us::simulated_cluster& cluster) : cluster_(cluster) {
-    cluster.every(10ms, [this] { return step(); });
+    cluster.run_every(10ms, [this] { return step(); });
   }
   int lists() const { return lists_; }
 
@@ -61,8 +61,8 @@ class lister {
   bool step() {
     if (!walk_) walk_.emplace(keys_, key_scan::options{});
     std::erase_if(open_, [&](const reply& each) {
-      if (!each.ended()) return false;
-      each.done() ? walk_->take(each.reply()) : walk_->fail("ERR " + each.text());
+      if (!each.completed()) return false;
+      each.done() ? walk_->take(each.reply()) : walk_->fail("ERR " + each.error_message());
       return true;
     });
     while (const auto scan = walk_->next())
@@ -95,53 +95,53 @@ class lister {
 
 TEST(WalksInACluster, ListEachKeyThatIsThereThroughoutOnce) {
   int lists = 0;
-  us::sweep({.faults = us::intensity::rough, .length = 3s}, 3, [&](const us::cluster_options& how) {
+  us::sweep({.fault_intensity = us::intensity::rough, .fault_duration = 3s}, 3, [&](const us::cluster_options& how) {
     us::simulated_cluster cluster{how, make_service};
-    ASSERT_TRUE(cluster.elects_leader());
+    ASSERT_TRUE(cluster.wait_for_leader());
     set_lasting_keys(cluster);
     lister tested{cluster};
     int n = 0;
-    cluster.every(10ms, [&] {
+    cluster.run_every(10ms, [&] {
       (void)ask(cluster, "b", {"SET", "short" + std::to_string(++n), "v", "PX", "100"});
       return true;
     });
-    cluster.safety_phase();
-    cluster.liveness_phase();
+    cluster.run_safety_phase();
+    cluster.run_liveness_phase();
     lists += tested.lists();
   });
   EXPECT_GT(lists, 10);
 }
 
 TEST(WalksInACluster, RemoveWhatHasExpiredFromAllReplicas) {
-  us::sweep({.faults = us::intensity::rough, .length = 3s}, 5, [](const us::cluster_options& how) {
+  us::sweep({.fault_intensity = us::intensity::rough, .fault_duration = 3s}, 5, [](const us::cluster_options& how) {
     us::simulated_cluster cluster{how, make_service};
-    ASSERT_TRUE(cluster.elects_leader());
+    ASSERT_TRUE(cluster.wait_for_leader());
     set_lasting_keys(cluster, {"PEXPIRE", "1000"});
     (void)done(cluster, ask(cluster, "a", {"SET", "ever", "v"}));
-    cluster.safety_phase();
-    cluster.liveness_phase();
+    cluster.run_safety_phase();
+    cluster.run_liveness_phase();
     cluster.advance(5s);
     EXPECT_EQ(done(cluster, ask(cluster, "b", {"DBSIZE"})).reply().getInteger(), 1);
     cluster.advance(1s);
-    EXPECT_EQ(cluster.disagreement(), "");
+    EXPECT_EQ(cluster.describe_divergence(), "");
   });
 }
 
 // Memory is given back in pieces, or by others; nobody sees half of the keys.
 TEST(WalksInACluster, FlushAtOneMoment) {
-  us::sweep({.faults = us::intensity::rough, .length = 3s}, 5, [](const us::cluster_options& how) {
+  us::sweep({.fault_intensity = us::intensity::rough, .fault_duration = 3s}, 5, [](const us::cluster_options& how) {
     us::simulated_cluster cluster{how, make_service};
-    ASSERT_TRUE(cluster.elects_leader());
+    ASSERT_TRUE(cluster.wait_for_leader());
     set_lasting_keys(cluster);
     std::vector<reply> sizes;
-    cluster.every(5ms, [&] {
+    cluster.run_every(5ms, [&] {
       for (const auto& at : cluster.nodes()) sizes.push_back(ask(cluster, at, {"DBSIZE"}));
       return sizes.size() < 1000;
     });
     cluster.advance(20ms);
     const auto flush = ask(cluster, "c", {"FLUSHALL"});
-    cluster.safety_phase();
-    cluster.liveness_phase();
+    cluster.run_safety_phase();
+    cluster.run_liveness_phase();
     for (const auto& size : sizes) {
       if (size.done()) {
         EXPECT_TRUE(size.reply().getInteger() == 0 || size.reply().getInteger() == lasting);
@@ -152,7 +152,7 @@ TEST(WalksInACluster, FlushAtOneMoment) {
       EXPECT_EQ(left, 0);
     }
     cluster.advance(1s);
-    EXPECT_EQ(cluster.disagreement(), "");
+    EXPECT_EQ(cluster.describe_divergence(), "");
   });
 }
 

@@ -8,7 +8,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-node_program program_of(std::size_t nodes, bool lease, address_board& board) {
+node_program program_of(std::size_t nodes, bool lease, vip_tracker& board) {
   app application{.name = "counter", .services = {counter_service()}, .frontends = {}};
   auto config = simulated_config();
   service_config how{.name = "counter", .failover = failover_pattern::active_passive};
@@ -26,7 +26,7 @@ node_program program_of(std::size_t nodes, bool lease, address_board& board) {
 addressed_cluster::addressed_cluster(cluster_options how, bool lease)
     : nodes_(how, program_of(how.nodes, lease, board_), "counter") {
   board_.attach(nodes_.world());
-  if (lease) nodes_.world().check("one holder", [this] { return board_.more_than_one(); });
+  if (lease) nodes_.world().add_check("one holder", [this] { return board_.check_single_holder(); });
 }
 
 std::string addressed_cluster::holder() const {

@@ -15,7 +15,7 @@ class addressed_cluster {
   explicit addressed_cluster(cluster_options how, bool lease = true);
 
   simulated_cluster& nodes() { return nodes_; }
-  address_board& board() { return board_; }
+  vip_tracker& board() { return board_; }
   std::string leader() const { return nodes_.leader(); }
   /// The one that holds the address now; empty: none, or more than one.
   std::string holder() const;
@@ -26,7 +26,7 @@ class addressed_cluster {
   std::size_t said(const std::string& text) { return nodes_.world().timeline().count(text); }
 
  private:
-  address_board board_;
+  vip_tracker board_;
   simulated_cluster nodes_;
 };
 

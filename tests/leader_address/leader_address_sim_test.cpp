@@ -37,7 +37,7 @@ TEST_P(LeaderAddress, MovesWithAPlannedHandOverAtOnce) {
     const auto former = cluster.leader();
     const auto next = other_than(former);
     const auto asked = cluster.nodes().now();
-    ASSERT_TRUE(cluster.nodes().elect(next));
+    ASSERT_TRUE(cluster.nodes().transfer_leadership(next));
     ASSERT_TRUE(cluster.held_by(next, 1s));
     ASSERT_TRUE(cluster.settles());
     EXPECT_EQ(cluster.holder(), next);
@@ -126,16 +126,16 @@ TEST_P(LeaderAddressSweep, IsNeverAtTwoAndAtTheLeaderOnceHealed) {
   std::size_t runs = 0;
   std::size_t moves = 0;  // the first hold of a run counts too
   for_each_seed(1, with.seeds, [&](std::uint64_t seed) {
-    addressed_cluster cluster{{.nodes = with.nodes, .seed = seed, .faults = with.how, .length = 6s},
+    addressed_cluster cluster{{.nodes = with.nodes, .seed = seed, .fault_intensity = with.how, .fault_duration = 6s},
                               with.lease};
     std::string last;
-    cluster.nodes().every(5ms, [&] {
+    cluster.nodes().run_every(5ms, [&] {
       const auto now = cluster.holder();
       if (!now.empty() && now != std::exchange(last, now)) ++moves;
       return true;
     });
-    cluster.nodes().safety_phase();
-    cluster.nodes().liveness_phase();
+    cluster.nodes().run_safety_phase();
+    cluster.nodes().run_liveness_phase();
     if (!cluster.settles(20s))
       cluster.nodes().world().fail("healed, and yet the address is not at the leader");
     ++runs;

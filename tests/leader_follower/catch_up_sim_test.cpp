@@ -38,7 +38,7 @@ class CatchUp : public testing::Test {
     cluster_.sim().run_for(1s);
   }
   std::string a_follower() const { return cluster_.leader() == "a" ? "b" : "a"; }
-  std::uint64_t reached(rare what) { return cluster_.sim().probes().of(what); }
+  std::uint64_t reached(coverage_point what) { return cluster_.sim().coverage().count(what); }
   bool votes(const std::string& name) {
     auto found = load_recovery_state(*cluster_.disk_of(name), "lists/standing");
     return found && found->counts_for_quorum();
@@ -55,7 +55,7 @@ class CatchUp : public testing::Test {
     return {};
   }
   /// Until `what` was reached, or fails.
-  void until(rare what, duration limit = 10s) {
+  void until(coverage_point what, duration limit = 10s) {
     ASSERT_TRUE(cluster_.sim().run_until([&] { return reached(what) > 0; }, limit))
         << to_string(what) << " was not reached";
   }
@@ -69,7 +69,7 @@ TEST_F(CatchUp, BySnapshotWhenTheLogNoLongerReachesBack) {
   cluster_.sim().node(away).crash();
   cluster_.sim().run_for(8s);
   cluster_.sim().node(away).start();
-  until(rare::snapshot_installed);
+  until(coverage_point::snapshot_installed);
   cluster_.start_clients();
   cluster_.sim().run_for(1s);
   cluster_.finish();
@@ -104,10 +104,10 @@ TEST_F(CatchUp, GoesOnAfterEitherSideCrashed) {
   cluster_.sim().node(away).start();
   for (int i = 0; i < 6; ++i) {
     cluster_.sim().run_for(40ms);
-    const auto leads = cluster_.cluster().newest_leadership()->node;
+    const auto leads = cluster_.cluster().latest_leadership()->node;
     cluster_.sim().node(i % 2 == 0 ? away : leads).restart();
   }
-  until(rare::snapshot_installed, 20s);
+  until(coverage_point::snapshot_installed, 20s);
   cluster_.heal_and_expect_life();
   cluster_.finish();
 }
@@ -116,9 +116,9 @@ TEST_F(CatchUp, GoesOnAfterEitherSideCrashed) {
 TEST_F(CatchUp, AnEmptyDirectoryVotesOnlyOnceItHasCaughtUp) {
   const auto lost = a_follower();
   cluster_.sim().node(lost).restart_empty();
-  until(rare::disk_lost);
+  until(coverage_point::disk_lost);
   EXPECT_FALSE(votes(lost));
-  until(rare::admitted);
+  until(coverage_point::admitted);
   EXPECT_TRUE(votes(lost));
   cluster_.start_clients();
   cluster_.sim().run_for(1s);
@@ -141,7 +141,7 @@ TEST_F(CatchUp, AnEmptyDirectoryAndAStaleReplicaElectNobody) {
   cluster_.sim().run_for(8s);
   EXPECT_EQ(cluster_.leader_epoch(), before) << "a leader without acknowledged entries";
   cluster_.sim().node(leader).start();
-  until(rare::admitted);
+  until(coverage_point::admitted);
   cluster_.heal_and_expect_life();
   cluster_.finish();
 }
@@ -154,11 +154,11 @@ TEST_F(CatchUp, ADamagedLogIsSetAsideAndRebuilt) {
   node.crash();
   const auto log = files(hurt, "lists/log");
   ASSERT_FALSE(log.empty());
-  ASSERT_TRUE(node.disk().damage("lists/log/" + log.front(), 200));
+  ASSERT_TRUE(node.disk().corrupt_byte("lists/log/" + log.front(), 200));
   node.start();
-  until(rare::data_damaged);
+  until(coverage_point::data_corrupted);
   EXPECT_FALSE(files(hurt, "lists/log.damaged").empty());
-  until(rare::admitted);
+  until(coverage_point::admitted);
   EXPECT_TRUE(votes(hurt));
   cluster_.start_clients();
   cluster_.sim().run_for(1s);
@@ -173,9 +173,9 @@ TEST_F(CatchUp, ADamagedSnapshotIsLeftOut) {
   node.crash();
   const auto newest = newest_snapshot(hurt);
   ASSERT_FALSE(newest.empty());
-  ASSERT_TRUE(node.disk().damage("lists/snapshots/" + newest, 70));
+  ASSERT_TRUE(node.disk().corrupt_byte("lists/snapshots/" + newest, 70));
   node.start();
-  until(rare::snapshot_damaged);
+  until(coverage_point::snapshot_corrupted);
   cluster_.heal_and_expect_life();
   cluster_.finish();
 }
@@ -188,10 +188,10 @@ TEST_F(CatchUp, ASnapshotThatIsDamagedWhereItIsSentFromIsTakenAnew) {
   cluster_.sim().run_for(8s);
   const auto newest = newest_snapshot(cluster_.leader());
   ASSERT_TRUE(
-      cluster_.sim().node(cluster_.leader()).disk().damage("lists/snapshots/" + newest, 70));
+      cluster_.sim().node(cluster_.leader()).disk().corrupt_byte("lists/snapshots/" + newest, 70));
   cluster_.sim().node(away).start();
-  until(rare::snapshot_rejected);
-  until(rare::snapshot_installed);
+  until(coverage_point::snapshot_rejected);
+  until(coverage_point::snapshot_installed);
   cluster_.heal_and_expect_life();
   cluster_.finish();
 }
@@ -207,7 +207,7 @@ TEST_F(CatchUp, BeginsAtASnapshotThatTheLogHasNotReached) {
   const auto name = newest.substr(0, newest.rfind('.')) + ".installed";
   put_file(*cluster_.disk_of(away), "lists/snapshots", name, bytes);
   cluster_.sim().node(away).start();
-  until(rare::snapshot_without_log, 1s);
+  until(coverage_point::snapshot_without_log, 1s);
   cluster_.heal_and_expect_life();
   cluster_.finish();
 }
@@ -216,15 +216,15 @@ TEST_F(CatchUp, BeginsAtASnapshotThatTheLogHasNotReached) {
 // the first of its new one. They promise what is no more.
 TEST_F(CatchUp, AnswersOfALostDiskAreNotCounted) {
   const auto lost = a_follower();
-  cluster_.sim().network().reorder(1);
-  cluster_.sim().network().delay(1ms, 150ms);
-  for (int i = 0; i < 30 && reached(rare::reply_of_lost_disk) == 0; ++i) {
+  cluster_.sim().network().set_reordering(1);
+  cluster_.sim().network().set_delay(1ms, 150ms);
+  for (int i = 0; i < 30 && reached(coverage_point::reply_from_lost_disk) == 0; ++i) {
     cluster_.sim().run_for(500ms);
     if (votes(lost)) cluster_.sim().node(lost).restart_empty();
   }
-  EXPECT_GT(reached(rare::reply_of_lost_disk), 0u);
-  cluster_.sim().network().reorder(0);
-  cluster_.sim().network().delay(100us, 400us);
+  EXPECT_GT(reached(coverage_point::reply_from_lost_disk), 0u);
+  cluster_.sim().network().set_reordering(0);
+  cluster_.sim().network().set_delay(100us, 400us);
   cluster_.heal_and_expect_life();
   cluster_.finish();
 }

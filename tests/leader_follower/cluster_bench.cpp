@@ -23,10 +23,10 @@ int main(int argc, char** argv) {
   const auto began = std::chrono::steady_clock::now();
   us::test::sim_cluster cluster{{.nodes = 5,
                                  .timing = *timing,
-                                 .faults = how == "calm"    ? us::intensity::calm
+                                 .fault_intensity = how == "calm"    ? us::intensity::calm
                                            : how == "rough" ? us::intensity::rough
                                                             : us::intensity::brutal,
-                                 .length = std::chrono::seconds{seconds}}};
+                                 .fault_duration = std::chrono::seconds{seconds}}};
   // Five clients, one to three requests every 50 ms each: 200 requests a second.
   cluster.work().interval = 50ms;
   cluster.start_clients();

@@ -60,7 +60,7 @@ TEST(LeaderFollower, HandsOverToTheNodeThatIsWanted) {
   for (const auto* wanted : {"d", "b", "d", "a"}) {
     const auto before = cluster.leader_epoch();
     if (cluster.leader() == wanted) continue;
-    cluster.cluster().ask_to_lead(wanted);
+    cluster.cluster().request_leadership_transfer(wanted);
     ASSERT_TRUE(cluster.cluster().advance_until([&] { return cluster.leader() == wanted; }, 40ms));
     EXPECT_EQ(cluster.leader_epoch(), before + 1) << "one election, at once";
     cluster.sim().run_for(300ms);
@@ -80,15 +80,15 @@ TEST(LeaderFollower, GoesOnWhenTheWantedNodeDoesNotTakeOver) {
   const auto before = cluster.leader_epoch();
   const auto wanted = leads == "a" ? "b" : "a";
   cluster.sim().network().isolate({wanted});
-  cluster.cluster().ask_to_lead(wanted);
+  cluster.cluster().request_leadership_transfer(wanted);
   ASSERT_TRUE(cluster.sim().run_until(
-      [&] { return cluster.sim().probes().of(rare::hand_over_given_up) > 0; }, 500ms));
+      [&] { return cluster.sim().coverage().count(coverage_point::leadership_transfer_aborted) > 0; }, 500ms));
   EXPECT_EQ(cluster.leader(), leads);
   const auto done = cluster.work().history.count(outcome_kind::done);
   cluster.sim().run_for(500ms);
   EXPECT_GT(cluster.work().history.count(outcome_kind::done), done);
   EXPECT_EQ(cluster.leader_epoch(), before);
-  cluster.cluster().ask_to_lead(wanted);  // it is not heard: refused at once
+  cluster.cluster().request_leadership_transfer(wanted);  // it is not heard: refused at once
   EXPECT_EQ(cluster.leader(), leads);
   cluster.sim().network().heal();
   cluster.sim().run_for(1s);

@@ -72,7 +72,7 @@ class Members : public testing::Test {
   std::uint64_t committed() {
     return cluster_.cluster().world().node(leader()).replicas().front()->view().commit.value;
   }
-  std::uint64_t reached(rare what) { return cluster_.sim().probes().of(what); }
+  std::uint64_t reached(coverage_point what) { return cluster_.sim().coverage().count(what); }
   bool answers(duration limit = 3s) {
     const auto before = cluster_.work().history.count(outcome_kind::done);
     return cluster_.sim().run_until(
@@ -104,7 +104,7 @@ TEST_F(Members, ALearnerGetsTheLogAndDoesNotCount) {
   expect_done(action::ADD, "d");
   const auto then = committed();
   EXPECT_TRUE(cluster_.sim().run_until([&] { return has_committed("d", then); }, 3s));
-  EXPECT_EQ(cluster_.cluster().voters(), 3u);
+  EXPECT_EQ(cluster_.cluster().voter_count(), 3u);
   // With one voter and the learner there is no majority of three.
   cluster_.sim().node(a_follower()).kill();
   const auto other = other_follower();
@@ -124,7 +124,7 @@ TEST_F(Members, ADeadMemberIsReplaced) {
   cluster_.sim().node(dead).kill();
   promote("d");
   expect_done(action::REMOVE, dead);
-  EXPECT_EQ(cluster_.cluster().voters(), 3u);
+  EXPECT_EQ(cluster_.cluster().voter_count(), 3u);
   // Any one of the new three may be lost now.
   const auto former = leader();
   cluster_.sim().node(former).kill();
@@ -145,8 +145,8 @@ TEST_F(Members, TheLeaderIsRemoved) {
   const auto outcome = cluster_.change("d", action::REMOVE, former);
   EXPECT_EQ(outcome.status, change_kind::done) << outcome.text;
   EXPECT_NE(leader(), former);
-  EXPECT_EQ(cluster_.cluster().voters(), 3u);
-  EXPECT_GT(reached(rare::handed_over), 0u);
+  EXPECT_EQ(cluster_.cluster().voter_count(), 3u);
+  EXPECT_GT(reached(coverage_point::timeout_now_sent), 0u);
   EXPECT_TRUE(answers());
   make_voter(former);
   finish_with_all();
@@ -161,10 +161,10 @@ TEST_F(Members, ARemovedOneDisturbsNobody) {
   expect_done(action::REMOVE, removed);
   cluster_.sim().run_for(4s);
   const auto before = cluster_.leader_epoch();
-  const auto asked = reached(rare::pre_vote_rejected_leader_alive);
+  const auto asked = reached(coverage_point::pre_vote_rejected_leader_alive);
   cluster_.sim().run_for(10s);
   EXPECT_EQ(cluster_.leader_epoch(), before);
-  EXPECT_GT(reached(rare::pre_vote_rejected_leader_alive), asked) << "it has not tried";
+  EXPECT_GT(reached(coverage_point::pre_vote_rejected_leader_alive), asked) << "it has not tried";
   EXPECT_TRUE(answers());
   make_voter(removed);
   make_voter("d");
@@ -177,9 +177,9 @@ TEST_F(Members, ARemovedOneKnows) {
   expect_done(action::REMOVE, removed);
   cluster_.sim().run_for(1s);
   EXPECT_EQ(voters_seen_by(removed), 2u);
-  const auto asked = reached(rare::pre_vote_rejected_leader_alive);
+  const auto asked = reached(coverage_point::pre_vote_rejected_leader_alive);
   cluster_.sim().run_for(5s);
-  EXPECT_EQ(reached(rare::pre_vote_rejected_leader_alive), asked) << "it stands although it knows";
+  EXPECT_EQ(reached(coverage_point::pre_vote_rejected_leader_alive), asked) << "it stands although it knows";
   make_voter(removed);
   make_voter("d");
   finish_with_all();
@@ -195,7 +195,7 @@ TEST_F(Members, AChangeThatIsNotCommittedIsUndone) {
       cluster_.sim().run_until([&] { return !leader().empty() && leader() != former; }, 3s));
   EXPECT_TRUE(answers());
   EXPECT_TRUE(
-      cluster_.sim().run_until([&] { return reached(rare::conf_change_reverted) > 0; }, 6s));
+      cluster_.sim().run_until([&] { return reached(coverage_point::conf_change_reverted) > 0; }, 6s));
   EXPECT_EQ(voters_seen_by(former), 3u);
   make_voter("d");
   finish_with_all();
@@ -232,7 +232,7 @@ TEST_F(Members, ARestartFindsThemInTheLog) {
   for (const auto* name : {"a", "b", "c"}) cluster_.sim().node(name).restart();
   ASSERT_TRUE(cluster_.wait_for_leader(5s));
   cluster_.start_clients();
-  EXPECT_EQ(cluster_.cluster().voters(), 2u);
+  EXPECT_EQ(cluster_.cluster().voter_count(), 2u);
   EXPECT_NE(leader(), removed);
   EXPECT_TRUE(answers());
   make_voter(removed);
@@ -252,7 +252,7 @@ TEST_F(MembersBySnapshot, AreKnownWhenTheLogHasForgottenTheEntry) {
   cluster_.sim().run_for(6s);
   expect_done(action::ADD, "d");
   ASSERT_TRUE(
-      cluster_.sim().run_until([&] { return reached(rare::configuration_from_snapshot) > 0; }, 10s));
+      cluster_.sim().run_until([&] { return reached(coverage_point::configuration_from_snapshot) > 0; }, 10s));
   cluster_.sim().run_for(6s);
   promote("d");
   cluster_.sim().run_for(6s);
@@ -260,7 +260,7 @@ TEST_F(MembersBySnapshot, AreKnownWhenTheLogHasForgottenTheEntry) {
     if (name != removed) cluster_.sim().node(name).restart();
   ASSERT_TRUE(cluster_.wait_for_leader(5s));
   cluster_.start_clients();
-  EXPECT_EQ(cluster_.cluster().voters(), 3u);
+  EXPECT_EQ(cluster_.cluster().voter_count(), 3u);
   const auto members = cluster_.cluster().members();
   EXPECT_EQ(std::ranges::count(members, removed), 0);
   EXPECT_EQ(std::ranges::count(members, "d"), 1);
@@ -314,7 +314,7 @@ TEST_F(Members, AGroupOfOneIsNotMadeTwoByOneThatIsGone) {
   cluster_.sim().run_for(1s);
   const std::vector<std::string> removed{a_follower(), other_follower()};
   for (const auto& each : removed) expect_done(action::REMOVE, each);
-  ASSERT_EQ(cluster_.cluster().voters(), 1u);
+  ASSERT_EQ(cluster_.cluster().voter_count(), 1u);
   cluster_.sim().node("d").kill();
   EXPECT_EQ(change(action::PROMOTE, "d").status, change_kind::rejected);
   EXPECT_TRUE(answers());

@@ -30,7 +30,7 @@ class Durability : public testing::Test {
       if (name != cluster_.leader()) all.push_back(name);
     return all;
   }
-  std::uint64_t reached(rare what) { return sim().probes().of(what); }
+  std::uint64_t reached(coverage_point what) { return sim().coverage().count(what); }
   recovery_state standing_of(const std::string& name) {
     auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim().node(name).disk()));
     auto found = load_recovery_state(*disk, "lists/standing");
@@ -54,7 +54,7 @@ TEST_F(Durability, AProcessThatDiesForgetsNothing) {
   for (const auto& name : sim().nodes()) sim().node(name).start();
   ASSERT_TRUE(cluster_.wait_for_leader(2s));
   EXPECT_TRUE(all_count());
-  EXPECT_EQ(reached(rare::power_lost), 0u);
+  EXPECT_EQ(reached(coverage_point::power_lost), 0u);
   cluster_.start_clients();
   sim().run_for(500ms);
   cluster_.finish();
@@ -65,8 +65,8 @@ TEST_F(Durability, OneThatLosesPowerCountsOnceItHasCaughtUp) {
   sim().node(away).crash();
   sim().run_for(1s);
   sim().node(away).start();
-  ASSERT_TRUE(sim().run_until([&] { return reached(rare::admitted) > 0; }, 5s));
-  EXPECT_EQ(reached(rare::power_lost), 1u);
+  ASSERT_TRUE(sim().run_until([&] { return reached(coverage_point::admitted) > 0; }, 5s));
+  EXPECT_EQ(reached(coverage_point::power_lost), 1u);
   expect_all_count();
   cluster_.start_clients();
   sim().run_for(500ms);
@@ -81,7 +81,7 @@ TEST_F(Durability, OneThatWasStoppedInOrderIsTrustedAfterAnyPowerLoss) {
   sim().node(away).disk().lose_unsynced();
   sim().node(away).start();
   sim().run_for(1s);
-  EXPECT_EQ(reached(rare::power_lost), 0u);
+  EXPECT_EQ(reached(coverage_point::power_lost), 0u);
   EXPECT_TRUE(standing_of(away).counts_for_quorum());
   cluster_.start_clients();
   cluster_.finish();

@@ -1,6 +1,6 @@
 // A follower alone, told what to do by frames: what it answers, and when.
 #include "actors/leader_follower/follower.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/state/snapshot_format.hpp"
 #include "tests/leader_follower/fake_log.hpp"
@@ -198,10 +198,10 @@ TEST_F(Follower, LeavesASnapshotThatEntriesWereFasterThan) {
   send_part("b", {1}, id, whole, 0, whole);
   EXPECT_EQ(at_.executor().waiting(), 1u);
   for (int entries = 0; entries < 3; ++entries) append("c", {2}, 1, true, epoch{1});
-  probe_counts reached;
-  const probe_scope counting{reached};
+  coverage_counts reached;
+  const coverage_scope counting{reached};
   run_jobs();
-  EXPECT_EQ(reached.of(rare::snapshot_came_late), 1u);
+  EXPECT_EQ(reached.count(coverage_point::snapshot_obsolete), 1u);
   EXPECT_EQ(part_answers(), (std::vector<part_answer>{{whole.size(), true}}));
   EXPECT_EQ(log_->last_index(), log_index{3});
 }

@@ -20,19 +20,19 @@ TEST(Handover, LosesNothingThatWasAnsweredEarly) {
     run.work().interval = 5ms;
     run.start_clients();
     run.sim().run_for(500ms);
-    run.sim().network().delay(5ms, 10ms);
+    run.sim().network().set_delay(5ms, 10ms);
     const auto from = run.leader();
     for (const auto& name : run.sim().nodes())
       if (name != from) run.sim().network().cut_for(from, name, 30ms);
     run.sim().run_for(35ms);
     const std::string to = from == "a" ? "b" : "a";
-    run.cluster().ask_to_lead(to);
+    run.cluster().request_leadership_transfer(to);
     EXPECT_TRUE(run.cluster().advance_until([&] { return run.leader() == to; }, 2s))
         << "seed " << seed;
     run.sim().run_for(500ms);
     run.finish();
     EXPECT_EQ(run.cuts().cut(), 0u) << "seed " << seed;
-    EXPECT_GT(run.sim().probes().of(rare::replied_before_commit), 0u);
+    EXPECT_GT(run.sim().coverage().count(coverage_point::replied_before_commit), 0u);
   }
 }
 
@@ -40,7 +40,7 @@ TEST(MemberStatus, TellsThePriorityOfEach) {
   sim_cluster run{{.seed = test_seed(), .priorities = {{"a", 0}, {"b", 100}}}};
   ASSERT_TRUE(run.wait_for_leader(2s));
   auto answer = std::make_shared<std::optional<frame>>();
-  run.sim().node("a").host([&](caf::actor_system& system, const node_ptr& context) -> caf::actor {
+  run.sim().node("a").spawn([&](caf::actor_system& system, const node_ptr& context) -> caf::actor {
     return system.spawn<status_request>(context, answer);
   });
   ASSERT_TRUE(run.sim().run_until([&] { return answer->has_value(); }, 1s));

@@ -29,7 +29,7 @@ class Lease : public testing::Test {
         [](auto what) { what.setKey("list"); });
   }
   std::string a_follower() const { return leads == "a" ? "b" : "a"; }
-  std::uint64_t reached(rare what) { return cluster->sim().probes().of(what); }
+  std::uint64_t reached(coverage_point what) { return cluster->sim().coverage().count(what); }
 
   std::optional<sim_cluster> cluster;
   std::string leads;
@@ -62,7 +62,7 @@ TEST_F(Lease, WithoutItAReadWaitsForARound) {
   auto alone = read(leads);
   cluster->sim().run_for(50ms);
   EXPECT_FALSE(alone.done());
-  EXPECT_EQ(reached(rare::read_by_lease), 0u);
+  EXPECT_EQ(reached(coverage_point::read_by_lease), 0u);
 }
 
 /// Three nodes with a lease and nothing to do, of which one leads.
@@ -123,14 +123,14 @@ TEST_F(Lease, IsOverForWhomOnceAskedAnotherToLead) {
     ASSERT_TRUE(before.done());
     const auto held_up = std::chrono::milliseconds{175 + seed % 20};
     run.sim().network().clog(t.old, t.one, held_up);
-    run.cluster().ask_to_lead(t.one);
+    run.cluster().request_leadership_transfer(t.one);
     run.sim().run_for(held_up - 1ms);
     run.sim().network().cut(t.one, t.old);
     run.sim().network().cut(t.other, t.old);
     if (!t.wait_for_another(40ms)) continue;
     auto written = run.cluster().client_at(t.other).call<AppendOnce, Register>(
         [](auto what) { what.setKey("list"); });
-    for (int i = 0; i < 40 && !written.ended(); ++i) run.sim().run_for(1ms);
+    for (int i = 0; i < 40 && !written.completed(); ++i) run.sim().run_for(1ms);
     if (!written.done()) continue;
     ++elected;
     auto seen = read();
@@ -144,7 +144,7 @@ TEST_F(Lease, IsOverForWhomOnceAskedAnotherToLead) {
 TEST_F(Lease, DoesNotHoldUpAHandOver) {
   start(lease);
   const auto to = a_follower();
-  cluster->cluster().ask_to_lead(to);
+  cluster->cluster().request_leadership_transfer(to);
   cluster->sim().run_for(60ms);
   EXPECT_EQ(cluster->leader(), to);
 }
@@ -165,15 +165,15 @@ TEST_P(StuckDisk, OfALeaderMakesItHandOver) {
   for (int i = 0; i < 10; ++i) (void)append(a_follower());
   cluster->sim().run_for(2s);
   EXPECT_NE(cluster->leader(), stuck);
-  EXPECT_GT(reached(rare::disk_stuck), 0u);
+  EXPECT_GT(reached(coverage_point::disk_stalled), 0u);
   auto after = append(cluster->leader());
   cluster->sim().run_for(500ms);
-  EXPECT_TRUE(after.done()) << after.text();
+  EXPECT_TRUE(after.done()) << after.error_message();
   cluster->sim().node(stuck).disk().unhang();
   cluster->sim().run_for(1s);
   auto mended = append(stuck);
   cluster->sim().run_for(500ms);
-  EXPECT_TRUE(mended.done()) << mended.text();
+  EXPECT_TRUE(mended.done()) << mended.error_message();
 }
 
 INSTANTIATE_TEST_SUITE_P(Synced, StuckDisk, testing::Bool(),
@@ -191,10 +191,10 @@ TEST_F(Lease, ALeaderWhoseDiskIsStuckHandsOverWhatIsOpenToo) {
     (void)append(leads);
     cluster->sim().run_for(20ms);
   }
-  ASSERT_GT(reached(rare::batch_kept_open), 0u);
+  ASSERT_GT(reached(coverage_point::batch_kept_open), 0u);
   cluster->sim().run_for(3s);
-  EXPECT_GT(reached(rare::disk_stuck), 0u);
-  EXPECT_EQ(reached(rare::handed_over), 1u);
+  EXPECT_GT(reached(coverage_point::disk_stalled), 0u);
+  EXPECT_EQ(reached(coverage_point::timeout_now_sent), 1u);
 }
 
 // A full disk is no stuck one: there is nobody better to lead, and reads go on, but for those of
@@ -206,7 +206,7 @@ TEST_F(Lease, ALeaderWhoseDiskIsFullLikeAllOthersStays) {
   ASSERT_TRUE(before.done());
   for (const auto& name : cluster->sim().nodes()) {
     auto& disk = cluster->sim().node(name).disk();
-    disk.capacity(disk.used());
+    disk.capacity(disk.used_bytes());
   }
   std::size_t refused = 0;
   for (int i = 0; i < 60; ++i) {
@@ -217,10 +217,10 @@ TEST_F(Lease, ALeaderWhoseDiskIsFullLikeAllOthersStays) {
   }
   EXPECT_GT(refused, 0u) << "the disks are full";
   EXPECT_EQ(cluster->leader(), leads);
-  EXPECT_EQ(reached(rare::disk_stuck), 0u);
+  EXPECT_EQ(reached(coverage_point::disk_stalled), 0u);
   auto seen = read(leads, "another");
   cluster->sim().run_for(100ms);
-  EXPECT_TRUE(seen.done()) << seen.text();
+  EXPECT_TRUE(seen.done()) << seen.error_message();
 }
 
 }  // namespace

@@ -30,7 +30,7 @@ class Modes : public testing::Test {
   }
   std::string a_follower() { return cluster->leader() == "a" ? "b" : "a"; }
   std::size_t done() { return cluster->work().history.count(outcome_kind::done); }
-  std::uint64_t reached(rare what) { return cluster->sim().probes().of(what); }
+  std::uint64_t reached(coverage_point what) { return cluster->sim().coverage().count(what); }
   /// How many of a node's losses are of that kind and state.
   std::ptrdiff_t noted(const std::string& node, loss_kind kind, loss_state state) {
     const auto losses = cluster->noted_losses(node);
@@ -54,7 +54,7 @@ class Modes : public testing::Test {
   /// The followers that a leader's status calls in sync.
   std::set<std::string> in_sync_by_status(const std::string& leader) {
     auto answer = std::make_shared<std::optional<frame>>();
-    cluster->sim().node(leader).host(
+    cluster->sim().node(leader).spawn(
         [&](caf::actor_system& system, const node_ptr& context) -> caf::actor {
           return system.spawn<status_request>(context, answer);
         });
@@ -83,7 +83,7 @@ TEST_F(Modes, AsyncNotesWhatAnIsolatedLeaderAcknowledged) {
   cluster->sim().run_for(2s);
   const auto lost = noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST);
   EXPECT_GT(lost, 0);
-  EXPECT_GT(reached(rare::replied_before_commit), 0u);
+  EXPECT_GT(reached(coverage_point::replied_before_commit), 0u);
   cluster->finish();
   EXPECT_EQ(noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST), lost);
 }
@@ -115,7 +115,7 @@ TEST_F(Modes, AsyncNotesATailThatASnapshotReplaces) {
   cluster->sim().network().heal();
   cluster->sim().run_for(8s);
   cluster->sim().node(old).start();
-  ASSERT_TRUE(cluster->sim().run_until([&] { return reached(rare::snapshot_installed) > 0; }, 10s));
+  ASSERT_TRUE(cluster->sim().run_until([&] { return reached(coverage_point::snapshot_installed) > 0; }, 10s));
   cluster->start_clients();
   cluster->sim().run_for(1s);
   EXPECT_GT(noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST) +
@@ -186,8 +186,8 @@ TEST_F(Modes, AReadWaitsForTheCommitOfWhatItSaw) {
   EXPECT_TRUE(write.done());
   auto seen = read();
   cluster->sim().run_for(200ms);
-  EXPECT_FALSE(seen.ended());
-  cluster->sim().heal_everything();
+  EXPECT_FALSE(seen.completed());
+  cluster->sim().heal_all();
   cluster->sim().run_for(200ms);
   ASSERT_TRUE(seen.done());
   EXPECT_EQ(seen.reply().getItems().size(), 1u);
@@ -217,12 +217,12 @@ TEST_F(Modes, AllWaitsForAFollowerUntilItLagsTooFar) {
   const auto before = writes_done();
   cluster->sim().run_for(400ms);
   EXPECT_EQ(writes_done(), before) << "acknowledged without a follower that is in sync";
-  EXPECT_EQ(reached(rare::in_sync_left), 0u);
-  ASSERT_TRUE(cluster->sim().run_until([&] { return reached(rare::in_sync_left) > 0; }, 1s));
+  EXPECT_EQ(reached(coverage_point::in_sync_shrunk), 0u);
+  ASSERT_TRUE(cluster->sim().run_until([&] { return reached(coverage_point::in_sync_shrunk) > 0; }, 1s));
   cluster->sim().run_for(300ms);
   EXPECT_GT(writes_done(), before);
   cluster->sim().network().heal();
-  ASSERT_TRUE(cluster->sim().run_until([&] { return reached(rare::in_sync_back) > 0; }, 3s));
+  ASSERT_TRUE(cluster->sim().run_until([&] { return reached(coverage_point::in_sync_expanded) > 0; }, 3s));
   cluster->sim().run_for(500ms);
   cluster->finish();
 }

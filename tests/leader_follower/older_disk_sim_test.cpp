@@ -24,7 +24,7 @@ class OlderDisk : public testing::TestWithParam<bool> {
   }
   simulation& sim() { return cluster_.sim(); }
   sim::node& node(const std::string& name) { return sim().node(name); }
-  std::uint64_t reached(rare what) { return sim().probes().of(what); }
+  std::uint64_t reached(coverage_point what) { return sim().coverage().count(what); }
   void write_for(duration length) {
     cluster_.start_clients();
     sim().run_for(length);
@@ -65,7 +65,7 @@ TEST_P(OlderDisk, DoesNotElectOneThatLacksWhatItHadAcknowledged) {
   node(c_).kill();
   write_for(1s);
   ASSERT_TRUE(node(b_).stop());
-  node(b_).disk().put_back(then, GetParam());
+  node(b_).disk().restore(then, GetParam());
   node(leader_).kill();
   node(b_).start();
   node(c_).start();
@@ -73,7 +73,7 @@ TEST_P(OlderDisk, DoesNotElectOneThatLacksWhatItHadAcknowledged) {
   node(leader_).start();
   EXPECT_TRUE(cluster_.wait_for_leader(5s));
   expect_counts(b_);
-  EXPECT_EQ(reached(rare::disk_went_back), 1u);
+  EXPECT_EQ(reached(coverage_point::disk_rolled_back), 1u);
   expect_nothing_lost();
 }
 
@@ -81,9 +81,9 @@ TEST_P(OlderDisk, IsFilledAgainWhileTheOthersLive) {
   const auto then = back_up(b_);
   write_for(1s);
   ASSERT_TRUE(node(b_).stop());
-  node(b_).disk().put_back(then, GetParam());
+  node(b_).disk().restore(then, GetParam());
   node(b_).start();
-  ASSERT_TRUE(sim().run_until([&] { return reached(rare::admitted) > 0; }, 5s));
+  ASSERT_TRUE(sim().run_until([&] { return reached(coverage_point::admitted) > 0; }, 5s));
   expect_counts(b_);
   node(c_).kill();
   write_for(500ms);
@@ -96,9 +96,9 @@ TEST_P(OlderDisk, IsFoundOutByTheLeaderThatItHadAnswered) {
   const auto then = node(b_).disk().back_up();
   write_for(1s);
   node(b_).crash();
-  node(b_).disk().put_back(then, GetParam());
+  node(b_).disk().restore(then, GetParam());
   node(b_).start();
-  ASSERT_TRUE(sim().run_until([&] { return reached(rare::admitted) > 0; }, 5s));
+  ASSERT_TRUE(sim().run_until([&] { return reached(coverage_point::admitted) > 0; }, 5s));
   expect_counts(b_);
   expect_nothing_lost();
 }
@@ -108,7 +108,7 @@ TEST_P(OlderDisk, OfAFormerLeaderIsNoLeaders) {
   const auto former = leader_;
   write_for(1s);
   node(former).crash();
-  node(former).disk().put_back(then, GetParam());
+  node(former).disk().restore(then, GetParam());
   node(former).start();
   expect_nothing_lost();
   expect_counts(former);
@@ -118,7 +118,7 @@ TEST_P(OlderDisk, OfAFormerLeaderIsNoLeaders) {
 TEST_F(OlderDisk, AllCopiedElectByAllTheirVotes) {
   for (const auto& name : sim().nodes()) ASSERT_TRUE(node(name).stop());
   for (const auto& name : sim().nodes())
-    node(name).disk().put_back(node(name).disk().back_up(), true);
+    node(name).disk().restore(node(name).disk().back_up(), true);
   node(b_).start();
   node(c_).start();
   EXPECT_FALSE(cluster_.wait_for_leader(3s)) << "the third may have what they lack";
@@ -130,9 +130,9 @@ TEST_F(OlderDisk, AllCopiedElectByAllTheirVotes) {
 
 TEST_F(OlderDisk, WithAnotherReplicasFilesIsNobodysVoteTwice) {
   node(b_).crash();
-  node(b_).disk().put_back(node(leader_).disk().back_up(), true);
+  node(b_).disk().restore(node(leader_).disk().back_up(), true);
   node(b_).start();
-  ASSERT_TRUE(sim().run_until([&] { return reached(rare::admitted) > 0; }, 5s));
+  ASSERT_TRUE(sim().run_until([&] { return reached(coverage_point::admitted) > 0; }, 5s));
   expect_nothing_lost();
 }
 

@@ -30,7 +30,7 @@ TEST(PartitionedLosses, AreNotedByEachGroupForItself) {
                   small_segments(),
                   {.mode = acknowledgement::async}};
   run.watch_cuts();
-  ASSERT_TRUE(run.cluster().elects_leader());
+  ASSERT_TRUE(run.cluster().wait_for_leader());
   run.work().interval = 5ms;
   run.work().keys = 16;
   run.start_clients();
@@ -66,7 +66,7 @@ TEST(RestingLeader, HasNoLeaseWhenItWakes) {
         {.seed = seed, .partitions = partitions}, small_segments(), {.read_lease = true}};
     auto& cluster = run.cluster();
     run.work().stopped = true;
-    ASSERT_TRUE(cluster.elects_leader());
+    ASSERT_TRUE(cluster.wait_for_leader());
     const auto former = cluster.leader(chosen);
     const std::string other = former == "a" ? "b" : "a";
     const auto append = [&](const std::string& at) {
@@ -75,7 +75,7 @@ TEST(RestingLeader, HasNoLeaseWhenItWakes) {
     };
     auto sessions = std::vector{append(former), append(other)};
     cluster.advance(3s);
-    for (const auto& each : sessions) ASSERT_TRUE(each.done()) << each.text();
+    for (const auto& each : sessions) ASSERT_TRUE(each.done()) << each.error_message();
     cluster.network().isolate({former});
     const auto replaced = [&] {
       return cluster.leader(chosen) != former && !cluster.leader(chosen).empty();

@@ -34,7 +34,7 @@ class Reads : public testing::Test {
   void expect_appended(const std::string& at, std::uint64_t item) {
     auto call = append(at, item);
     cluster.sim().run_for(1s);
-    ASSERT_TRUE(call.done()) << call.text();
+    ASSERT_TRUE(call.done()) << call.error_message();
   }
   simulated_call<Register> read(const std::string& at, const read_policy& how) {
     return cluster.cluster().client_at(at).call<Read, Register>(
@@ -53,38 +53,38 @@ TEST_F(Reads, AReplicaAnswersAloneForAsLongAsTheBoundAllows) {
   expect_appended(one, 1);
   auto asked = read(one, within(0ms));
   cluster.sim().run_for(200ms);
-  ASSERT_EQ(length(asked), 1u) << asked.text();
+  ASSERT_EQ(length(asked), 1u) << asked.error_message();
   ASSERT_TRUE(asked.age());
   EXPECT_LT(*asked.age(), 100ms) << "it asked the leader";
   cluster.sim().network().isolate({one});
   expect_appended(other, 2);
   auto in_bound = read(one, within(10s));
   cluster.sim().run_for(1ms);
-  ASSERT_EQ(length(in_bound), 1u) << in_bound.text();
+  ASSERT_EQ(length(in_bound), 1u) << in_bound.error_message();
   EXPECT_GT(*in_bound.age(), 1s);
   auto beyond = read(one, within(500ms));
   auto whatever = read(one, local);
   cluster.sim().run_for(1ms);
   EXPECT_EQ(length(whatever), 1u);
-  EXPECT_FALSE(beyond.ended());
+  EXPECT_FALSE(beyond.completed());
   cluster.sim().run_for(6s);
   EXPECT_EQ(beyond.outcome(), outcome_kind::rejected);
-  EXPECT_NE(beyond.text().find("how old"), std::string::npos) << beyond.text();
+  EXPECT_NE(beyond.error_message().find("how old"), std::string::npos) << beyond.error_message();
   cluster.sim().network().heal();
   cluster.sim().run_for(1s);
   auto healed = read(one, within(500ms));
   cluster.sim().run_for(1s);
-  EXPECT_EQ(length(healed), 2u) << healed.text();
+  EXPECT_EQ(length(healed), 2u) << healed.error_message();
 }
 
 TEST_F(Reads, ABoundOfZeroSeesWhatWasAcknowledgedBefore) {
   for (std::uint64_t item = 1; item <= 20; ++item) {
     auto written = append(other, item);
-    while (!written.ended()) cluster.sim().run_for(1ms);
+    while (!written.completed()) cluster.sim().run_for(1ms);
     ASSERT_TRUE(written.done());
     auto seen = read(one, within(0ms));
-    while (!seen.ended()) cluster.sim().run_for(1ms);
-    EXPECT_EQ(length(seen), item) << seen.text();
+    while (!seen.completed()) cluster.sim().run_for(1ms);
+    EXPECT_EQ(length(seen), item) << seen.error_message();
   }
 }
 
@@ -105,10 +105,10 @@ TEST_F(Reads, WhatAnAnswerHasSeenIsSeenElsewhere) {
   cluster.sim().run_for(300ms);
   EXPECT_TRUE(stale.done());
   EXPECT_EQ(length(stale), 0u);
-  EXPECT_FALSE(read_own.ended()) << "it is not there yet";
+  EXPECT_FALSE(read_own.completed()) << "it is not there yet";
   cluster.sim().network().heal();
   cluster.sim().run_for(1s);
-  EXPECT_EQ(length(read_own), 1u) << read_own.text();
+  EXPECT_EQ(length(read_own), 1u) << read_own.error_message();
 }
 
 // {the others} | {other}: a client reads at one and moves to the other, which lacks what it saw. It
@@ -118,7 +118,7 @@ TEST_F(Reads, AClientThatMovesToALaggingReplicaSeesNothingOlder) {
   expect_appended(cluster.leader(), 1);
   auto seen = read(one, local);
   cluster.sim().run_for(1ms);
-  ASSERT_EQ(length(seen), 1u) << seen.text();
+  ASSERT_EQ(length(seen), 1u) << seen.error_message();
   EXPECT_FALSE(seen.index().none()) << "it tells nothing to pass on";
   auto after = local;
   after.min_index = seen.index();
@@ -128,15 +128,15 @@ TEST_F(Reads, AClientThatMovesToALaggingReplicaSeesNothingOlder) {
   ASSERT_TRUE(lags.done());
   EXPECT_EQ(length(lags), 0u) << "it does not lag";
   EXPECT_LT(lags.index(), seen.index());
-  EXPECT_FALSE(moved.ended()) << "it saw " << length(moved) << " items";
+  EXPECT_FALSE(moved.completed()) << "it saw " << length(moved) << " items";
   cluster.sim().run_for(6s);
   EXPECT_EQ(moved.outcome(), outcome_kind::rejected);
   auto waits = read(other, after);
   cluster.sim().run_for(300ms);
-  EXPECT_FALSE(waits.ended());
+  EXPECT_FALSE(waits.completed());
   cluster.sim().network().heal();
   cluster.sim().run_for(1s);
-  EXPECT_EQ(length(waits), 1u) << waits.text();
+  EXPECT_EQ(length(waits), 1u) << waits.error_message();
   EXPECT_GE(waits.index(), seen.index());
 }
 
@@ -147,7 +147,7 @@ TEST_F(Reads, WhatMayChangeSomethingIsForTheLeader) {
           [](auto what) { what.setKey("list"); }, {.reads = how});
       cluster.sim().run_for(500ms);
       EXPECT_EQ(call.outcome(), outcome_kind::rejected) << at << " " << to_string(how);
-      EXPECT_NE(call.text().find("may change something"), std::string::npos) << call.text();
+      EXPECT_NE(call.error_message().find("may change something"), std::string::npos) << call.error_message();
     }
   auto left = read(one, within(0ms));
   cluster.sim().run_for(500ms);
@@ -170,18 +170,18 @@ TEST(ReadsOfFive, ALeaderThatWasReplacedTellsNobodyHowFarTheGroupIs) {
   };
   auto before = read();
   cluster.sim().run_for(200ms);
-  ASSERT_TRUE(before.done()) << before.text();
+  ASSERT_TRUE(before.done()) << before.error_message();
   cluster.sim().network().isolate({old, one});
   auto written = cluster.cluster().client_at(other).call<AppendOnce, Register>(
       [](auto what) { what.setKey("list"); });
-  for (int i = 0; i < 3000 && !written.ended(); ++i) cluster.sim().run_for(1ms);
+  for (int i = 0; i < 3000 && !written.completed(); ++i) cluster.sim().run_for(1ms);
   ASSERT_TRUE(written.done());
   auto seen = read();
   cluster.sim().run_for(1s);
   EXPECT_FALSE(seen.done());
   cluster.sim().network().heal();
   cluster.sim().run_for(1s);
-  ASSERT_TRUE(seen.done()) << seen.text();
+  ASSERT_TRUE(seen.done()) << seen.error_message();
   EXPECT_EQ(seen.reply().getItems().size(), 1u);
 }
 
@@ -194,7 +194,7 @@ TEST_F(Reads, LocalReadsNeedNobodyElse) {
   for (int i = 0; i < 20; ++i) {
     auto seen = read(one, local);
     cluster.sim().run_for(37ms);
-    EXPECT_EQ(length(seen), 1u) << seen.text();
+    EXPECT_EQ(length(seen), 1u) << seen.error_message();
   }
 }
 

@@ -91,17 +91,17 @@ sim_cluster::sim_cluster(cluster_options how, group_limits limits, acknowledge_p
 void sim_cluster::start_clients() {
   for (const auto& name : sim().nodes()) {
     auto& node = sim().node(name);
-    if (!node.running() || clients_at_[name] == node.starts()) continue;
-    clients_at_[name] = node.starts();
-    const auto number = static_cast<int>(node.starts());
-    node.host([this, number](caf::actor_system& system, const node_ptr& context) -> caf::actor {
+    if (!node.running() || clients_at_[name] == node.start_count()) continue;
+    clients_at_[name] = node.start_count();
+    const auto number = static_cast<int>(node.start_count());
+    node.spawn([this, number](caf::actor_system& system, const node_ptr& context) -> caf::actor {
       return system.spawn<list_client>(context, work_, number);
     });
   }
 }
 
 std::uint64_t sim_cluster::leader_epoch() const {
-  const auto newest = cluster_.newest_leadership();
+  const auto newest = cluster_.latest_leadership();
   return newest ? newest->epoch.value : 0;
 }
 
@@ -135,9 +135,9 @@ void sim_cluster::begin_member_changes() {
 void sim_cluster::start_operators() {
   for (const auto& name : sim().nodes()) {
     auto& node = sim().node(name);
-    if (!node.running() || operators_at_[name] == node.starts()) continue;
-    operators_at_[name] = node.starts();
-    node.host([this](caf::actor_system& system, const node_ptr& context) -> caf::actor {
+    if (!node.running() || operators_at_[name] == node.start_count()) continue;
+    operators_at_[name] = node.start_count();
+    node.spawn([this](caf::actor_system& system, const node_ptr& context) -> caf::actor {
       return system.spawn<member_operator>(context, members_work_);
     });
   }
@@ -165,12 +165,12 @@ std::string sim_cluster::what_replicas_are() {
 
 /// Whatever the storm has left: every node can be made a voter.
 void sim_cluster::make_all_voters() {
-  sim().heal_everything();
+  sim().heal_all();
   members_work_->only_more = true;
   // Whom an operator had asked to be removed before, is removed within the longest that it waits.
   const auto settled = sim().now() + 2s;
   const auto until = sim().now() + 30s;
-  while (sim().now() < settled || cluster_.voters() < sim().nodes().size()) {
+  while (sim().now() < settled || cluster_.voter_count() < sim().nodes().size()) {
     if (sim().now() > until)
       sim().fail("healed, and yet not every node could be made a voter within 30 s: " +
                  what_replicas_are());
@@ -187,7 +187,7 @@ change_outcome sim_cluster::change(const std::string& at, message::ConfChangeAct
   auto ended = std::make_shared<std::optional<change_outcome>>();
   const bool exists = std::ranges::find(sim().nodes(), node) != sim().nodes().end();
   const auto address = exists ? node + ".example:7101" : "";
-  sim().node(at).host([&](caf::actor_system& system, const node_ptr& context) -> caf::actor {
+  sim().node(at).spawn([&](caf::actor_system& system, const node_ptr& context) -> caf::actor {
     return system.spawn<member_request>(
         context, members_client::change_request{"lists", {}, action, node, address, witness}, timeout,
         ended);
@@ -197,7 +197,7 @@ change_outcome sim_cluster::change(const std::string& at, message::ConfChangeAct
 }
 
 void sim_cluster::heal_and_expect_life() {
-  sim().heal_everything();
+  sim().heal_all();
   for (int i = 0; i < 20; ++i) {
     sim().run_for(100ms);
     start_clients();
@@ -217,7 +217,7 @@ void sim_cluster::finish() {
     if (auto wrong = work_->history.check()) sim().fail(*wrong);
   }
   if (!cluster_.advance_until([this] { return cluster_.replicas_agree(); }, 5s))
-    sim().fail("healed and quiet, and yet " + cluster_.disagreement());
+    sim().fail("healed and quiet, and yet " + cluster_.describe_divergence());
   check_ends();
 }
 
@@ -232,7 +232,7 @@ bool sim_cluster::nothing_may_be_lost() {
 /// What a leader answered alone it loses alone.
 bool sim_cluster::more_power_lost_than_bearable() {
   return majority_lost_power() ||
-         (!all_wait_for_commit() && sim().probes().of(rare::power_lost) > 0);
+         (!all_wait_for_commit() && sim().coverage().count(coverage_point::power_lost) > 0);
 }
 
 /// Every list once more, so that what was lost or executed twice shows whenever it happened.
@@ -311,7 +311,7 @@ sim_cluster::replica_end sim_cluster::end_of(replica_store& store) {
 
 void sim_cluster::watch_cuts() {
   if (std::exchange(watches_cuts_, true)) return;
-  sim().check_replicas([this](sim::node& at, const inspected& replica) {
+  sim().add_replica_check([this](sim::node& at, const inspected& replica) {
     if (const auto* role = dynamic_cast<const role_base*>(&replica))
       cuts_.look(replica_name(at.name(), role->group().partition), role->store());
     return std::optional<std::string>{};

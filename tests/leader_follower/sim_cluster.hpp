@@ -75,7 +75,7 @@ class sim_cluster {
   /// What the replicas hold at the end; after finish().
   const final_lists& final_records() const { return final_; }
   /// Whether a leader was elected that may lack what a majority had acknowledged.
-  bool majority_lost_power() { return sim().probes().of(rare::majority_lost_power) > 0; }
+  bool majority_lost_power() { return sim().coverage().count(coverage_point::majority_lost_power) > 0; }
   /// Another way to that node's disk.
   std::shared_ptr<disk> disk_of(const std::string& node);
   /// From now on sees what replicas cut, and finish() holds every loss journal against it. Of runs

@@ -42,8 +42,8 @@ class SnapshotRate : public testing::Test {
     std::erase(names, cluster->leader());
     return names;
   }
-  std::uint64_t reached(rare what) { return sim().probes().of(what); }
-  void until(rare what, std::uint64_t times, duration limit) {
+  std::uint64_t reached(coverage_point what) { return sim().coverage().count(what); }
+  void until(coverage_point what, std::uint64_t times, duration limit) {
     ASSERT_TRUE(sim().run_until([&] { return reached(what) >= times; }, limit))
         << to_string(what) << " was reached " << reached(what) << " times";
   }
@@ -54,8 +54,8 @@ class SnapshotRate : public testing::Test {
   }
   void expect_appended(unsigned list) {
     auto call = append(list);
-    ASSERT_TRUE(sim().run_until([&] { return call.ended(); }, 5s));
-    ASSERT_TRUE(call.done()) << call.text();
+    ASSERT_TRUE(sim().run_until([&] { return call.completed(); }, 5s));
+    ASSERT_TRUE(call.done()) << call.error_message();
   }
   /// Lists of about a kilobyte each; in the end no snapshot of them is being taken any more.
   void fill(unsigned lists) {
@@ -91,15 +91,15 @@ TEST_F(SnapshotRate, ASnapshotIsSentNoFasterAndNobodyWaitsForIt) {
   const auto bytes = bytes_of_newest(leads);
   ASSERT_GT(bytes, rate) << "too few for a second";
   sim().node(away).start();
-  until(rare::transfer_begun, 1, 5s);
+  until(coverage_point::snapshot_transfer_started, 1, 5s);
   const auto began = sim().now();
   for (unsigned list = 0; list < 10; ++list) {
     auto write = append(list % 2);
     sim().run_for(50ms);
-    EXPECT_TRUE(write.done()) << "it waits for the snapshot: " << write.text();
+    EXPECT_TRUE(write.done()) << "it waits for the snapshot: " << write.error_message();
   }
-  EXPECT_EQ(reached(rare::snapshot_installed), 0u);
-  until(rare::snapshot_installed, 1, 60s);
+  EXPECT_EQ(reached(coverage_point::snapshot_installed), 0u);
+  until(coverage_point::snapshot_installed, 1, 60s);
   const auto took = sim().now() - began;
   EXPECT_GE(took, at_rate(bytes) * 9 / 10) << bytes << " bytes";
   EXPECT_LE(took, at_rate(bytes) * 12 / 10 + 200ms) << bytes << " bytes";
@@ -107,7 +107,7 @@ TEST_F(SnapshotRate, ASnapshotIsSentNoFasterAndNobodyWaitsForIt) {
   EXPECT_EQ(cluster->leader_epoch(), epoch);
   EXPECT_TRUE(
       cluster->cluster().advance_until([&] { return cluster->cluster().replicas_agree(); }, 5s))
-      << cluster->cluster().disagreement();
+      << cluster->cluster().describe_divergence();
 }
 
 // The same of what a replica writes to its own disk.
@@ -149,14 +149,14 @@ TEST_F(SnapshotRate, NoMoreAreSentAtOnceThanAllowed) {
   const bool all = sim().run_until(
       [&] {
         most = std::max(most, std::ranges::count_if(empty, receives));
-        return reached(rare::admitted) >= empty.size();
+        return reached(coverage_point::admitted) >= empty.size();
       },
       60s);
-  EXPECT_TRUE(all) << "admitted: " << reached(rare::admitted);
+  EXPECT_TRUE(all) << "admitted: " << reached(coverage_point::admitted);
   EXPECT_EQ(most, 2);
-  EXPECT_GE(reached(rare::snapshot_installed), 3u);
-  EXPECT_GT(reached(rare::transfer_waited), 0u);
-  EXPECT_EQ(reached(rare::transfer_given_up), 0u);
+  EXPECT_GE(reached(coverage_point::snapshot_installed), 3u);
+  EXPECT_GT(reached(coverage_point::snapshot_transfer_queued), 0u);
+  EXPECT_EQ(reached(coverage_point::snapshot_transfer_aborted), 0u);
 }
 
 }  // namespace

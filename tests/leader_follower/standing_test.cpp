@@ -45,7 +45,7 @@ TEST_F(StandingFile, OfANewerFormatIsRefused) {
 TEST_F(StandingFile, ShowsThatItIsACopy) {
   ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
   EXPECT_FALSE(load_recovery_state(*disk_, "standing")->is_copy);
-  image_.put_back(image_.back_up(), true);
+  image_.restore(image_.back_up(), true);
   EXPECT_TRUE(load_recovery_state(*disk_, "standing")->is_copy);
   ASSERT_TRUE(store_recovery_state(*disk_, "standing", own_));
   EXPECT_FALSE(load_recovery_state(*disk_, "standing")->is_copy);

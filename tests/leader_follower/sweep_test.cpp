@@ -42,7 +42,7 @@ cluster_options stormy(std::size_t nodes) {
   how.nodes = nodes;
   how.plan = fault_plan{{},
                         10s,
-                        plan_recipe{.how = intensity::brutal,
+                        generator_options{.level = intensity::brutal,
                                     .length = 10s,
                                     .gap_min = 20ms,
                                     .gap_max = 400ms,
@@ -55,7 +55,7 @@ cluster_options stormy(std::size_t nodes) {
 cluster_options lossy(std::size_t nodes) {
   auto how = stormy(nodes);
   how.plan->generate->weights[fault_kind::replace] = 4;
-  how.plan->generate->weights[fault_kind::put_back] = 4;
+  how.plan->generate->weights[fault_kind::restore_backup] = 4;
   return how;
 }
 
@@ -94,7 +94,7 @@ cluster_options blacking_out(std::size_t nodes) {
 
 /// No disk is lost: with it, what only it had is lost beyond any report.
 cluster_options disks_stay(cluster_options how) {
-  for (const auto kind : {fault_kind::replace, fault_kind::put_back, fault_kind::clone})
+  for (const auto kind : {fault_kind::replace, fault_kind::restore_backup, fault_kind::clone})
     how.plan->generate->weights[kind] = 0;
   return how;
 }
@@ -179,7 +179,7 @@ std::vector<sweep_kind> kinds_of_reads() {
       {"ThreeStormReads", 20, stormy(3), tiny_snapshots(), {}, {}, false, false, false, true},
       {"FiveBrutalReads",
        15,
-       {.nodes = 5, .faults = intensity::brutal},
+       {.nodes = 5, .fault_intensity = intensity::brutal},
        small_segments(),
        {},
        {},
@@ -193,7 +193,7 @@ std::vector<sweep_kind> kinds_of_reads() {
       {"ThreeDeposedLease", 20, deposing(3), small_segments(), lease, {}, false, true},
       {"FiveBrutalLease",
        15,
-       {.nodes = 5, .faults = intensity::brutal},
+       {.nodes = 5, .fault_intensity = intensity::brutal},
        small_segments(),
        lease_of_bad_clocks,
        {},
@@ -208,9 +208,9 @@ std::vector<sweep_kind> kinds_of_faults() {
   const acknowledge_policy async{.mode = acknowledgement::async};
   const acknowledge_policy all{.mode = acknowledgement::all, .in_sync_lag = 300ms};
   const std::vector<mode> mixed{mode::async, mode::async, mode::quorum, mode::all};
-  return {{"ThreeCalm", 10, {.nodes = 3, .faults = intensity::calm}, small_segments()},
-          {"ThreeRough", 20, {.nodes = 3, .faults = intensity::rough}, small_segments()},
-          {"FiveBrutal", 20, {.nodes = 5, .faults = intensity::brutal}, small_segments()},
+  return {{"ThreeCalm", 10, {.nodes = 3, .fault_intensity = intensity::calm}, small_segments()},
+          {"ThreeRough", 20, {.nodes = 3, .fault_intensity = intensity::rough}, small_segments()},
+          {"FiveBrutal", 20, {.nodes = 5, .fault_intensity = intensity::brutal}, small_segments()},
           {"ThreeStorm", 20, stormy(3), small_segments()},
           {"ThreeStormTight", 20, stormy(3), tight()},
           {"FiveStorm", 15, stormy(5), tight()},
@@ -293,17 +293,17 @@ class Sweep : public ::testing::TestWithParam<sweep_kind> {
  protected:
   /// What sweeps need not reach, since tests of their own do: damaged files, and moments that are
   /// made there (catch_up_sim_test.cpp, follower_test.cpp, conf_change_sim_test.cpp).
-  static bool need_not_be_reached(rare branch) {
-    return branch == rare::snapshot_damaged || branch == rare::data_damaged ||
-           branch == rare::snapshot_rejected || branch == rare::snapshot_without_log ||
-           branch == rare::snapshot_came_late || branch == rare::reply_of_lost_disk ||
-           branch == rare::conf_change_reverted || branch == rare::witness_misplaced ||
-           branch == rare::committed_overruled;
+  static bool need_not_be_reached(coverage_point branch) {
+    return branch == coverage_point::snapshot_corrupted || branch == coverage_point::data_corrupted ||
+           branch == coverage_point::snapshot_rejected || branch == coverage_point::snapshot_without_log ||
+           branch == coverage_point::snapshot_obsolete || branch == coverage_point::reply_from_lost_disk ||
+           branch == coverage_point::conf_change_reverted || branch == coverage_point::witness_directory_mismatch ||
+           branch == coverage_point::committed_log_diverged;
   }
 
   static bool keeps_disks(const fault_plan& plan) {
     return std::ranges::none_of(plan.faults, [](const fault& f) {
-      return f.kind == fault_kind::replace || f.kind == fault_kind::put_back ||
+      return f.kind == fault_kind::replace || f.kind == fault_kind::restore_backup ||
              f.kind == fault_kind::clone;
     });
   }
@@ -317,17 +317,17 @@ class Sweep : public ::testing::TestWithParam<sweep_kind> {
   /// All sweeps together take every rare branch; one alone need not.
   static void TearDownTestSuite() {
     if (swept_ != kinds().size()) return;
-    for (std::size_t i = 0; i < rare_count; ++i) {
-      const auto branch = static_cast<rare>(i);
+    for (std::size_t i = 0; i < coverage_point_count; ++i) {
+      const auto branch = static_cast<coverage_point>(i);
       if (need_not_be_reached(branch)) continue;
-      EXPECT_GT(reached_.of(branch), 0u) << "no sweep took the branch " << to_string(branch);
+      EXPECT_GT(reached_.count(branch), 0u) << "no sweep took the branch " << to_string(branch);
     }
     EXPECT_GT(cut_, 0u) << "no loss journal was held against what was cut";
     EXPECT_GT(cut_from_partitions_, 0u) << "no loss journal of a partition was";
     EXPECT_GT(kept_all_, 0u) << "power was lost, and all was kept";
   }
 
-  static inline probe_counts reached_;
+  static inline coverage_counts reached_;
   static inline std::uint64_t kept_all_ = 0;  ///< runs that lost power and nothing acknowledged
   static inline std::uint64_t cut_ = 0;       ///< entries that loss journals were held against
   static inline std::uint64_t cut_from_partitions_ = 0;
@@ -345,9 +345,9 @@ TEST_P(Sweep, StaysSafeUnderFaultsAndLivesOnceHealed) {
     if (keeps_disks(cluster.cluster().plan())) cluster.watch_cuts();
     cluster.start_clients();
     if (kind.transfers)
-      cluster.cluster().every(300ms, [&] {
+      cluster.cluster().run_every(300ms, [&] {
         const auto& nodes = cluster.sim().nodes();
-        cluster.cluster().ask_to_lead(nodes[cluster.sim().random().between(0, nodes.size() - 1)]);
+        cluster.cluster().request_leadership_transfer(nodes[cluster.sim().random().between(0, nodes.size() - 1)]);
         return true;
       });
     if (kind.stale_reads) cluster.work().reads = stale_reads();
@@ -356,9 +356,9 @@ TEST_P(Sweep, StaysSafeUnderFaultsAndLivesOnceHealed) {
     if (!kind.leads_at_last.empty()) expect_at_last(cluster, kind.leads_at_last);
     cluster.finish();
     (kind.how.partitions > 1 ? cut_from_partitions_ : cut_) += cluster.cuts().cut();
-    const auto& seen = cluster.sim().probes();
+    const auto& seen = cluster.sim().coverage();
     reached_ += seen;
-    if (seen.of(rare::power_lost) > 0 && !cluster.majority_lost_power()) ++kept_all_;
+    if (seen.count(coverage_point::power_lost) > 0 && !cluster.majority_lost_power()) ++kept_all_;
     ++runs;
   });
   if (runs >= kind.seeds) ++swept_;

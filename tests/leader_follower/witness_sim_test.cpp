@@ -42,7 +42,7 @@ class Witness : public testing::Test {
       what.setItem(77'000);
     });
     cluster.sim().run_for(1s);
-    ASSERT_TRUE(call.done()) << call.text();
+    ASSERT_TRUE(call.done()) << call.error_message();
   }
   bool answers(duration limit = 3s) {
     const auto before = cluster.work().history.count(outcome_kind::done);
@@ -73,7 +73,7 @@ class Witness : public testing::Test {
     auto found = load_recovery_state(*cluster.disk_of(node), "lists/standing");
     return found && found->witness;
   }
-  std::uint64_t reached(rare what) { return cluster.sim().probes().of(what); }
+  std::uint64_t reached(coverage_point what) { return cluster.sim().coverage().count(what); }
 
   sim_cluster cluster;
   std::string other;  ///< the follower that is none
@@ -176,7 +176,7 @@ TEST_F(Witness, PassesReadsOn) {
                           read_policy{.mode = read_policy::kind::bounded, .staleness = 10s}}) {
     auto asked = read("c", how);
     cluster.sim().run_for(200ms);
-    ASSERT_TRUE(asked.done()) << asked.text();
+    ASSERT_TRUE(asked.done()) << asked.error_message();
     EXPECT_EQ(asked.reply().getItems().size(), 1u);
   }
   cluster.sim().node(cluster.leader()).kill();
@@ -211,7 +211,7 @@ TEST_F(Witness, ItsDirectoryIsNeverTakenForAReplicas) {
   EXPECT_EQ(cluster.change(cluster.leader(), action::REMOVE, "c").status, change_outcome::kind::done);
   EXPECT_EQ(cluster.change(cluster.leader(), action::ADD, "c").status, change_outcome::kind::done);
   cluster.sim().run_for(3s);
-  EXPECT_GT(reached(rare::witness_misplaced), 0u);
+  EXPECT_GT(reached(coverage_point::witness_directory_mismatch), 0u);
   EXPECT_NE(cluster.change(cluster.leader(), action::PROMOTE, "c").status,
             change_outcome::kind::done);
   cluster.sim().node("c").restart_empty();
@@ -231,7 +231,7 @@ TEST_F(Witness, IsAddedAndPromotedLikeAnyOther) {
   cluster.sim().run_for(1s);
   const auto promoted = cluster.change(cluster.leader(), action::PROMOTE, "d");
   ASSERT_EQ(promoted.status, change_outcome::kind::done) << promoted.text;
-  EXPECT_EQ(cluster.cluster().voters(), 4u);
+  EXPECT_EQ(cluster.cluster().voter_count(), 4u);
   EXPECT_TRUE(is_marked("d"));
   cluster.work().stopped = true;
   cluster.sim().run_for(1s);
@@ -249,7 +249,7 @@ TEST_F(WitnessOfTinyLogs, CatchesUpByASnapshotWithoutRecords) {
   cluster.sim().run_for(5s);
   cluster.sim().node("c").start();
   ASSERT_TRUE(
-      cluster.sim().run_until([&] { return reached(rare::witness_sent_snapshot) > 0; }, 3s));
+      cluster.sim().run_until([&] { return reached(coverage_point::witness_snapshot_sent) > 0; }, 3s));
   cluster.work().stopped = true;
   cluster.sim().run_for(2s);
   EXPECT_EQ(replica_of("c").view().commit, replica_of(other).view().commit);

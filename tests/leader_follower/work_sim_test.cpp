@@ -22,7 +22,7 @@ struct Work : testing::Test {
     epoch = cluster->leader_epoch();
   }
   void work(const std::string& node, duration length) {
-    cluster->sim().node(node).work();
+    cluster->sim().node(node).stall();
     cluster->sim().run_for(length);
     cluster->sim().node(node).resume();
   }
@@ -55,7 +55,7 @@ TEST_F(Work, OfTheLeaderChangesNoLeader) {
 // Both followers answer slow reads: the leader hears nobody, and stays.
 TEST_F(Work, OfTheFollowersChangesNoLeader) {
   start();
-  cluster->sim().node(follower(0)).work();
+  cluster->sim().node(follower(0)).stall();
   work(follower(1), 2s);
   cluster->sim().run_for(500ms);
   cluster->sim().node(follower(0)).resume();
@@ -66,16 +66,16 @@ TEST_F(Work, OfTheFollowersChangesNoLeader) {
 
 TEST_F(Work, WhereverItIsChangesNoLeader) {
   cluster_options how;
-  how.plan = fault_plan{{}, 20s, plan_recipe{.how = intensity::brutal, .length = 20s}};
+  how.plan = fault_plan{{}, 20s, generator_options{.level = intensity::brutal, .length = 20s}};
   auto& recipe = *how.plan->generate;
   for (const auto& kind : all_fault_kinds()) recipe.weights[kind.kind] = 0;
-  recipe.weights[fault_kind::work] = 1;
+  recipe.weights[fault_kind::stall] = 1;
   recipe.lasts_max = 3s;
   start(how);
-  cluster->cluster().safety_phase();
+  cluster->cluster().run_safety_phase();
   cluster->heal_and_expect_life();
   EXPECT_EQ(cluster->leader_epoch(), epoch);
-  EXPECT_GT(cluster->sim().probes().of(rare::leader_at_work), 0u);
+  EXPECT_GT(cluster->sim().coverage().count(coverage_point::leader_busy), 0u);
   cluster->finish();
 }
 
@@ -84,7 +84,7 @@ TEST_F(Work, ThatDoesNotEndIsAFailure) {
   cluster_options how;
   how.timing.work_max = 3s;
   start(how);
-  cluster->sim().node(leader).work();
+  cluster->sim().node(leader).stall();
   cluster->sim().run_for(2900ms);
   EXPECT_EQ(cluster->leader_epoch(), epoch);
   EXPECT_TRUE(cluster->wait_for_leader(1s));
@@ -99,7 +99,7 @@ TEST_F(Work, ThatDoesNotEndIsAFailure) {
 TEST_F(Work, HidesNoDeath) {
   start();
   work(leader, 1s);
-  cluster->sim().node(leader).work();
+  cluster->sim().node(leader).stall();
   cluster->sim().run_for(1s);
   cluster->sim().node(leader).crash();
   EXPECT_TRUE(cluster->wait_for_leader(1s));

@@ -75,12 +75,12 @@ TEST(LeaderLeader, AcknowledgesAtAsManyDisksAsAreAskedFor) {
   auto here = add(cluster, "a", "here", 1, {.acknowledge = acknowledgement::async});
   auto two = add(cluster, "a", "two", 1, {.acknowledge = acknowledgement::quorum});
   cluster.advance(1s);
-  EXPECT_TRUE(here.done()) << here.text();
-  EXPECT_FALSE(two.ended());
+  EXPECT_TRUE(here.done()) << here.error_message();
+  EXPECT_FALSE(two.completed());
   cluster.network().heal();
-  EXPECT_TRUE(cluster.advance_until([&] { return two.done(); }, 3s)) << two.text();
+  EXPECT_TRUE(cluster.advance_until([&] { return two.done(); }, 3s)) << two.error_message();
   auto all = add(cluster, "b", "all", 1, {.acknowledge = acknowledgement::all});
-  ASSERT_TRUE(cluster.advance_until([&] { return all.done(); }, 3s)) << all.text();
+  ASSERT_TRUE(cluster.advance_until([&] { return all.done(); }, 3s)) << all.error_message();
   EXPECT_EQ(value_at(cluster, "c", "all"), 1);
 }
 
@@ -104,14 +104,14 @@ TEST(LeaderLeader, ARefusedRequestMayBeTriedAgainUnderItsName) {
   ASSERT_TRUE(all_lead(cluster));
   const auto named = [&] {
     auto call = add(cluster, "a", "n", 1, {.idempotency_key = 7});
-    EXPECT_TRUE(cluster.advance_until([&] { return call.ended(); }, 10s));
+    EXPECT_TRUE(cluster.advance_until([&] { return call.completed(); }, 10s));
     return call;
   };
   EXPECT_TRUE(named().handler_failed());
   add_now(cluster, "a", "open");
   for (int i = 0; i < 2; ++i) {
     const auto call = named();
-    ASSERT_TRUE(call.done()) << call.text();
+    ASSERT_TRUE(call.done()) << call.error_message();
     EXPECT_EQ(call.reply().getValue(), 1) << "executed once";
   }
 }

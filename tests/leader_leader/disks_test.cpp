@@ -20,7 +20,7 @@ TEST(LeaderLeaderDisks, ANodeWhoseDiskWasSetBackGetsWhatOthersHaveOfIt) {
     for (int i = 3; i <= 5; ++i) add_now(cluster, "b", std::to_string(i));
     ASSERT_TRUE(agree(cluster));
     cluster.node("b").crash();
-    cluster.node("b").disk().put_back(then, seed % 2 == 0);
+    cluster.node("b").disk().restore(then, seed % 2 == 0);
     cluster.node("b").start();
     ASSERT_TRUE(all_lead(cluster));
     add_now(cluster, "b", "6");
@@ -38,7 +38,7 @@ TEST(LeaderLeaderDisks, ANodeWhoseDiskWasSetBackWritesUnderAnotherOrigin) {
   for (int i = 3; i <= 5; ++i) add_now(cluster, "b", std::to_string(i));
   ASSERT_TRUE(agree(cluster));
   cluster.node("b").crash();
-  cluster.node("b").disk().put_back(then, false);
+  cluster.node("b").disk().restore(then, false);
   cluster.network().isolate({"b"});
   cluster.node("b").start();
   ASSERT_TRUE(all_lead(cluster));
@@ -105,10 +105,10 @@ TEST(LeaderLeaderDisks, ANodeWithoutSpaceForTheRecordsWaitsForIt) {
   cluster.node("c").restart_empty();
   cluster.advance(20s);
   EXPECT_FALSE(leads(cluster, "c"));
-  cluster.node("c").disk().mend();
+  cluster.node("c").disk().heal();
   ASSERT_TRUE(all_lead(cluster, 20s));
   ASSERT_TRUE(agree(cluster, 10s));
-  EXPECT_LT(cluster.node("c").disk().used(), 64u << 20) << "the records were taken again and again";
+  EXPECT_LT(cluster.node("c").disk().used_bytes(), 64u << 20) << "the records were taken again and again";
   clients.expect_all_at("c");
 }
 
@@ -259,7 +259,7 @@ TEST(LeaderLeaderDisks, DamagedLogsAreKeptWhileNobodyElseHasTheRecords) {
     EXPECT_FALSE(set_aside(cluster, node));
   }
   cluster.node("a").crash();
-  cluster.node("a").disk().put_back(sound, true);
+  cluster.node("a").disk().restore(sound, true);
   cluster.node("a").start();
   ASSERT_TRUE(all_lead(cluster));
   ASSERT_TRUE(agree(cluster));
@@ -278,7 +278,7 @@ TEST(LeaderLeaderDisks, WhatIsOnlyReadWronglyIsNotGivenUp) {
     cluster.node("c").start();
     cluster.advance(5s);
     EXPECT_FALSE(set_aside(cluster, "c"));
-    cluster.node("c").disk().mend();
+    cluster.node("c").disk().heal();
     ASSERT_TRUE(all_lead(cluster, 30s));
     ASSERT_TRUE(agree(cluster));
   });

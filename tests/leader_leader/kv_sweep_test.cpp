@@ -16,7 +16,7 @@ class disorder {
  public:
   explicit disorder(simulated_cluster& cluster, std::uint64_t seed)
       : cluster_(cluster), random_(seed) {
-    cluster.every(10ms, [this] {
+    cluster.run_every(10ms, [this] {
       for (const auto& node : cluster_.nodes())
         if (!over_ && cluster_.node(node).running()) run(node, command());
       return !over_;
@@ -59,13 +59,13 @@ class disorder {
 TEST(LeaderLeaderSweep, KvIsTheSameEverywhereAfterAnyFault) {
   for (const auto how : {intensity::rough, intensity::brutal}) {
     auto options = leaders(3, 1);
-    options.plan = fault_plan{{}, 10s, plan_recipe{.how = how, .length = 10s}};
+    options.plan = fault_plan{{}, 10s, generator_options{.level = how, .length = 10s}};
     sweep(options, 40, [](const cluster_options& with) {
       simulated_cluster cluster{with, kv::make_service};
       disorder clients{cluster, with.seed};
-      cluster.safety_phase();
+      cluster.run_safety_phase();
       clients.end();
-      cluster.liveness_phase();
+      cluster.run_liveness_phase();
       if (clients.done() < 100) cluster.world().fail("hardly anything was done");
     });
   }

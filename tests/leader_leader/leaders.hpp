@@ -48,16 +48,16 @@ inline simulated_call<counter::Total> add(simulated_cluster& cluster, const std:
 inline void add_now(simulated_cluster& cluster, const std::string& node, const std::string& name,
                     std::int64_t amount = 1) {
   auto call = add(cluster, node, name, amount);
-  ASSERT_TRUE(cluster.advance_until([&] { return call.ended(); }, std::chrono::seconds{10}));
-  ASSERT_TRUE(call.done()) << node << ": " << call.text();
+  ASSERT_TRUE(cluster.advance_until([&] { return call.completed(); }, std::chrono::seconds{10}));
+  ASSERT_TRUE(call.done()) << node << ": " << call.error_message();
 }
 
 inline std::int64_t value_at(simulated_cluster& cluster, const std::string& node,
                              const std::string& name) {
   auto total = cluster.client_at(node).call<counter::Get, counter::Total>(
       [&](counter::Get::Builder to) { to.setName(name); });
-  (void)cluster.advance_until([&] { return total.ended(); }, std::chrono::seconds{10});
-  EXPECT_TRUE(total.done()) << node << ": " << total.text();
+  (void)cluster.advance_until([&] { return total.completed(); }, std::chrono::seconds{10});
+  EXPECT_TRUE(total.done()) << node << ": " << total.error_message();
   return total.done() ? total.reply().getValue() : -1;
 }
 
@@ -65,7 +65,7 @@ inline testing::AssertionResult agree(simulated_cluster& cluster,
                                       duration limit = std::chrono::seconds{5}) {
   if (cluster.advance_until([&] { return cluster.replicas_agree(); }, limit))
     return testing::AssertionSuccess();
-  return testing::AssertionFailure() << cluster.disagreement();
+  return testing::AssertionFailure() << cluster.describe_divergence();
 }
 
 inline constexpr const char* log_files = "counter/leaders/log";
@@ -75,7 +75,7 @@ inline void damage_log(simulated_cluster& cluster, const std::string& node) {
   auto& disk = cluster.node(node).disk();
   const auto oldest = std::string{log_files} + "/" + disk.list(log_files).front();
   for (std::uint64_t offset = 300; offset < 1000; offset += 100)
-    ASSERT_TRUE(disk.damage(oldest, offset));
+    ASSERT_TRUE(disk.corrupt_byte(oldest, offset));
 }
 
 inline bool set_aside(simulated_cluster& cluster, const std::string& node) {
@@ -88,7 +88,7 @@ class writers {
   explicit writers(simulated_cluster& cluster, duration interval = std::chrono::milliseconds{20},
                    std::size_t padding = 0)
       : cluster_(cluster), padding_(padding, '.') {
-    cluster.every(interval, [this] {
+    cluster.run_every(interval, [this] {
       if (over_) return false;
       for (const auto& node : cluster_.nodes()) {
         if (!cluster_.node(node).running()) continue;

@@ -186,11 +186,11 @@ TEST(LeaderLeaderLosses, WhatCannotBeListedNowIsListedLater) {
   cluster.node("c").start();
   cluster.advance(5s);
   auto& disk = cluster.node("c").disk();
-  disk.capacity(disk.used());
+  disk.capacity(disk.used_bytes());
   cluster.node("b").start();
   cluster.advance(5s);
   expect_one_of(cluster, "c", 0);
-  disk.mend();
+  disk.heal();
   cluster.advance(15s);
   EXPECT_GT(losses_at(cluster, "c").size(), 10u);
 }

@@ -19,14 +19,14 @@ void tag(simulated_cluster& cluster, const std::string& node, const texts& add,
     to.setAdd(kj::arrayPtr(add.data(), add.size()));
     to.setRemove(kj::arrayPtr(remove.data(), remove.size()));
   });
-  ASSERT_TRUE(cluster.advance_until([&] { return call.done(); }, 10s)) << call.text();
+  ASSERT_TRUE(cluster.advance_until([&] { return call.done(); }, 10s)) << call.error_message();
 }
 
 std::string tags_at(simulated_cluster& cluster, const std::string& node) {
   auto call = cluster.client_at(node).call<tags::Look, tags::Item>(
       [](tags::Look::Builder to) { to.setName("x"); });
-  (void)cluster.advance_until([&] { return call.ended(); }, 10s);
-  std::string all = call.text();
+  (void)cluster.advance_until([&] { return call.completed(); }, 10s);
+  std::string all = call.error_message();
   if (call.done())
     for (const auto each : call.reply().getTags()) all += each.cStr();
   return all;

@@ -21,7 +21,7 @@ class OtherSystems : public testing::Test {
       for (unsigned i = 0; i < list.size(); ++i)
         list.set(i, {reinterpret_cast<const kj::byte*>(what[i].data()), what[i].size()});
     });
-    (void)cluster_.advance_until([&] { return call.ended(); }, 10s);
+    (void)cluster_.advance_until([&] { return call.completed(); }, 10s);
     if (!call.done()) return call.handler_failed() ? "rejected" : "unknown";
     const auto answer = call.reply();
     if (answer.isNil()) return "nil";

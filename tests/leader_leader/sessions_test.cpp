@@ -30,14 +30,14 @@ TEST(LeaderLeaderSessions, AClientThatMovesReadsWhatItHadSeen) {
   add_now(cluster, "a", "others");
   auto wrote = add(cluster, "a", "own");
   ASSERT_TRUE(cluster.advance_until([&] { return wrote.done(); }, 5s));
-  auto read = get(cluster, "a", "others", {.min_vector = wrote.seen()});
+  auto read = get(cluster, "a", "others", {.min_vector = wrote.session_token()});
   ASSERT_TRUE(cluster.advance_until([&] { return read.done(); }, 5s));
   EXPECT_EQ(value_at(cluster, "b", "own"), 0) << "who has seen nothing waits for nothing";
-  auto own = get(cluster, "b", "own", {.min_vector = read.seen()});
-  auto others = get(cluster, "c", "others", {.mode = read_policy::kind::local, .min_vector = read.seen()});
+  auto own = get(cluster, "b", "own", {.min_vector = read.session_token()});
+  auto others = get(cluster, "c", "others", {.mode = read_policy::kind::local, .min_vector = read.session_token()});
   cluster.advance(1s);
-  EXPECT_FALSE(own.ended());
-  EXPECT_FALSE(others.ended());
+  EXPECT_FALSE(own.completed());
+  EXPECT_FALSE(others.completed());
   cluster.network().heal();
   ASSERT_TRUE(cluster.advance_until([&] { return own.done() && others.done(); }, 2s));
   EXPECT_EQ(own.reply().getValue(), 1);
@@ -45,7 +45,7 @@ TEST(LeaderLeaderSessions, AClientThatMovesReadsWhatItHadSeen) {
   cluster.advance(2s);
   read = get(cluster, "a", "own", {});
   ASSERT_TRUE(cluster.advance_until([&] { return read.done(); }, 1s));
-  EXPECT_TRUE(read.seen().empty()) << "everybody has it";
+  EXPECT_TRUE(read.session_token().empty()) << "everybody has it";
 }
 
 TEST(LeaderLeaderSessions, WhatDoesNotComeIsRefusedInTheEnd) {
@@ -54,10 +54,10 @@ TEST(LeaderLeaderSessions, WhatDoesNotComeIsRefusedInTheEnd) {
   cluster.network().split({"a"}, {"b", "c"});
   auto wrote = add(cluster, "a", "x");
   ASSERT_TRUE(cluster.advance_until([&] { return wrote.done(); }, 5s));
-  auto read = get(cluster, "b", "x", {.mode = read_policy::kind::local, .min_vector = wrote.seen()});
-  ASSERT_TRUE(cluster.advance_until([&] { return read.ended(); }, 20s));
+  auto read = get(cluster, "b", "x", {.mode = read_policy::kind::local, .min_vector = wrote.session_token()});
+  ASSERT_TRUE(cluster.advance_until([&] { return read.completed(); }, 20s));
   EXPECT_EQ(read.outcome(), outcome_kind::rejected);
-  EXPECT_EQ(read.text(), "this node has not got what its client has seen at another one");
+  EXPECT_EQ(read.error_message(), "this node has not got what its client has seen at another one");
 }
 
 // Leaders that have nothing new tell each other so rarely that what one knows is too old for a read
@@ -68,13 +68,13 @@ TEST(LeaderLeaderSessions, AnIdleLeaderKnowsHowOldItsAnswerIs) {
   cluster.advance(5s);
   const read_policy recent{.mode = read_policy::kind::bounded, .staleness = 50ms};
   auto read = get(cluster, "b", "x", recent);
-  ASSERT_TRUE(cluster.advance_until([&] { return read.ended(); }, 1s));
-  ASSERT_TRUE(read.done()) << read.text();
+  ASSERT_TRUE(cluster.advance_until([&] { return read.completed(); }, 1s));
+  ASSERT_TRUE(read.done()) << read.error_message();
   EXPECT_LE(*read.age(), 50ms);
   cluster.network().isolate({"b"});
   cluster.advance(1s);
   read = get(cluster, "b", "x", recent);
-  ASSERT_TRUE(cluster.advance_until([&] { return read.ended(); }, 5s));
+  ASSERT_TRUE(cluster.advance_until([&] { return read.completed(); }, 5s));
   EXPECT_EQ(read.outcome(), outcome_kind::rejected) << "it may be older than that";
 }
 
@@ -84,7 +84,7 @@ TEST(LeaderLeaderSessions, IdleLeadersHardlyTalk) {
   simulated_cluster cluster{leaders(3, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   std::size_t told = 0;
-  cluster.network().watch([&](const sim::frame_seen& seen) {
+  cluster.network().set_observer([&](const sim::frame_event& seen) {
     told += seen.type == capnp::typeId<message::SyncStatus>() ? 1 : 0;
   });
   add_now(cluster, "a", "x");
@@ -95,7 +95,7 @@ TEST(LeaderLeaderSessions, IdleLeadersHardlyTalk) {
   EXPECT_GE(told, 6u);
   add_now(cluster, "b", "x");
   EXPECT_TRUE(agree(cluster, 100ms)) << "and yet nothing is late";
-  cluster.network().watch({});
+  cluster.network().set_observer({});
 }
 
 // Nobody has heard of c's death yet, as all were silent.
@@ -145,7 +145,7 @@ TEST(LeaderLeaderSessions, ARequestThatCannotBeCopiedIsRefused) {
   simulated_cluster cluster{leaders(2, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
   std::size_t answers = 0;
-  cluster.network().watch([&](const sim::frame_seen& seen) {
+  cluster.network().set_observer([&](const sim::frame_event& seen) {
     answers += seen.type == capnp::typeId<message::ReplyBatch>() ? 1 : 0;
   });
   auto& node = cluster.node("a");
@@ -158,7 +158,7 @@ TEST(LeaderLeaderSessions, ARequestThatCannotBeCopiedIsRefused) {
     cluster.advance(1s);
   }
   EXPECT_EQ(answers, 2u);
-  cluster.network().watch({});
+  cluster.network().set_observer({});
   EXPECT_TRUE(leads(cluster, "a"));
   EXPECT_EQ(value_at(cluster, "a", "x"), 0);
 }

@@ -10,21 +10,21 @@ using namespace std::chrono_literals;
 cluster_options under(intensity how, std::map<fault_kind, std::uint32_t> weights) {
   auto options = leaders(3, 1);
   options.plan =
-      fault_plan{{}, 10s, plan_recipe{.how = how, .length = 10s, .weights = std::move(weights)}};
+      fault_plan{{}, 10s, generator_options{.level = how, .length = 10s, .weights = std::move(weights)}};
   return options;
 }
 
 TEST(LeaderLeaderSweep, KeepsWhatItAcknowledgedWhateverHappensToAllButDisks) {
   const std::map<fault_kind, std::uint32_t> disks_stay{{fault_kind::replace, 0},
-                                                       {fault_kind::put_back, 0},
-                                                       {fault_kind::rewind, 0},
+                                                       {fault_kind::restore_backup, 0},
+                                                       {fault_kind::disk_rollback, 0},
                                                        {fault_kind::clone, 0}};
   sweep(under(intensity::rough, disks_stay), 40, [](const cluster_options& how) {
     simulated_cluster cluster{how, counter_service};
     writers clients{cluster};
-    cluster.safety_phase();
+    cluster.run_safety_phase();
     clients.end();
-    cluster.liveness_phase();
+    cluster.run_liveness_phase();
     if (!all_lead(cluster)) cluster.world().fail("healed, and yet not everybody leads");
     cluster.advance(6s);  // what was under way has an outcome
     EXPECT_TRUE(agree(cluster));
@@ -37,9 +37,9 @@ TEST(LeaderLeaderSweep, IsTheSameEverywhereAfterAnyFault) {
     sweep(under(how, {}), 60, [](const cluster_options& with) {
       simulated_cluster cluster{with, counter_service};
       writers clients{cluster, 20ms, 500};
-      cluster.safety_phase();
+      cluster.run_safety_phase();
       clients.end();
-      cluster.liveness_phase();
+      cluster.run_liveness_phase();
     });
 }
 

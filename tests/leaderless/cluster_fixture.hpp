@@ -46,9 +46,9 @@ inline void add_at_last(simulated_cluster& cluster, const std::string& node,
                         const std::string& name) {
   for (int tries = 0; tries < 10; ++tries) {
     auto call = add(cluster, node, name);
-    ASSERT_TRUE(cluster.advance_until([&] { return call.ended(); }, std::chrono::seconds{10}));
+    ASSERT_TRUE(cluster.advance_until([&] { return call.completed(); }, std::chrono::seconds{10}));
     if (call.done()) return;
-    ASSERT_EQ(call.outcome(), outcome_kind::unknown) << node << ": " << call.text();
+    ASSERT_EQ(call.outcome(), outcome_kind::unknown) << node << ": " << call.error_message();
   }
   FAIL() << node << " finds no owner";
 }
@@ -59,7 +59,7 @@ inline void add_at_last(simulated_cluster& cluster, const std::string& node,
 class readers_of_writes {
  public:
   explicit readers_of_writes(simulated_cluster& cluster) : cluster_(cluster) {
-    cluster.every(std::chrono::milliseconds{20}, [this] {
+    cluster.run_every(std::chrono::milliseconds{20}, [this] {
       look();
       for (const auto& node : cluster_.nodes())
         if (!over_ && cluster_.node(node).running()) write(node);
@@ -93,12 +93,12 @@ class readers_of_writes {
   }
   void look() {
     for (auto& each : written_) {
-      if (!each.write.ended()) continue;
+      if (!each.write.completed()) continue;
       if (each.reads == 0 && each.write.done()) {
         each.certain = true;
         ++acknowledged_;
       }
-      if (each.read && each.read->ended()) take(each);
+      if (each.read && each.read->completed()) take(each);
       if (!each.read) read(each);
     }
     std::erase_if(written_, [](const written& each) { return each.reads > 8; });

@@ -48,9 +48,9 @@ TEST(Leaderless, AnOwnerThatIsCutOffRefusesWhatNeedsAMajority) {
   cluster.network().split({"a"}, {"b", "c"});
   cluster.advance(1s);
   auto refused = add(cluster, "a", "x");
-  ASSERT_TRUE(cluster.advance_until([&] { return refused.ended(); }, 5s));
+  ASSERT_TRUE(cluster.advance_until([&] { return refused.completed(); }, 5s));
   EXPECT_EQ(refused.outcome(), outcome_kind::rejected);
-  EXPECT_EQ(refused.text(), "2 of 3 owners needed, 1 reachable");
+  EXPECT_EQ(refused.error_message(), "2 of 3 owners needed, 1 reachable");
   add_now(cluster, "b", "x");
   cluster.network().heal();
   ASSERT_TRUE(agree(cluster));
@@ -97,7 +97,7 @@ TEST(Leaderless, AnswersInALargeClusterWhoseNodesAreFarApart) {
   options.timing = *timing::profile("wan");
   simulated_cluster cluster{options, counter_service};
   ASSERT_TRUE(owners_begin(cluster, 60s));
-  cluster.network().delay(150ms, 160ms);
+  cluster.network().set_delay(150ms, 160ms);
   cluster.advance(10s);
   for (int i = 0; i < 5; ++i)
     for (const auto& node : cluster.nodes()) {
@@ -114,11 +114,11 @@ TEST(Leaderless, RestsWhileNobodyAsks) {
   for (const auto& node : cluster.nodes()) add_now(cluster, node, "x");
   cluster.advance(5s);
   std::map<std::uint64_t, int> frames;
-  cluster.network().watch([&](const sim::frame_seen& seen) { ++frames[seen.type]; });
+  cluster.network().set_observer([&](const sim::frame_event& seen) { ++frames[seen.type]; });
   const auto writes = [&] {
     std::uint64_t sum = 0;
     for (const auto& node : cluster.nodes()) {
-      const auto& disk = cluster.node(node).disk().counts();
+      const auto& disk = cluster.node(node).disk().stats();
       sum += disk.writes + disk.syncs;
     }
     return sum;
@@ -135,7 +135,7 @@ TEST(Leaderless, RestsWhileNobodyAsks) {
 /// That node is replaced by one with an empty disk and a file that says this.
 void replace(simulated_cluster& cluster, const std::string& node, const cluster_options& wrong) {
   cluster.node(node).crash();
-  cluster.node(node).upgrade_to(make_program({.name = "counter", .services = {counter_service()}},
+  cluster.node(node).set_next_program(make_program({.name = "counter", .services = {counter_service()}},
                                              simulated_config("counter", wrong)));
   cluster.node(node).upgrade();
   cluster.node(node).restart_empty();
@@ -154,8 +154,8 @@ TEST(Leaderless, OwnersThatGoByAnotherTableDoNotCount) {
   cluster.node("c").crash();
   cluster.advance(1s);
   auto refused = add(cluster, "a", "x");
-  ASSERT_TRUE(cluster.advance_until([&] { return refused.ended(); }, 5s));
-  EXPECT_EQ(refused.text(), "2 of 3 owners needed, 1 reachable");
+  ASSERT_TRUE(cluster.advance_until([&] { return refused.completed(); }, 5s));
+  EXPECT_EQ(refused.error_message(), "2 of 3 owners needed, 1 reachable");
 }
 
 // By its own file a is the only owner. It must not answer from a second, empty store.
@@ -165,7 +165,7 @@ TEST(Leaderless, ANodeWhoseFileMakesItTheOnlyOwnerFoundsNothing) {
   add_now(cluster, "b", "x");
   replace(cluster, "a", owners(3, test_seed(), 1));
   auto refused = add(cluster, "a", "x");
-  ASSERT_TRUE(cluster.advance_until([&] { return refused.ended(); }, 10s));
+  ASSERT_TRUE(cluster.advance_until([&] { return refused.completed(); }, 10s));
   EXPECT_FALSE(refused.done());
   EXPECT_TRUE(told(cluster, "name other nodes, replicas or partitions"));
   EXPECT_EQ(value_at(cluster, "b", "x"), 1);

@@ -13,7 +13,7 @@ class adders {
  public:
   adders(simulated_cluster& cluster, std::vector<std::string> at)
       : cluster_(cluster), at_(std::move(at)) {
-    cluster.every(5ms, [this] {
+    cluster.run_every(5ms, [this] {
       for (const auto& node : at_)
         if (!over_) calls_.push_back(add(cluster_, node, "x"));
       return !over_;
@@ -22,7 +22,7 @@ class adders {
   void end() {
     over_ = true;
     ASSERT_TRUE(cluster_.advance_until(
-        [&] { return std::ranges::all_of(calls_, [](auto& each) { return each.ended(); }); }, 15s));
+        [&] { return std::ranges::all_of(calls_, [](auto& each) { return each.completed(); }); }, 15s));
   }
   std::int64_t asked() const { return std::ssize(calls_); }
   std::int64_t done() const {
@@ -35,7 +35,7 @@ class adders {
   /// Of the first that was not.
   std::string why_not() const {
     for (const auto& each : calls_)
-      if (!each.done()) return each.text();
+      if (!each.done()) return each.error_message();
     return "all were";
   }
 
@@ -85,7 +85,7 @@ TEST(LeaderlessFailover, AskedAgainAfterAPowerLossOfAllItIsDoneOnce) {
     simulated_cluster cluster{owners(4, seed), counter_service};
     ASSERT_TRUE(owners_begin(cluster));
     std::vector<simulated_call<counter::Total>> calls;
-    cluster.every(1ms, [&] {
+    cluster.run_every(1ms, [&] {
       calls.push_back(add(cluster, "d", std::to_string(calls.size())));
       return calls.size() < 40;
     });
@@ -97,7 +97,7 @@ TEST(LeaderlessFailover, AskedAgainAfterAPowerLossOfAllItIsDoneOnce) {
     }
     ASSERT_TRUE(owners_begin(cluster));
     ASSERT_TRUE(cluster.advance_until(
-        [&] { return std::ranges::all_of(calls, [](const auto& each) { return each.ended(); }); },
+        [&] { return std::ranges::all_of(calls, [](const auto& each) { return each.completed(); }); },
         10s));
     for (std::size_t i = 0; i < calls.size(); ++i) {
       const auto value = value_at(cluster, "d", std::to_string(i));
@@ -105,8 +105,8 @@ TEST(LeaderlessFailover, AskedAgainAfterAPowerLossOfAllItIsDoneOnce) {
         EXPECT_EQ(value, 1) << i;
       else  // no third owner gets what two had when they died
         EXPECT_TRUE(value <= 1 &&
-                    calls[i].text().find("2 nodes that had it failed") != std::string::npos)
-            << i << ": " << value << ", " << calls[i].text();
+                    calls[i].error_message().find("2 nodes that had it failed") != std::string::npos)
+            << i << ": " << value << ", " << calls[i].error_message();
     }
   });
 }
@@ -119,19 +119,19 @@ TEST(LeaderlessFailover, AnOwnerThatMayTakeBackEntriesCountsForNoMajority) {
     simulated_cluster cluster{owners(4, seed), counter_service};
     ASSERT_TRUE(owners_begin(cluster));
     std::vector<simulated_call<counter::Total>> calls;
-    cluster.every(1ms, [&] {
+    cluster.run_every(1ms, [&] {
       calls.push_back(add(cluster, "d", std::to_string(calls.size())));
       return cluster.node("b").running();
     });
     cluster.advance(20ms + seed * 173us);
-    cluster.node("c").disk().slow(50);
+    cluster.node("c").disk().set_slowdown(50);
     cluster.node("a").kill();
     cluster.node("a").start();
     cluster.advance(20ms + seed % 20 * 7ms);
     cluster.node("b").crash();
-    cluster.node("c").disk().mend();
+    cluster.node("c").disk().heal();
     ASSERT_TRUE(cluster.advance_until(
-        [&] { return std::ranges::all_of(calls, [](const auto& each) { return each.ended(); }); },
+        [&] { return std::ranges::all_of(calls, [](const auto& each) { return each.completed(); }); },
         10s));
     for (std::size_t i = 0; i < calls.size(); ++i) {
       if (!calls[i].done()) continue;
@@ -147,7 +147,7 @@ TEST(LeaderlessFailover, AnOwnerThatStopsInOrderDelaysNobody) {
     ASSERT_TRUE(owners_begin(cluster));
     add_now(cluster, "b", "x");
     cluster.advance(100ms);  // right after the start who executes changes twice
-    cluster.node("a").ask_to_stop();
+    cluster.node("a").request_stop();
     for (int i = 0; i < 100; ++i) {
       const auto begin = cluster.now();
       add_now(cluster, "b", "x");
@@ -165,7 +165,7 @@ TEST(LeaderlessFailover, AnOwnerThatStopsInOrderWaitsUntilAllHaveItsEntries) {
   cluster.advance(500ms);
   cluster.node("c").disk().hang();
   add_now(cluster, "a", "x");
-  cluster.node("a").ask_to_stop();
+  cluster.node("a").request_stop();
   const auto stopped = [&] { return !cluster.node("a").running(); };
   EXPECT_FALSE(cluster.advance_until(stopped, 300ms));
   cluster.node("c").disk().unhang();
@@ -224,7 +224,7 @@ TEST(LeaderlessFailover, AnOwnerThatWakesUndoesNoLaterWrite) {
     auto first = begin_command(cluster, "c", {"SET", "k", "1"});
     cluster.advance(seed * 50us);
     cluster.node("a").pause();
-    ASSERT_TRUE(cluster.advance_until([&] { return first.ended(); }, 10s));
+    ASSERT_TRUE(cluster.advance_until([&] { return first.completed(); }, 10s));
     for (int i = 2; i < 20; ++i)
       ASSERT_EQ(run_command(cluster, "c", {"SET", "k", std::to_string(i)}), "OK");
     cluster.node("a").resume();
@@ -259,8 +259,8 @@ TEST(LeaderlessFailover, ANamedRequestIsExecutedOnceWhicheverNodeIsAsked) {
   ASSERT_TRUE(owners_begin(cluster));
   const auto named = [&](const std::string& node) {
     auto call = add(cluster, node, "n", 1, {.idempotency_key = 7});
-    EXPECT_TRUE(cluster.advance_until([&] { return call.ended(); }, 10s));
-    EXPECT_TRUE(call.done()) << call.text();
+    EXPECT_TRUE(cluster.advance_until([&] { return call.completed(); }, 10s));
+    EXPECT_TRUE(call.done()) << call.error_message();
     return call.done() ? call.reply().getValue() : 0;
   };
   EXPECT_EQ(named("a"), 1);
@@ -287,7 +287,7 @@ TEST(LeaderlessDisks, AnOwnerWithAnOlderDiskCountsOnceItHasCaughtUp) {
     cluster.advance(200ms);  // b says that its disk has x
     cluster.node("b").crash();
 
-    cluster.node("b").disk().put_back(then, false);
+    cluster.node("b").disk().restore(then, false);
     cluster.network().isolate({"b"});
     cluster.node("b").start();
     cluster.advance(1s);
@@ -315,7 +315,7 @@ TEST(LeaderlessDisks, FilesThatWereCopiedBackCountAsALostDisk) {
     const auto then = cluster.node("b").disk().back_up();
     add_now(cluster, "a", "x");
     for (const auto* each : {"a", "b"}) cluster.node(each).crash();
-    cluster.node("b").disk().put_back(then, true);
+    cluster.node("b").disk().restore(then, true);
     cluster.network().heal();
     cluster.node("b").start();
     cluster.advance(2s);
@@ -338,7 +338,7 @@ TEST(LeaderlessDisks, NothingIsAcknowledgedThatOnlyOneDiskHas) {
   auto read = cluster.client_at("a").call<counter::Get, counter::Total>(
       [](counter::Get::Builder to) { to.setName("x"); });
   cluster.advance(500ms);
-  EXPECT_FALSE(write.ended() || read.ended());
+  EXPECT_FALSE(write.completed() || read.completed());
   for (const auto* node : {"b", "c"}) cluster.node(node).disk().unhang();
   EXPECT_TRUE(cluster.advance_until([&] { return write.done() && read.done(); }, 1s));
 }

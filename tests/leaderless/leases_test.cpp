@@ -58,8 +58,8 @@ TEST(LeaderlessLeases, TwoOwnersThatExecuteSeeEachOthersWrites) {
       }
       const auto name = std::to_string(i);
       auto write = add(cluster, "b", name);
-      ASSERT_TRUE(cluster.advance_until([&] { return write.ended(); }, 5s));
-      ASSERT_TRUE(write.done()) << write.text();
+      ASSERT_TRUE(cluster.advance_until([&] { return write.completed(); }, 5s));
+      ASSERT_TRUE(write.done()) << write.error_message();
       ASSERT_EQ(value_at(cluster, "a", name), 1);
     }
   });
@@ -70,7 +70,7 @@ TEST(LeaderlessLeases, DistantOwnersWriteInOneRoundTrip) {
   auto how = owners(3, test_seed());
   how.timing = *timing::profile("wan");
   simulated_cluster cluster{how, counter_service};
-  cluster.network().delay(40ms, 40ms);
+  cluster.network().set_delay(40ms, 40ms);
   ASSERT_TRUE(owners_begin(cluster, 60s));
   cluster.advance(5s);
   add_now(cluster, "a", "x");

@@ -25,7 +25,7 @@ TEST(LeaderlessLoad, TheThirdOwnerGetsEntriesEveryTwentyMilliseconds) {
   ASSERT_TRUE(owners_begin(cluster));
   write_for(cluster, 200ms);
   std::array<int, 3> frames{};
-  cluster.network().watch([&](const sim::frame_seen& seen) {
+  cluster.network().set_observer([&](const sim::frame_event& seen) {
     if (seen.type == capnp::typeId<message::EntryBatches>()) ++frames.at(seen.to);
   });
   const auto before = value_at(cluster, "a", "x");
@@ -33,7 +33,7 @@ TEST(LeaderlessLoad, TheThirdOwnerGetsEntriesEveryTwentyMilliseconds) {
   const auto writes = value_at(cluster, "a", "x") - before;
   EXPECT_GE(std::min(frames[1], frames[2]), 40);
   EXPECT_LT(frames[1] + frames[2], writes + 100);
-  cluster.network().watch({});
+  cluster.network().set_observer({});
 }
 
 TEST(LeaderlessLoad, AnOwnerThatHangsAmidWritesDelaysThemByMilliseconds) {

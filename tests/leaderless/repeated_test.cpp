@@ -28,12 +28,12 @@ TEST(LeaderlessRepeated, AWriteThatChangedNothingIsNotExecutedAgain) {
 
 /// a executes the pipeline, its answers to d are lost, and it dies: d asks b.
 template <class Reply>
-auto asked_again(simulated_cluster& cluster, const std::vector<simulated_client::fill>& pipeline) {
+auto asked_again(simulated_cluster& cluster, const std::vector<simulated_client::request_builder>& pipeline) {
   cluster.network().cut("a", "d");
   const auto calls = cluster.client_at("d").pipeline<Reply>(pipeline);
   cluster.advance(30ms);
   cluster.node("a").kill();
-  const auto ended = [&] { return std::ranges::all_of(calls, &simulated_call<Reply>::ended); };
+  const auto ended = [&] { return std::ranges::all_of(calls, &simulated_call<Reply>::completed); };
   EXPECT_TRUE(cluster.advance_until(ended, 10s));
   return calls;
 }
@@ -62,7 +62,7 @@ TEST(LeaderlessRepeated, ARequestThatItsPipelineHasPassedIsUnknown) {
         });
     return s;
   };
-  const auto adding = [](std::int64_t amount) -> simulated_client::fill {
+  const auto adding = [](std::int64_t amount) -> simulated_client::request_builder {
     return [amount](message::Request::Builder to) {
       to.setType(capnp::typeId<counter::Add>());
       to.getBody().initAs<counter::Add>().setAmount(amount);
@@ -86,10 +86,10 @@ TEST(LeaderlessRepeated, AnOwnerThatTookAllRecordsLeavesNoRequestUnknown) {
     add_now(cluster, "d", "x");
     cluster.node("a").kill();
     for (int i = 0; i < 100; ++i) add_at_last(cluster, "d", std::string(20'000, 'n'));
-    for (const auto* node : {"b", "c"}) cluster.node(node).disk().slow(100);
+    for (const auto* node : {"b", "c"}) cluster.node(node).disk().set_slowdown(100);
     std::vector<simulated_call<counter::Total>> calls;
     const auto until = cluster.now() + 2500ms;
-    cluster.every(500us, [&] {
+    cluster.run_every(500us, [&] {
       calls.push_back(add(cluster, "d", "x"));
       return cluster.now() < until;
     });
@@ -97,7 +97,7 @@ TEST(LeaderlessRepeated, AnOwnerThatTookAllRecordsLeavesNoRequestUnknown) {
     ASSERT_TRUE(cluster.advance_until([&] { return leads(cluster, "a"); }, 1500ms));
     EXPECT_TRUE(told(cluster, "a has taken all records"));
     cluster.advance(3s);
-    for (const auto& each : calls) ASSERT_TRUE(each.done()) << each.text();
+    for (const auto& each : calls) ASSERT_TRUE(each.done()) << each.error_message();
     EXPECT_EQ(value_at(cluster, "d", "x"), 1 + std::ssize(calls));
   });
 }

@@ -10,7 +10,7 @@ simulated_call<counter::Total> get(simulated_cluster& cluster, const std::string
                                    const std::string& name, const read_policy& how) {
   auto call = cluster.client_at(node).call<counter::Get, counter::Total>(
       [&](counter::Get::Builder to) { to.setName(name); }, {.reads = how});
-  EXPECT_TRUE(cluster.advance_until([&] { return call.ended(); }, 10s));
+  EXPECT_TRUE(cluster.advance_until([&] { return call.completed(); }, 10s));
   return call;
 }
 
@@ -23,16 +23,16 @@ TEST(LeaderlessSessions, AClientThatMovesReadsWhatItHadSeen) {
   cluster.network().clog("b", "c", 300ms);
   auto wrote = add(cluster, "a", "x");
   ASSERT_TRUE(cluster.advance_until([&] { return wrote.done(); }, 5s));
-  ASSERT_FALSE(wrote.seen().empty());
+  ASSERT_FALSE(wrote.session_token().empty());
   const read_policy local{.mode = read_policy::kind::local};
   EXPECT_EQ(get(cluster, "c", "x", local).reply().getValue(), 0) << "c answers at once";
   auto own = local;
-  own.min_vector = wrote.seen();
+  own.min_vector = wrote.session_token();
   const auto read = get(cluster, "c", "x", own);
-  ASSERT_TRUE(read.done()) << read.text();
+  ASSERT_TRUE(read.done()) << read.error_message();
   EXPECT_EQ(read.reply().getValue(), 1);
   cluster.advance(2s);
-  EXPECT_TRUE(get(cluster, "a", "x", {}).seen().empty()) << "everybody has it";
+  EXPECT_TRUE(get(cluster, "a", "x", {}).session_token().empty()) << "everybody has it";
 }
 
 // a and c do not hear each other, so b executes for c, and a for itself. What a has told its client
@@ -53,11 +53,11 @@ TEST(LeaderlessSessions, ReadsOfAllOwnersSeeWhatOnlyOneHas) {
   ASSERT_TRUE(cluster.advance_until([&] { return wrote.done(); }, 5s));
   const read_policy all{.mode = read_policy::kind::all};
   const auto at_b = get(cluster, "b", "x", all);
-  ASSERT_TRUE(at_b.done()) << at_b.text();
+  ASSERT_TRUE(at_b.done()) << at_b.error_message();
   EXPECT_EQ(at_b.reply().getValue(), 1);
   const auto at_c = get(cluster, "c", "x", all);
   EXPECT_EQ(at_c.outcome(), outcome_kind::rejected);
-  EXPECT_EQ(at_c.text(), "3 of 3 owners needed, 2 reachable");
+  EXPECT_EQ(at_c.error_message(), "3 of 3 owners needed, 2 reachable");
 }
 
 // As when its owner is gone that had told its client at once (async): nobody shows less instead.
@@ -70,9 +70,9 @@ TEST(LeaderlessSessions, WhatNobodyHasIsRefused) {
   auto wrote = add(elsewhere, "a", "x");
   ASSERT_TRUE(elsewhere.advance_until([&] { return wrote.done(); }, 5s));
   for (const auto who : {read_policy::kind::local, read_policy::kind::linearizable}) {
-    const auto read = get(cluster, "c", "x", {.mode = who, .min_vector = wrote.seen()});
+    const auto read = get(cluster, "c", "x", {.mode = who, .min_vector = wrote.session_token()});
     EXPECT_EQ(read.outcome(), outcome_kind::rejected);
-    EXPECT_EQ(read.text(), "no node that was reached has all that this client has seen");
+    EXPECT_EQ(read.error_message(), "no node that was reached has all that this client has seen");
   }
 }
 

@@ -80,10 +80,10 @@ TEST(LeaderlessSlowOwners, WhatNotAllHaveIsUnknownToWhoWantsAll) {
   cluster.node("c").crash();
   cluster.advance(1s);
   auto write = add(cluster, "a", "x", 1, {.acknowledge = acknowledgement::all});
-  ASSERT_TRUE(cluster.advance_until([&] { return write.ended(); }, 10s));
+  ASSERT_TRUE(cluster.advance_until([&] { return write.completed(); }, 10s));
   EXPECT_EQ(write.outcome(), outcome_kind::unknown);
-  EXPECT_NE(write.text().find("2 of 3 owners have it on their disks"), std::string::npos)
-      << write.text();
+  EXPECT_NE(write.error_message().find("2 of 3 owners have it on their disks"), std::string::npos)
+      << write.error_message();
   EXPECT_EQ(value_at(cluster, "b", "x"), 1);
 }
 

@@ -9,14 +9,14 @@ namespace {
 using namespace std::chrono_literals;
 
 const std::map<fault_kind, std::uint32_t> disks_stay{{fault_kind::replace, 0},
-                                                     {fault_kind::put_back, 0},
-                                                     {fault_kind::rewind, 0},
+                                                     {fault_kind::restore_backup, 0},
+                                                     {fault_kind::disk_rollback, 0},
                                                      {fault_kind::clone, 0}};
 
 cluster_options under(std::size_t nodes, std::map<fault_kind, std::uint32_t> weights) {
   auto options = owners(nodes, 1);
   options.plan = fault_plan{
-      {}, 10s, plan_recipe{.how = intensity::rough, .length = 10s, .weights = std::move(weights)}};
+      {}, 10s, generator_options{.level = intensity::rough, .length = 10s, .weights = std::move(weights)}};
   return options;
 }
 
@@ -24,9 +24,9 @@ cluster_options under(std::size_t nodes, std::map<fault_kind, std::uint32_t> wei
 void expect_reads_to_see_writes(const cluster_options& how) {
   simulated_cluster cluster{how, counter_service};
   readers_of_writes clients{cluster};
-  cluster.safety_phase();
+  cluster.run_safety_phase();
   clients.end();
-  cluster.liveness_phase();
+  cluster.run_liveness_phase();
   cluster.advance(2s);
   if (clients.acknowledged() < 100 || clients.seen() < 100)
     cluster.world().fail("hardly anything was written and read");
@@ -49,7 +49,7 @@ void expect_pipelines_in_order(const cluster_options& how) {
   simulated_cluster cluster{how, kv::make_service};
   std::map<std::string, std::vector<simulated_call<kv::Reply>>> sent;
   bool over = false;
-  cluster.every(20ms, [&] {
+  cluster.run_every(20ms, [&] {
     for (const auto& node : cluster.nodes()) {
       const auto key = std::to_string(sent.size());
       if (!over && cluster.node(node).running())
@@ -59,9 +59,9 @@ void expect_pipelines_in_order(const cluster_options& how) {
     }
     return !over;
   });
-  cluster.safety_phase();
+  cluster.run_safety_phase();
   over = true;
-  cluster.liveness_phase();
+  cluster.run_liveness_phase();
   cluster.advance(6s);
   std::vector<std::string> written{"EXISTS"};
   for (const auto& [key, calls] : sent) {

@@ -21,7 +21,7 @@ struct FullDisk : testing::Test, simulated_log {
 
 TEST_F(FullDisk, IsNoticedOneSegmentAhead) {
   fill(1);
-  image.capacity(image.used());
+  image.capacity(image.used_bytes());
   EXPECT_FALSE(log->is_full());
   fill(3);  // begins the second segment; the third cannot be made
   EXPECT_TRUE(log->is_full());
@@ -43,7 +43,7 @@ TEST_F(FullDisk, KeepsEntriesWaitingUntilThereIsSpace) {
   time->advance(600ms);
   run();
   EXPECT_TRUE(log->is_full()) << "still no space";
-  image.mend();
+  image.heal();
   run();
   EXPECT_TRUE(log->is_full()) << "it has not tried yet";
   time->advance(600ms);
@@ -58,14 +58,14 @@ TEST_F(FullDisk, LeavesNoHalfMadeSegment) {
   image.capacity(10'000);
   fill(10);
   EXPECT_THAT(files(), SizeIs(2));
-  EXPECT_LE(image.used(), 8192u);
+  EXPECT_LE(image.used_bytes(), 8192u);
 }
 
 TEST_F(FullDisk, IsTriedAgainForTheNextOwner) {
   image.capacity(8192);
   fill(10);
   jobs->kill(owner);
-  image.mend();
+  image.heal();
   std::uint64_t heard = 0;
   log->attach(new_owner(), {[&](log_index index) { heard = index.value; }, nullptr});
   run();
@@ -75,13 +75,13 @@ TEST_F(FullDisk, IsTriedAgainForTheNextOwner) {
 
 TEST_F(FullDisk, LetsALargeEntryWaitInOrder) {
   fill(1);
-  image.capacity(image.used());
+  image.capacity(image.used_bytes());
   append(1, std::string(20'000, 'y'));
   append(1, "small");
   run();
   EXPECT_TRUE(log->is_full());
   EXPECT_EQ(durable, 1u);
-  image.mend();
+  image.heal();
   time->advance(600ms);
   run();
   EXPECT_EQ(durable, 3u);
@@ -95,7 +95,7 @@ TEST_F(FullDisk, AtTheVeryStartIsNoFailure) {
   append(1, "a");
   run();
   EXPECT_TRUE(log->is_full());
-  image.mend();
+  image.heal();
   time->advance(600ms);
   run();
   EXPECT_EQ(durable, 1u);

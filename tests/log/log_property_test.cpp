@@ -48,7 +48,7 @@ class random_run : simulated_log {
   explicit random_run(std::uint64_t seed) : simulated_log(seed), chance_(seed * 2 + 1) {
     options.segment_bytes = chance_.between(std::uint64_t{200}, std::uint64_t{3000});
     options.cache_bytes = chance_.between(std::uint64_t{0}, std::uint64_t{2000});
-    if (chance_.chance(0.5)) options.sync_interval = interval;
+    if (chance_.bernoulli(0.5)) options.sync_interval = interval;
   }
 
   void play(int crashes) {
@@ -75,7 +75,7 @@ class random_run : simulated_log {
       case 9: jobs->answer(); return note_durable();
       case 10: return run_and_check();
       case 11:
-        return image.capacity(image.used() +
+        return image.capacity(image.used_bytes() +
                               chance_.between(std::uint64_t{1}, std::uint64_t{3000}));
       case 12: return compact();
       case 13: return begin_after();
@@ -89,7 +89,7 @@ class random_run : simulated_log {
     auto count = chance_.between(std::uint64_t{1}, std::uint64_t{4});
     for (std::uint64_t i = 0; i < count; ++i) {
       auto size =
-          chance_.chance(0.05) ? 5000 : chance_.between(std::uint64_t{0}, std::uint64_t{300});
+          chance_.bernoulli(0.05) ? 5000 : chance_.between(std::uint64_t{0}, std::uint64_t{300});
       std::string text(size, static_cast<char>(chance_.next()));
       current_.all.emplace_back(epoch_, text);
       append(epoch_, text);
@@ -111,7 +111,7 @@ class random_run : simulated_log {
     compacted_ = std::max(compacted_, up_to);
   }
   void begin_after() {
-    if (!chance_.chance(0.2)) return;
+    if (!chance_.bernoulli(0.2)) return;
     auto last = chance_.between(log->first_index().value - 1, current_.last() + 50);
     ++epoch_;
     log->reset_after({last}, {epoch_});
@@ -130,7 +130,7 @@ class random_run : simulated_log {
     });
   }
   void change_owner() {
-    if (chance_.chance(0.5)) jobs->kill(owner);
+    if (chance_.bernoulli(0.5)) jobs->kill(owner);
     owner = new_owner_handle();
     attach();
   }
@@ -154,7 +154,7 @@ class random_run : simulated_log {
     }
   }
   void run_and_check() {
-    image.mend();
+    image.heal();
     run();
     time->advance(std::chrono::milliseconds{600});
     run();
@@ -193,32 +193,32 @@ class random_run : simulated_log {
   }
 
   void end_life() {
-    if (chance_.chance(0.5)) {  // in the middle of a job
-      access->die_after(chance_.between(std::uint64_t{0}, std::uint64_t{12}));
+    if (chance_.bernoulli(0.5)) {  // in the middle of a job
+      access->fail_after(chance_.between(std::uint64_t{0}, std::uint64_t{12}));
       for (int i = 0; i < 4; ++i) {
         jobs->run_job(lane::log);
         jobs->run_job(lane::sync);
         jobs->run_job(lane::bulk);
-        if (chance_.chance(0.7)) jobs->answer();
+        if (chance_.bernoulli(0.7)) jobs->answer();
       }
-    } else if (chance_.chance(0.3)) {
+    } else if (chance_.bernoulli(0.3)) {
       image.fail_syncs(0.5);
       append_some();
       run();
       time->advance(interval);
       run();
-      image.mend();
+      image.heal();
     }
     auto durable_entries = current_;
     durable_entries.resize(log->durable_index().value);
     const auto synced = log->synced_index().value;
-    image.mend();
+    image.heal();
     ++life_;
     power_was_lost_ = false;
     die();
     // Crashes while it is being repaired, too.
-    while (chance_.chance(0.3)) {
-      access->die_after(chance_.between(std::uint64_t{0}, std::uint64_t{12}));
+    while (chance_.bernoulli(0.3)) {
+      access->fail_after(chance_.between(std::uint64_t{0}, std::uint64_t{12}));
       auto opened = try_open();
       log = opened ? std::move(*opened) : nullptr;
       die();
@@ -228,7 +228,7 @@ class random_run : simulated_log {
     compare(durable_entries);
   }
   void die() {
-    if (chance_.chance(0.5)) {
+    if (chance_.bernoulli(0.5)) {
       lose_power();
       power_was_lost_ = true;
     } else {

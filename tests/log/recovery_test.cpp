@@ -54,7 +54,7 @@ TEST_F(Recovery, CutsAGroupWhoseFirstRecordIsTornThoughLaterOnesAreWhole) {
   run();
   // x and y share a group; its first record is lost.
   auto second = end + log_record_bytes(9);
-  ASSERT_TRUE(image.damage(path(0), second + record_header_bytes));
+  ASSERT_TRUE(image.corrupt_byte(path(0), second + record_header_bytes));
   lose_power();
   open();
   EXPECT_THAT(texts(), ElementsAre("a", "in flight"));
@@ -74,7 +74,7 @@ TEST_F(Recovery, RefusesADamagedRecordThatLaterGroupsFollow) {
   run();
   append(1, "c");
   run();
-  ASSERT_TRUE(image.damage(path(0), end + record_header_bytes));
+  ASSERT_TRUE(image.corrupt_byte(path(0), end + record_header_bytes));
   auto file = path(0);
   auto why = refused();
   EXPECT_EQ(why.code, errc::corrupted);
@@ -93,7 +93,7 @@ TEST_F(Recovery, RefusesDamageAnywhereInAnOlderSegment) {
       copy.append(1, std::string(1000, 'x'));
     }
     copy.run();
-    ASSERT_TRUE(copy.image.damage(copy.path(0), offset));
+    ASSERT_TRUE(copy.image.corrupt_byte(copy.path(0), offset));
     copy.kill();
     auto opened = copy.try_open();
     ASSERT_FALSE(opened) << offset;
@@ -116,7 +116,7 @@ TEST_F(Recovery, RefusesADamagedHeaderOfTheNewestSegment) {
   run();
   append(1, "b");
   run();
-  ASSERT_TRUE(image.damage(path(0), 60));
+  ASSERT_TRUE(image.corrupt_byte(path(0), 60));
   EXPECT_EQ(refused().code, errc::corrupted);
 }
 
@@ -143,7 +143,7 @@ TEST(RecoveryByBadReads, CutsAndSpoilsNothing) {
     at.kill();
     at.image.flip_bits_on_read(0.3);
     const auto well = static_cast<bool>(at.try_open());
-    at.image.mend();
+    at.image.heal();
     opened += static_cast<std::size_t>(well);
     at.kill();
     at.open();

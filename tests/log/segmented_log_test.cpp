@@ -36,18 +36,18 @@ TEST_F(SegmentedLog, WaitsForASegmentThatIsNotReady) {
 TEST_F(SegmentedLog, WritesOnlyIntoReservedSpace) {
   append(1, "a");
   run();
-  auto used = image.used();
+  auto used = image.used_bytes();
   append(1, "b");
   run();
-  EXPECT_EQ(image.used(), used);
+  EXPECT_EQ(image.used_bytes(), used);
 }
 
 TEST_F(SegmentedLog, AnswersOnlyAfterTheSync) {
   append(1, "a");
   jobs->run_one(lane::bulk);
-  auto syncs = image.counts().syncs;
+  auto syncs = image.stats().syncs;
   jobs->run_job(lane::log);
-  EXPECT_EQ(image.counts().syncs, syncs + 1);
+  EXPECT_EQ(image.stats().syncs, syncs + 1);
   EXPECT_EQ(durable, 0u);
   jobs->answer();
   EXPECT_EQ(durable, 1u);
@@ -94,7 +94,7 @@ TEST_F(SegmentedLog, FailsForGoodWhenASyncFails) {
   run();
   EXPECT_THAT(failures, SizeIs(1));
   EXPECT_EQ(failures[0].code, errc::io_failed);
-  image.mend();
+  image.heal();
   append(1, "d");
   run();
   EXPECT_EQ(durable, 1u);
@@ -109,7 +109,7 @@ TEST_F(SegmentedLog, FailsForGoodWhenAWriteFails) {
   image.fail_writes();
   append(1, "b");
   run();
-  image.mend();
+  image.heal();
   append(1, "c");
   run();
   EXPECT_EQ(durable, 1u);
@@ -134,7 +134,7 @@ TEST_F(SegmentedLog, MakesWhatItReadsAfterAFailedSyncDurableBeforeItCounts) {
   append(1, "b");
   image.fail_syncs();
   run();
-  image.mend();
+  image.heal();
   kill();
   open();
   auto seen = texts();
@@ -147,7 +147,7 @@ TEST_F(SegmentedLog, MakesWhatAKilledProcessWroteDurableBeforeItCounts) {
   append(1, "a");
   run();
   append(1, "b");
-  access->die_after(1);  // the write, not its sync
+  access->fail_after(1);  // the write, not its sync
   run();
   kill();
   open();
@@ -188,7 +188,7 @@ TEST_F(SegmentedLog, DropsFromAReadWhatWasTruncatedMeanwhile) {
 TEST_F(SegmentedLog, ReportsADamagedEntryWhenItIsRead) {
   for (int i = 0; i < 30; ++i) append(1, std::string(100, 'x'));
   run();
-  ASSERT_TRUE(image.damage(path(0), 96 + 60));
+  ASSERT_TRUE(image.corrupt_byte(path(0), 96 + 60));
   result<std::vector<log_entry>> got = failure{};
   log->read({1}, 10'000, [&](auto answer) { got = std::move(answer); });
   run();

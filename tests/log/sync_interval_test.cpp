@@ -17,7 +17,7 @@ struct SyncInterval : testing::Test, simulated_log {
     append(1, "first");  // with it the segment's header, which is synced
     run();
   }
-  std::uint64_t syncs() const { return image.counts().syncs; }
+  std::uint64_t syncs() const { return image.stats().syncs; }
   void come_back(unsynced_tail left) {
     options.tail_state = left;
     open();
@@ -171,7 +171,7 @@ TEST_F(SyncInterval, WritesOnceMoreWhatASyncFailedFor) {
   time->advance(100ms);
   run();
   ASSERT_EQ(failures.size(), 1u);
-  image.mend();
+  image.heal();
   kill();
   come_back(unsynced_tail::cached);
   lose_power();
@@ -231,7 +231,7 @@ TEST(SyncIntervalPowerLoss, IsNotBelievedWhenReadsDiffer) {
     at.options.tail_state = unsynced_tail::lost;
     at.image.flip_bits_on_read(0.3);
     auto opened = at.try_open();
-    at.image.mend();
+    at.image.heal();
     if (!opened) continue;  // and cut nothing
     EXPECT_EQ((*opened)->last_index().value, 5u) << "seed " << seed;
   }

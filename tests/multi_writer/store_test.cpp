@@ -145,7 +145,7 @@ TEST(Store, EndsWhenOldEntriesAreDamaged) {
   const auto oldest = a.image.list("n/leaders/log").front();
   EXPECT_FALSE(a.read({2}).empty());
   for (std::uint64_t offset = 300; offset < 3000; offset += 100)
-    ASSERT_TRUE(a.image.damage("n/leaders/log/" + oldest, offset));
+    ASSERT_TRUE(a.image.corrupt_byte("n/leaders/log/" + oldest, offset));
   EXPECT_TRUE(a.read({2}).empty());
   EXPECT_FALSE(a.read({40}).empty());
   EXPECT_TRUE(a.failures.empty());

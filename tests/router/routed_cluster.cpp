@@ -101,8 +101,8 @@ routed_cluster::routed_cluster(std::uint64_t seed, router::options how)
       sim_(
           {.nodes = {"a", "b", "c", "client"},
            .seed = seed,
-           .start = false,
-           .restart_exited = 200ms},
+           .auto_start = false,
+           .restart_delay = 200ms},
           [this](caf::actor_system& system, const node_ptr& node) { return start(system, node); }) {
   load_->now = [this] { return sim_.now(); };
   for (const auto& name : backends()) how_.targets.push_back({node_id_of(name), name});

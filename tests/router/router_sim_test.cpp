@@ -85,8 +85,8 @@ TEST_F(RouterOverThreeNodes, NeverExecutesTwiceWhatANodeExecutedUnheard) {
 
 TEST_F(RouterOverThreeNodes, AsksAnotherWhenOneIsSlow) {
   sim.run_for(1s);
-  sim.network().between("a", "client").delay_min = 150ms;
-  sim.network().between("a", "client").delay_max = 160ms;
+  sim.network().rules_for("a", "client").delay_min = 150ms;
+  sim.network().rules_for("a", "client").delay_max = 160ms;
   const auto since = sim.now();
   sim.run_for(2s);
   EXPECT_LT(cluster.slowest(since), 150ms);
@@ -95,7 +95,7 @@ TEST_F(RouterOverThreeNodes, AsksAnotherWhenOneIsSlow) {
 
 // All three are slower than the time after which another is asked, and yet in time.
 TEST_F(RouterOverThreeNodes, TakesALateAnswer) {
-  sim.network().delay(250ms, 300ms);
+  sim.network().set_delay(250ms, 300ms);
   sim.run_for(4s);
   expect_answers(true);
 }

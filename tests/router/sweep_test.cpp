@@ -21,7 +21,7 @@ TEST_P(RouterSweep, AnswersWhileOneNodeIsWellAndNeverExecutesTwice) {
     sim.run_for(500ms);
     sim.play(make_fault_plan(seed, {"a", "b"}, GetParam(), 4s));
     sim.run_for(4s);
-    sim.heal_everything();
+    sim.heal_all();
     sim.run_for(10s);  // the longest ejection that four seconds of faults can have made, and more
     cluster.finish();
     for (const auto& r : cluster.failed())

@@ -32,13 +32,13 @@ bool balanced(const simulated_cluster& cluster) {
 std::vector<epoch> epochs(const simulated_cluster& cluster) {
   std::vector<epoch> all;
   for (std::uint32_t i = 0; i < balanced_partitions; ++i)
-    all.push_back(cluster.newest_leadership(i)->epoch);
+    all.push_back(cluster.latest_leadership(i)->epoch);
   return all;
 }
 
 TEST(Balance, IsThereAfterTheFirstStartAndThenNothingMoves) {
   auto cluster = eight_on_three();
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   EXPECT_TRUE(balanced(cluster)) << "the first elections bring it";
   const auto before = epochs(cluster);
   cluster.advance(2min);
@@ -47,7 +47,7 @@ TEST(Balance, IsThereAfterTheFirstStartAndThenNothingMoves) {
 
 TEST(Balance, ComesBackWhenANodeDoes) {
   auto cluster = eight_on_three();
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
   cluster.node("b").crash();
   cluster.advance(5s);
@@ -64,7 +64,7 @@ TEST(Balance, ComesBackWhenANodeDoes) {
 // A node that comes and goes is not waited for: leaders stay where they are.
 TEST(Balance, IsNotSoughtWithANodeThatDoesNotStay) {
   auto cluster = eight_on_three();
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
   cluster.node("b").crash();
   cluster.advance(10s);
@@ -80,11 +80,11 @@ TEST(Balance, IsNotSoughtWithANodeThatDoesNotStay) {
 
 TEST(Balance, LeavesALeaderThatAnOperatorChose) {
   auto cluster = eight_on_three();
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
   const auto usual = cluster.leader(4);
   const std::string chosen = usual == "a" ? "b" : "a";
-  cluster.ask_to_lead(chosen, 4);
+  cluster.request_leadership_transfer(chosen, 4);
   ASSERT_TRUE(cluster.advance_until([&] { return cluster.leader(4) == chosen; }, 5s));
   cluster.advance(1min);
   EXPECT_EQ(cluster.leader(4), chosen);

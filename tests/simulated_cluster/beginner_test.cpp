@@ -58,7 +58,7 @@ std::int64_t add_at(simulated_client& client, simulated_cluster& cluster) {
 
 TEST(Beginner, WhoKeepsStateBesideTheRecordsFindsItGoneAfterACrash) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, forgetful};
-  ASSERT_TRUE(cluster.elect("a"));
+  ASSERT_TRUE(cluster.transfer_leadership("a"));
   EXPECT_EQ(add_at(cluster.client_at("a"), cluster), 1);
   cluster.node("a").crash();
   EXPECT_EQ(add_at(cluster.client_at("b"), cluster), 1);
@@ -70,16 +70,16 @@ TEST(Beginner, WhoGivesOneServiceForAllNodesIsToldWhyNot) {
 
 TEST(Beginner, HasAClientOfEachServiceAndIsToldOfAWrongName) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, two_services};
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
-  EXPECT_EQ(add_at(cluster.client_of("till", "a"), cluster), 100);
-  EXPECT_EQ(add_at(cluster.client_of("seats", "b"), cluster), 1);
-  EXPECT_THROW((void)cluster.client_of("tills", "a"), std::invalid_argument);
+  EXPECT_EQ(add_at(cluster.client_for("till", "a"), cluster), 100);
+  EXPECT_EQ(add_at(cluster.client_for("seats", "b"), cluster), 1);
+  EXPECT_THROW((void)cluster.client_for("tills", "a"), std::invalid_argument);
 }
 
 TEST(Beginner, IsToldWhichServiceANodeLeads) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, two_services};
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
   const auto told = cluster.world().timeline().text(1000);
   EXPECT_THAT(told, testing::HasSubstr("is leader of seats, epoch"));

@@ -1,5 +1,5 @@
 // The checks among replicas notice what they are for.
-#include "actors/simulation/cluster_checks.hpp"
+#include "actors/simulation/cluster_invariants.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -31,109 +31,109 @@ struct fake_replica final : inspected {
 };
 
 TEST(ClusterChecks, AllowOneLeaderPerEpoch) {
-  cluster_checks checks{600ms};
+  cluster_invariants checks{600ms};
   fake_replica leader;
   leader.now.role = "leader";
-  EXPECT_EQ(checks.look("a", 1, leader, 0ms), std::nullopt);
-  EXPECT_THAT(checks.look("b", 1, leader, 0ms).value_or(""), HasSubstr("epoch 1 has two leaders"));
+  EXPECT_EQ(checks.check_replica("a", 1, leader, 0ms), std::nullopt);
+  EXPECT_THAT(checks.check_replica("b", 1, leader, 0ms).value_or(""), HasSubstr("epoch 1 has two leaders"));
   leader.now.epoch = {2};
-  EXPECT_EQ(checks.look("c", 1, leader, 0ms), std::nullopt);
-  EXPECT_EQ(checks.newest("s")->node, "c");
+  EXPECT_EQ(checks.check_replica("c", 1, leader, 0ms), std::nullopt);
+  EXPECT_EQ(checks.latest_leadership("s")->node, "c");
 }
 
 TEST(ClusterChecks, SeeTimeGoBackFromOneEntryToTheNext) {
-  cluster_checks checks{600ms};
+  cluster_invariants checks{600ms};
   fake_replica replica;
   replica.made = {{1, 1'000}, {2, 1'000}, {4, 999}};
   replica.now.commit = {0};
-  EXPECT_EQ(checks.look("a", 1, replica, 0ms), std::nullopt);
+  EXPECT_EQ(checks.check_replica("a", 1, replica, 0ms), std::nullopt);
   replica.now.commit = {3};
-  EXPECT_EQ(checks.look("a", 1, replica, 0ms), std::nullopt);
+  EXPECT_EQ(checks.check_replica("a", 1, replica, 0ms), std::nullopt);
   replica.now.commit = {4};
-  EXPECT_THAT(checks.look("a", 1, replica, 0ms).value_or(""), HasSubstr("entry 4 was made before"));
+  EXPECT_THAT(checks.check_replica("a", 1, replica, 0ms).value_or(""), HasSubstr("entry 4 was made before"));
 }
 
 TEST(ClusterChecks, SeeTheEpochOrTheCommitGoBack) {
-  cluster_checks checks{600ms};
+  cluster_invariants checks{600ms};
   fake_replica replica;
   replica.now.epoch = {3};
   replica.now.commit = {5};
-  EXPECT_EQ(checks.look("a", 1, replica, 0ms), std::nullopt);
+  EXPECT_EQ(checks.check_replica("a", 1, replica, 0ms), std::nullopt);
   replica.now.commit = {4};
-  EXPECT_THAT(checks.look("a", 1, replica, 0ms).value_or(""),
+  EXPECT_THAT(checks.check_replica("a", 1, replica, 0ms).value_or(""),
               HasSubstr("commit went back from 5 to 4"));
   replica.now.epoch = {2};
-  EXPECT_THAT(checks.look("a", 1, replica, 0ms).value_or(""),
+  EXPECT_THAT(checks.check_replica("a", 1, replica, 0ms).value_or(""),
               HasSubstr("epoch went back from 3 to 2"));
-  EXPECT_EQ(checks.look("a", 2, replica, 0ms), std::nullopt) << "its node was started again";
+  EXPECT_EQ(checks.check_replica("a", 2, replica, 0ms), std::nullopt) << "its node was started again";
   replica.now.epoch = {1};
   replica.now.opened = time_point{std::chrono::seconds{1}};
-  EXPECT_EQ(checks.look("a", 2, replica, 0ms), std::nullopt) << "the replica was";
+  EXPECT_EQ(checks.check_replica("a", 2, replica, 0ms), std::nullopt) << "the replica was";
 }
 
 TEST(ClusterChecks, SeeTwoReplicasCommitDifferentEntries) {
-  cluster_checks checks{600ms};
+  cluster_invariants checks{600ms};
   fake_replica one, other;
-  ASSERT_EQ(checks.look("a", 1, one, 0ms), std::nullopt);
-  ASSERT_EQ(checks.look("b", 1, other, 0ms), std::nullopt);
+  ASSERT_EQ(checks.check_replica("a", 1, one, 0ms), std::nullopt);
+  ASSERT_EQ(checks.check_replica("b", 1, other, 0ms), std::nullopt);
   one.now.commit = {2};
-  ASSERT_EQ(checks.look("a", 1, one, 0ms), std::nullopt);
-  EXPECT_EQ(checks.committed("s"), log_index{2});
+  ASSERT_EQ(checks.check_replica("a", 1, one, 0ms), std::nullopt);
+  EXPECT_EQ(checks.commit_index("s"), log_index{2});
   other.now.commit = {2};
   other.digest = 8;
-  EXPECT_THAT(checks.look("b", 1, other, 0ms).value_or(""),
+  EXPECT_THAT(checks.check_replica("b", 1, other, 0ms).value_or(""),
               HasSubstr("entry 1 is not what another"));
 }
 
 // A former leader has some time to let go. Time in which its process was stopped does not count.
 TEST(ClusterChecks, SeeALeaderThatDoesNotLetGo) {
-  cluster_checks checks{600ms};
+  cluster_invariants checks{600ms};
   fake_replica former, newer;
   former.now.role = newer.now.role = "leader";
   newer.now.epoch = {2};
-  ASSERT_EQ(checks.look("a", 1, former, 0ms), std::nullopt);
-  ASSERT_EQ(checks.look("b", 1, newer, 10s), std::nullopt);
+  ASSERT_EQ(checks.check_replica("a", 1, former, 0ms), std::nullopt);
+  ASSERT_EQ(checks.check_replica("b", 1, newer, 10s), std::nullopt);
   for (auto at = 10'000ms; at <= 10'500ms; at += 20ms)
-    ASSERT_EQ(checks.look("a", 1, former, at), std::nullopt) << at.count();
-  EXPECT_EQ(checks.look("a", 1, former, 20s), std::nullopt) << "it was stopped for ten seconds";
-  EXPECT_THAT(checks.look("a", 1, former, 20'020ms).value_or(""),
+    ASSERT_EQ(checks.check_replica("a", 1, former, at), std::nullopt) << at.count();
+  EXPECT_EQ(checks.check_replica("a", 1, former, 20s), std::nullopt) << "it was stopped for ten seconds";
+  EXPECT_THAT(checks.check_replica("a", 1, former, 20'020ms).value_or(""),
               HasSubstr("leads epoch 1 still, while b leads epoch 2"));
 }
 
 // a has committed one entry and b three, which b alone still had; then b starts again without them.
 TEST(ClusterChecks, ForgetOnlyWhatNobodyHasOnceALeaderSaysThatItMayBeLost) {
-  cluster_checks checks{600ms};
+  cluster_invariants checks{600ms};
   fake_replica a, b;
-  ASSERT_EQ(checks.look("a", 1, a, 0ms), std::nullopt);
-  ASSERT_EQ(checks.look("b", 1, b, 0ms), std::nullopt);
+  ASSERT_EQ(checks.check_replica("a", 1, a, 0ms), std::nullopt);
+  ASSERT_EQ(checks.check_replica("b", 1, b, 0ms), std::nullopt);
   a.now.commit = {1};
-  ASSERT_EQ(checks.look("a", 1, a, 0ms), std::nullopt);
+  ASSERT_EQ(checks.check_replica("a", 1, a, 0ms), std::nullopt);
   b.now.commit = {3};
-  ASSERT_EQ(checks.look("b", 1, b, 0ms), std::nullopt);
+  ASSERT_EQ(checks.check_replica("b", 1, b, 0ms), std::nullopt);
   b.now.commit = {0};
-  ASSERT_EQ(checks.look("b", 2, b, 0ms), std::nullopt);
+  ASSERT_EQ(checks.check_replica("b", 2, b, 0ms), std::nullopt);
   b.now.role = "leader";
   b.now.epoch = {2};
   b.now.elected_after_loss = true;
-  ASSERT_EQ(checks.look("b", 2, b, 0ms), std::nullopt);
-  EXPECT_EQ(checks.committed("s"), log_index{1});
+  ASSERT_EQ(checks.check_replica("b", 2, b, 0ms), std::nullopt);
+  EXPECT_EQ(checks.commit_index("s"), log_index{1});
   b.digest = 9;
   b.now.commit = {1};
-  EXPECT_THAT(checks.look("b", 2, b, 0ms).value_or(""), HasSubstr("entry 1 is not what another"))
+  EXPECT_THAT(checks.check_replica("b", 2, b, 0ms).value_or(""), HasSubstr("entry 1 is not what another"))
       << "a has it";
   b.now.commit = {2};
-  EXPECT_EQ(checks.look("b", 2, b, 0ms), std::nullopt);
+  EXPECT_EQ(checks.check_replica("b", 2, b, 0ms), std::nullopt);
 }
 
 TEST(ClusterChecks, KeepServicesApart) {
-  cluster_checks checks{600ms};
+  cluster_invariants checks{600ms};
   fake_replica leader;
   leader.now.role = "leader";
-  EXPECT_EQ(checks.look("a", 1, leader, 0ms), std::nullopt);
+  EXPECT_EQ(checks.check_replica("a", 1, leader, 0ms), std::nullopt);
   leader.now.service = "t";
-  EXPECT_EQ(checks.look("b", 1, leader, 0ms), std::nullopt);
-  EXPECT_EQ(checks.newest("s")->node, "a");
-  EXPECT_EQ(checks.newest("u"), std::nullopt);
+  EXPECT_EQ(checks.check_replica("b", 1, leader, 0ms), std::nullopt);
+  EXPECT_EQ(checks.latest_leadership("s")->node, "a");
+  EXPECT_EQ(checks.latest_leadership("u"), std::nullopt);
 }
 
 }  // namespace

@@ -41,7 +41,7 @@ std::int64_t adds_at_c(simulated_cluster& cluster, duration length) {
   const auto until = cluster.now() + length;
   while (cluster.now() < until) {
     auto call = cluster.client_at("c").call<Add, Total>(one_visitor);
-    EXPECT_TRUE(cluster.advance_until([&] { return call.ended(); }, 20s));
+    EXPECT_TRUE(cluster.advance_until([&] { return call.completed(); }, 20s));
     done += call.done() ? 1 : 0;
   }
   return done;
@@ -51,14 +51,14 @@ std::int64_t adds_at_c(simulated_cluster& cluster, duration length) {
 // hashicorp/consul#843, hashicorp/nomad#3837.
 TEST(ForeignCluster, GetNoRecordsAndCountForNothing) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, counter_service()};
-  ASSERT_TRUE(cluster.elect("c"));
+  ASSERT_TRUE(cluster.transfer_leadership("c"));
   ASSERT_TRUE(cluster.advance_until([&] { return agree_on_an_id(cluster); }, 5s));
   cluster.world().play({{{0s, 5s, fault_kind::foreign_cluster, {"c"}}}, 5s});
   const auto acknowledged = adds_at_c(cluster, 5s);
   EXPECT_GT(acknowledged, 100);
   EXPECT_EQ(cluster.leader(), "c") << "it goes on as if they were not there";
   cluster.node("c").crash();
-  ASSERT_TRUE(cluster.elects_leader_among({"a", "b"}));
+  ASSERT_TRUE(cluster.wait_for_leader_among({"a", "b"}));
   auto total =
       cluster.client_at("a").call<Get, Total>([](Get::Builder get) { get.setName("visitors"); });
   cluster.advance(1s);
@@ -74,41 +74,41 @@ TEST(ForeignCluster, AreNodesOnADiskOfAnotherCluster) {
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(cluster.node("c").disk()));
   ASSERT_TRUE(store_cluster_id(*disk, {7}));
   cluster.node("c").start();
-  const auto before = cluster.network().counts("c", "a").delivered;
+  const auto before = cluster.network().stats("c", "a").delivered;
   cluster.advance(5s);
-  EXPECT_EQ(cluster.network().counts("c", "a").delivered, before);
+  EXPECT_EQ(cluster.network().stats("c", "a").delivered, before);
 }
 
 // The address of a member may change: it has the cluster's id.
 TEST(MovedNode, CountsAsBefore) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, counter_service()};
-  ASSERT_TRUE(cluster.elect("c"));
-  cluster.world().play({{{0s, 3s, fault_kind::moves, {"a"}}}, 3s});
+  ASSERT_TRUE(cluster.transfer_leadership("c"));
+  cluster.world().play({{{0s, 3s, fault_kind::change_address, {"a"}}}, 3s});
   cluster.advance(2s);
   cluster.node("b").crash();
-  ASSERT_TRUE(cluster.elects_leader_among({"a", "c"}));
+  ASSERT_TRUE(cluster.wait_for_leader_among({"a", "c"}));
   EXPECT_GT(adds_at_c(cluster, 500ms), 0);
 }
 
 TEST(ForeignCluster, ComeAndGoUnderFaults) {
-  sweep({.nodes = 3, .length = 5s}, 5, [](cluster_options how) {
-    plan_recipe recipe{.how = intensity::rough, .length = how.length};
-    recipe.weights[fault_kind::foreign_cluster] = recipe.weights[fault_kind::moves] = 8;
-    if (!how.plan) how.plan = fault_plan{{}, how.length, recipe};
+  sweep({.nodes = 3, .fault_duration = 5s}, 5, [](cluster_options how) {
+    generator_options recipe{.level = intensity::rough, .length = how.fault_duration};
+    recipe.weights[fault_kind::foreign_cluster] = recipe.weights[fault_kind::change_address] = 8;
+    if (!how.plan) how.plan = fault_plan{{}, how.fault_duration, recipe};
     simulated_cluster cluster{how, counter_service()};
     std::vector<simulated_call<Total>> calls;
-    cluster.every(50ms, [&] {
+    cluster.run_every(50ms, [&] {
       const auto& at = cluster.nodes()[calls.size() % cluster.nodes().size()];
       calls.push_back(cluster.client_at(at).call<Add, Total>(one_visitor));
       return calls.size() < 100;
     });
-    cluster.safety_phase();
-    cluster.liveness_phase();
+    cluster.run_safety_phase();
+    cluster.run_liveness_phase();
     cluster.advance(6s);
     auto total =
         cluster.client_at("a").call<Get, Total>([](Get::Builder get) { get.setName("visitors"); });
     cluster.advance(1s);
-    ASSERT_TRUE(total.done()) << total.text();
+    ASSERT_TRUE(total.done()) << total.error_message();
     const auto acknowledged = std::ranges::count_if(calls, [](const auto& c) { return c.done(); });
     EXPECT_GE(total.reply().getValue(), acknowledged);
     EXPECT_LE(total.reply().getValue(), std::ssize(calls));

@@ -25,11 +25,11 @@ double resident_mib() {
 int run(int minutes) {
   us::cluster_options how;
   how.nodes = 5;
-  how.faults = us::intensity::calm;
-  how.length = std::chrono::minutes{minutes};
+  how.fault_intensity = us::intensity::calm;
+  how.fault_duration = std::chrono::minutes{minutes};
   us::simulated_cluster cluster{how, counter_service()};
   std::uint64_t submitted = 0, done = 0;
-  cluster.every(5ms, [&] {
+  cluster.run_every(5ms, [&] {
     const auto number = submitted++;
     const auto& nodes = cluster.nodes();
     cluster.client_at(nodes[number % nodes.size()])

@@ -26,7 +26,7 @@ class older_majority {
         to.setName("x");
         to.setAmount(1);
       });
-      (void)sim_.run_until([&] { return call.ended(); }, limit);
+      (void)sim_.run_until([&] { return call.completed(); }, limit);
       if (call.done()) return call.reply().getValue();
       sim_.run_for(100ms);
     }
@@ -63,14 +63,14 @@ TEST(OlderDisks, OfAMajorityLeaveAClusterThatGoesOn) {
     cluster.start({"a", "b", "c"});
     for (int i = 2; i < 20; ++i) ASSERT_EQ(cluster.add("a"), i);
     cluster.stop_all();
-    sim.node("b").disk().put_back(b, false);
-    sim.node("c").disk().put_back(c, false);
+    sim.node("b").disk().restore(b, false);
+    sim.node("c").disk().restore(c, false);
     cluster.start({"b", "c"});
     (void)cluster.add("b", 3s);  // may fail: a late message can tell b or c what they lack
     cluster.start({"a"});
     sim.run_for(5s);
     for (const auto* node : {"a", "b", "c"}) EXPECT_GT(cluster.add(node), 0) << "seed " << seed;
-    overruled += sim.probes().of(rare::committed_overruled);
+    overruled += sim.coverage().count(coverage_point::committed_log_diverged);
   });
   EXPECT_GT(overruled, 0u) << "the replicas never disagreed about what was committed";
 }

@@ -31,7 +31,7 @@ struct told {
 class adding_load {
  public:
   explicit adding_load(simulated_cluster& cluster) : cluster_(cluster) {
-    cluster_.every(10ms, [this] { return add(); });
+    cluster_.run_every(10ms, [this] { return add(); });
   }
   void stop() { stopped_ = true; }
   const std::map<std::string, told>& counters() const { return counters_; }
@@ -69,14 +69,14 @@ class adding_load {
 
 std::int64_t read(simulated_cluster& cluster, const std::string& at, const std::string& name) {
   auto got = cluster.client_at(at).call<Get, Total>([&](Get::Builder get) { get.setName(name); });
-  EXPECT_TRUE(cluster.advance_until([&] { return got.ended(); }, 10s));
-  EXPECT_TRUE(got.done()) << name << ": " << got.text();
+  EXPECT_TRUE(cluster.advance_until([&] { return got.completed(); }, 10s));
+  EXPECT_TRUE(got.done()) << name << ": " << got.error_message();
   return got.done() ? got.reply().getValue() : -1;
 }
 
 TEST(Partitions, EachHasALeaderAndKeepsItsOwnKeys) {
   simulated_cluster cluster{{.seed = test_seed(), .partitions = partitions}, counter_service()};
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   adding_load load{cluster};
   cluster.advance(2s);
   load.stop();
@@ -84,36 +84,36 @@ TEST(Partitions, EachHasALeaderAndKeepsItsOwnKeys) {
   for (const auto& [name, what] : load.counters())
     for (const auto& node : cluster.nodes()) EXPECT_EQ(read(cluster, node, name), what.done);
   cluster.advance(1s);
-  EXPECT_EQ(cluster.disagreement(), "");
+  EXPECT_EQ(cluster.describe_divergence(), "");
 }
 
 // A node dies that led some partitions: these get other leaders, and the rest notice nothing.
 TEST(Partitions, GoOnWithoutANode) {
   simulated_cluster cluster{{.seed = test_seed(), .partitions = partitions}, counter_service()};
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   adding_load load{cluster};
   cluster.advance(1s);
   const auto gone = cluster.leader(2);
   std::map<std::uint32_t, epoch> elsewhere;
   for (std::uint32_t i = 0; i < partitions; ++i)
-    if (cluster.leader(i) != gone) elsewhere[i] = cluster.newest_leadership(i)->epoch;
+    if (cluster.leader(i) != gone) elsewhere[i] = cluster.latest_leadership(i)->epoch;
   cluster.node(gone).crash();
   cluster.advance(1s);
   for (std::uint32_t i = 0; i < partitions; ++i) EXPECT_NE(cluster.leader(i), gone) << i;
   for (const auto& [partition, epoch] : elsewhere)
-    EXPECT_EQ(cluster.newest_leadership(partition)->epoch, epoch) << partition;
+    EXPECT_EQ(cluster.latest_leadership(partition)->epoch, epoch) << partition;
   load.stop();
-  cluster.liveness_phase();
+  cluster.run_liveness_phase();
 }
 
 // Under faults of every kind: what was acknowledged is counted, once, whichever partition has it.
 TEST(Partitions, KeepWhatTheyAcknowledged) {
-  sweep({.nodes = 3, .faults = intensity::rough, .length = 5s, .partitions = partitions}, 12,
+  sweep({.nodes = 3, .fault_intensity = intensity::rough, .fault_duration = 5s, .partitions = partitions}, 12,
         [](const cluster_options& how) {
           simulated_cluster cluster{how, counter_service()};
           adding_load load{cluster};
-          cluster.safety_phase();
-          cluster.liveness_phase();
+          cluster.run_safety_phase();
+          cluster.run_liveness_phase();
           load.stop();
           ASSERT_TRUE(cluster.advance_until([&] { return load.idle(); }, 30s));
           for (const auto& [name, what] : load.counters()) {

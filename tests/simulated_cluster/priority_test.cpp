@@ -18,12 +18,12 @@ using given = std::map<std::string, unsigned>;
 
 simulated_cluster with(given priorities, std::uint64_t seed = test_seed(), std::size_t nodes = 3) {
   return simulated_cluster{
-      {.nodes = nodes, .seed = seed, .restart_exited = 1h, .priorities = std::move(priorities)},
+      {.nodes = nodes, .seed = seed, .restart_delay = 1h, .priorities = std::move(priorities)},
       counter_service()};
 }
 
 epoch led_in(const simulated_cluster& cluster) {
-  return cluster.newest_leadership()->epoch;
+  return cluster.latest_leadership()->epoch;
 }
 
 bool leads_within(simulated_cluster& cluster, const std::string& name, duration limit) {
@@ -33,7 +33,7 @@ bool leads_within(simulated_cluster& cluster, const std::string& name, duration 
 TEST(Priority, TheHighestWinsTheFirstElectionAndThenNothingMoves) {
   for (std::uint64_t seed = test_seed(); seed < test_seed() + 20; ++seed) {
     auto cluster = with({{"a", 0}, {"c", 10}}, seed);
-    ASSERT_TRUE(cluster.elects_leader());
+    ASSERT_TRUE(cluster.wait_for_leader());
     EXPECT_EQ(cluster.leader(), "c") << "seed " << seed;
     const auto before = led_in(cluster);
     cluster.advance(20s);
@@ -47,7 +47,7 @@ TEST(Priority, TheHighestThatIsLeftWinsTheElectionAfterIt) {
     ASSERT_TRUE(leads_within(cluster, "c", 20s));
     cluster.advance(2s);
     cluster.node("c").crash();
-    ASSERT_TRUE(cluster.elects_leader_among({"a", "b"}, 3s));
+    ASSERT_TRUE(cluster.wait_for_leader_among({"a", "b"}, 3s));
     EXPECT_EQ(cluster.leader(), "b") << "seed " << seed;
   }
 }
@@ -57,7 +57,7 @@ TEST(Priority, TheHighestLeadsAgainOnceItIsBack) {
   ASSERT_TRUE(leads_within(cluster, "c", 20s));
   cluster.advance(1s);
   cluster.node("c").crash();
-  ASSERT_TRUE(cluster.elects_leader_among({"a", "b"}));
+  ASSERT_TRUE(cluster.wait_for_leader_among({"a", "b"}));
   cluster.advance(2s);
   cluster.node("c").start();
   ASSERT_TRUE(leads_within(cluster, "c", 30s));
@@ -71,7 +71,7 @@ TEST(Priority, TheHighestHasToStayBeforeItLeadsAgain) {
   auto cluster = with({{"c", 10}});
   ASSERT_TRUE(leads_within(cluster, "c", 20s));
   cluster.node("c").crash();
-  ASSERT_TRUE(cluster.elects_leader_among({"a", "b"}));
+  ASSERT_TRUE(cluster.wait_for_leader_among({"a", "b"}));
   cluster.advance(2s);
   const auto before = led_in(cluster);
   for (int i = 0; i < 10; ++i) {
@@ -86,7 +86,7 @@ TEST(Priority, TheHighestHasToStayBeforeItLeadsAgain) {
 TEST(Priority, ALeaderThatAnOperatorChoseStays) {
   auto cluster = with({{"c", 10}});
   ASSERT_TRUE(leads_within(cluster, "c", 20s));
-  cluster.ask_to_lead("a");
+  cluster.request_leadership_transfer("a");
   ASSERT_TRUE(leads_within(cluster, "a", 5s));
   cluster.advance(1min);
   EXPECT_EQ(cluster.leader(), "a") << "an operator chose it";
@@ -97,7 +97,7 @@ TEST(Priority, ALeaderThatAnOperatorChoseStays) {
 TEST(Priority, EqualOnesChangeNothing) {
   const auto hash_with = [](const given& priorities) {
     auto cluster = with(priorities);
-    EXPECT_TRUE(cluster.elects_leader());
+    EXPECT_TRUE(cluster.wait_for_leader());
     cluster.advance(5s);
     const auto before = led_in(cluster);
     cluster.advance(1min);
@@ -115,7 +115,7 @@ TEST(Priority, EqualOnesChangeNothing) {
 TEST(Priority, AmongTheHighestWhoeverWasElectedStays) {
   for (std::uint64_t seed = test_seed(); seed < test_seed() + 10; ++seed) {
     auto cluster = with({{"b", 2}, {"c", 2}}, seed);
-    ASSERT_TRUE(cluster.elects_leader());
+    ASSERT_TRUE(cluster.wait_for_leader());
     EXPECT_NE(cluster.leader(), "a") << "seed " << seed;
     const auto before = led_in(cluster);
     cluster.advance(20s);
@@ -133,7 +133,7 @@ TEST(Priority, PartitionsAreSpreadOverTheHighest) {
     for (std::uint32_t i = 0; i < partitions; ++i) ++count[cluster.leader(i)];
     return count;
   };
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   EXPECT_TRUE(cluster.advance_until(
       [&] {
         return led() == std::map<std::string, int>{{"a", 4}, {"b", 4}};
@@ -150,13 +150,13 @@ TEST(Priority, PartitionsAreSpreadOverTheHighest) {
 
 TEST(PriorityZero, IsNotHandedTheLeadByOrder) {
   auto cluster = with({{"c", 0}});
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
   const auto before = led_in(cluster);
-  cluster.ask_to_lead("c");
+  cluster.request_leadership_transfer("c");
   cluster.advance(2s);
   EXPECT_EQ(led_in(cluster), before);
-  EXPECT_EQ(cluster.world().probes().of(rare::hand_over_given_up), 0u) << "refused, not tried";
+  EXPECT_EQ(cluster.world().coverage().count(coverage_point::leadership_transfer_aborted), 0u) << "refused, not tried";
 }
 
 TEST(PriorityZero, IsNotHandedTheLeadByALeaderThatStops) {
@@ -164,7 +164,7 @@ TEST(PriorityZero, IsNotHandedTheLeadByALeaderThatStops) {
   ASSERT_TRUE(leads_within(cluster, "a", 20s));
   cluster.advance(1s);
   ASSERT_TRUE(cluster.node("a").stop());
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   EXPECT_EQ(cluster.leader(), "b");
 }
 
@@ -179,21 +179,21 @@ TEST(PriorityZero, KnowsOfNothingThatNoDiskHasWhichMayLead) {
   };
   auto before = add();
   cluster.advance(1s);
-  ASSERT_TRUE(before.done()) << before.text();
+  ASSERT_TRUE(before.done()) << before.error_message();
   cluster.node("a").disk().hang();
   auto meanwhile = add();
   cluster.advance(200ms);
-  EXPECT_FALSE(meanwhile.ended());
+  EXPECT_FALSE(meanwhile.completed());
   cluster.node("a").crash();
   cluster.node("a").disk().unhang();
   cluster.node("a").start();
   EXPECT_TRUE(leads_within(cluster, "a", 5s));
-  cluster.liveness_phase();
+  cluster.run_liveness_phase();
 }
 
 TEST(PriorityZero, WaitsForOneThatMayLead) {
   auto cluster = with({{"b", 0}, {"c", 0}});
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
   cluster.node("a").crash();
   cluster.advance(20s);

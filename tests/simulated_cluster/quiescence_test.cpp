@@ -21,13 +21,13 @@ constexpr std::uint32_t quiet_partitions = 8;
 class QuietGroups : public testing::Test {
  protected:
   QuietGroups() {
-    cluster_.network().watch([this](const sim::frame_seen& seen) {
+    cluster_.network().set_observer([this](const sim::frame_event& seen) {
       if (seen.type == capnp::typeId<message::AppendRequest>()) ++heartbeats_;
     });
   }
 
   void settle() {
-    ASSERT_TRUE(cluster_.elects_leader());
+    ASSERT_TRUE(cluster_.wait_for_leader());
     cluster_.advance(5s);
   }
   std::size_t heartbeats_during(duration length) {
@@ -68,21 +68,21 @@ TEST_F(QuietGroups, AnswerAsEverAndAreQuietAgain) {
   settle();
   for (const auto& node : cluster_.nodes()) {
     auto added = add(node, 3);
-    ASSERT_TRUE(cluster_.advance_until([&] { return added.ended(); }, 500ms)) << node;
+    ASSERT_TRUE(cluster_.advance_until([&] { return added.completed(); }, 500ms)) << node;
     EXPECT_TRUE(added.done());
   }
   cluster_.advance(1s);
   EXPECT_EQ(heartbeats_during(10s), 0u);
   auto read = get("b", 3);
-  ASSERT_TRUE(cluster_.advance_until([&] { return read.ended(); }, 500ms));
+  ASSERT_TRUE(cluster_.advance_until([&] { return read.completed(); }, 500ms));
   EXPECT_EQ(read.reply().getValue(), 3);
-  EXPECT_EQ(cluster_.disagreement(), "");
+  EXPECT_EQ(cluster_.describe_divergence(), "");
 }
 
 TEST_F(QuietGroups, WakeOnlyThemselves) {
   settle();
   auto added = add("a", 3);
-  ASSERT_TRUE(cluster_.advance_until([&] { return added.ended(); }, 500ms));
+  ASSERT_TRUE(cluster_.advance_until([&] { return added.completed(); }, 500ms));
   cluster_.advance(1s);
   // Two followers, some fifteen beats: those of one group.
   EXPECT_LT(heartbeats_, 8u * 1000u);
@@ -110,14 +110,14 @@ TEST_F(QuietGroups, NoticeThatTheirLeadersNodeIsGone) {
 TEST_F(QuietGroups, NoticeThatTheirLeadersProcessWasRestarted) {
   settle();
   const auto node = cluster_.leader(2);
-  const auto before = cluster_.newest_leadership(2)->epoch;
+  const auto before = cluster_.latest_leadership(2)->epoch;
   cluster_.node(node).crash();
   cluster_.node(node).start();
   EXPECT_TRUE(cluster_.advance_until(
-      [&] { return cluster_.newest_leadership(2)->epoch > before && !cluster_.leader(2).empty(); },
+      [&] { return cluster_.latest_leadership(2)->epoch > before && !cluster_.leader(2).empty(); },
       2s));
   cluster_.advance(10s);
-  EXPECT_EQ(cluster_.disagreement(), "");
+  EXPECT_EQ(cluster_.describe_divergence(), "");
 }
 
 // The leader's process lives on and sends heartbeats; only the replica's actors are started again.
@@ -132,22 +132,22 @@ TEST_F(QuietGroups, GoOnWhenOnlyTheLeadersSeatHasEnded) {
   std::string other = "a";
   if (other == node.name()) other = "b";
   auto added = add(other, 2);
-  EXPECT_TRUE(cluster_.advance_until([&] { return added.ended(); }, 4s));
-  EXPECT_TRUE(added.done()) << added.text();
+  EXPECT_TRUE(cluster_.advance_until([&] { return added.completed(); }, 4s));
+  EXPECT_TRUE(added.done()) << added.error_message();
 }
 
 // The same without a client. A resting follower hears the node's heartbeats, but must give up
 // its leader once that node's new replica asks for votes.
 TEST_F(QuietGroups, FollowALeaderWhoseSeatHasEndedWhenItStandsAnew) {
   settle();
-  const auto before = cluster_.newest_leadership(2)->epoch;
+  const auto before = cluster_.latest_leadership(2)->epoch;
   auto& node = cluster_.node(cluster_.leader(2));
   node.call([&] {
     caf::anon_send_exit(node.context()->directory->find(replica_key("counter", {2, quiet_partitions})),
                         caf::exit_reason::kill);
   });
   EXPECT_TRUE(cluster_.advance_until(
-      [&] { return cluster_.newest_leadership(2)->epoch > before && !cluster_.leader(2).empty(); },
+      [&] { return cluster_.latest_leadership(2)->epoch > before && !cluster_.leader(2).empty(); },
       3s));
 }
 
@@ -156,12 +156,12 @@ TEST_F(QuietGroups, FollowALeaderWhoseSeatHasEndedWhenItStandsAnew) {
 TEST_F(QuietGroups, KeepALeaderThatOnlyOneDoesNotHear) {
   settle();
   const auto leads = cluster_.leader(2);
-  const auto before = cluster_.newest_leadership(2)->epoch;
+  const auto before = cluster_.latest_leadership(2)->epoch;
   cluster_.network().cut(leads, leads == "a" ? "b" : "a");
   cluster_.advance(3s);
   EXPECT_EQ(cluster_.leader(2), leads);
-  EXPECT_EQ(cluster_.newest_leadership(2)->epoch, before);
-  cluster_.liveness_phase();
+  EXPECT_EQ(cluster_.latest_leadership(2)->epoch, before);
+  cluster_.run_liveness_phase();
 }
 
 // The leader's disk alone acknowledges, while the other disks hang: the leader goes on beating
@@ -176,10 +176,10 @@ TEST_F(QuietGroups, RestOnceAllKnowOfEveryCommit) {
     if (name != leads) cluster_.node(name).disk().hang();
   auto added = add(leads, 2, {.acknowledge = acknowledgement::async});
   cluster_.advance(3s);
-  EXPECT_TRUE(added.done()) << added.text();
+  EXPECT_TRUE(added.done()) << added.error_message();
   for (const auto& name : cluster_.nodes()) cluster_.node(name).disk().unhang();
   cluster_.advance(3s);
-  EXPECT_EQ(cluster_.disagreement(), "");
+  EXPECT_EQ(cluster_.describe_divergence(), "");
   EXPECT_EQ(heartbeats_during(1s), 0u);
 }
 
@@ -188,7 +188,7 @@ TEST_F(QuietGroups, DoNotAnswerFromALeaderThatIsCutOff) {
   settle();
   const auto former = cluster_.leader(2);
   auto first = add(former, 2);
-  ASSERT_TRUE(cluster_.advance_until([&] { return first.ended(); }, 500ms));
+  ASSERT_TRUE(cluster_.advance_until([&] { return first.completed(); }, 500ms));
   cluster_.advance(2s);
   ASSERT_EQ(heartbeats_during(1s), 0u);
   cluster_.network().isolate({former});
@@ -200,9 +200,9 @@ TEST_F(QuietGroups, DoNotAnswerFromALeaderThatIsCutOff) {
   auto second = add(other, 2);
   EXPECT_TRUE(cluster_.advance_until([&] { return second.done(); }, 2s));
   cluster_.advance(6s);
-  EXPECT_TRUE(read.ended());
+  EXPECT_TRUE(read.completed());
   EXPECT_FALSE(read.done()) << "by then the counter stood at 2";
-  cluster_.liveness_phase();
+  cluster_.run_liveness_phase();
 }
 
 }  // namespace

@@ -12,7 +12,7 @@
 namespace us {
 
 /// `remember`: see Request.remember.
-inline simulated_client::fill command_of(std::vector<std::string> words, bool remember = false) {
+inline simulated_client::request_builder command_of(std::vector<std::string> words, bool remember = false) {
   return [words = std::move(words), remember](message::Request::Builder to) {
     to.setType(capnp::typeId<kv::Command>());
     to.setRemember(remember);
@@ -30,7 +30,7 @@ inline simulated_call<kv::Reply> begin_command(simulated_cluster& cluster, const
 
 /// The reply; or why there is none.
 inline std::string reply_of(const simulated_call<kv::Reply>& call) {
-  if (!call.done()) return call.text();
+  if (!call.done()) return call.error_message();
   const auto reply = call.reply();
   if (reply.isOk()) return "OK";
   if (reply.isInteger()) return std::to_string(reply.getInteger());
@@ -41,7 +41,7 @@ inline std::string reply_of(const simulated_call<kv::Reply>& call) {
 inline std::string run_command(simulated_cluster& cluster, const std::string& node,
                                const std::vector<std::string>& words) {
   auto call = begin_command(cluster, node, words);
-  (void)cluster.advance_until([&] { return call.ended(); }, std::chrono::seconds{10});
+  (void)cluster.advance_until([&] { return call.completed(); }, std::chrono::seconds{10});
   return reply_of(call);
 }
 

@@ -57,11 +57,11 @@ TEST(Shrink, KeepsToItsNumberOfRuns) {
 /// Fails when a crash that the plan brings is noticed while the cluster runs.
 void fails_when_c_crashes(const cluster_options& how) {
   simulated_cluster cluster{how, counter_service()};
-  cluster.world().check("c runs", [&]() -> std::optional<std::string> {
+  cluster.world().add_check("c runs", [&]() -> std::optional<std::string> {
     if (cluster.node("c").running()) return std::nullopt;
     return "c is down";
   });
-  cluster.safety_phase();
+  cluster.run_safety_phase();
 }
 
 TEST(Sweep, FindsTheShortestPlanThatFails) {
@@ -69,9 +69,9 @@ TEST(Sweep, FindsTheShortestPlanThatFails) {
   how.seed = 5;
   how.plan = crashes({"a", "b", "c", "b", "a"});
   const auto failed =
-      run_seed(how, [](const cluster_options& with) { return judge(fails_when_c_crashes, with); });
+      run_seed(how, [](const cluster_options& with) { return run_scenario(fails_when_c_crashes, with); });
   ASSERT_TRUE(failed);
-  EXPECT_EQ(failed->faults_at_first, 5u);
+  EXPECT_EQ(failed->original_fault_count, 5u);
   ASSERT_EQ(failed->plan.faults.size(), 1u);
   EXPECT_EQ(failed->plan.faults.front().nodes.front(), "c");
   const auto report = failed->report("COMMAND");
@@ -87,7 +87,7 @@ TEST(Sweep, TellsOfFailedExpectationsWithTheCommandThatReplaysThem) {
   {
     using reporter = testing::ScopedFakeTestPartResultReporter;
     reporter quiet{reporter::INTERCEPT_ONLY_CURRENT_THREAD, &results};
-    sweep({.seed = 3, .length = 1s}, 2, [](const cluster_options& how) {
+    sweep({.seed = 3, .fault_duration = 1s}, 2, [](const cluster_options& how) {
       simulated_cluster cluster{how, counter_service()};
       cluster.advance(10ms);
       EXPECT_NE(cluster.now(), 10ms) << "so it fails";
@@ -104,15 +104,15 @@ TEST(Sweep, TellsOfFailedExpectationsWithTheCommandThatReplaysThem) {
 
 TEST(Sweep, RunsEverySeedOfAScenarioThatHolds) {
   std::vector<std::uint64_t> seeds;
-  sweep({.seed = 3, .length = 1s}, 4,
+  sweep({.seed = 3, .fault_duration = 1s}, 4,
         [&](const cluster_options& how) { seeds.push_back(how.seed); });
   EXPECT_EQ(seeds.size(), sim::number_from_environment("UNDERSTUDY_SEED") ? 1u : 4u);
 }
 
 TEST(Sweep, PlaysThePlanOfItsSeed) {
-  sweep({.nodes = 3, .faults = intensity::brutal, .length = 3s}, 2, [](const cluster_options& how) {
+  sweep({.nodes = 3, .fault_intensity = intensity::brutal, .fault_duration = 3s}, 2, [](const cluster_options& how) {
     simulated_cluster cluster{how, counter_service()};
-    EXPECT_EQ(to_string(cluster.plan()), to_string(plan_of(how)));
+    EXPECT_EQ(to_string(cluster.plan()), to_string(fault_plan_of(how)));
     EXPECT_FALSE(cluster.plan().faults.empty());
   });
 }

@@ -1,6 +1,6 @@
 // What the people who run a cluster are told, and what they can do, whatever the pattern.
 #include "apps/counter/counter_service.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 #include "tests/simulated_cluster/simulated_kv.hpp"
 
 #include <gmock/gmock.h>
@@ -26,13 +26,13 @@ TEST_P(Told, ANewClusterSaysForWhomItWaits) {
   simulated_cluster cluster{three(), counter_service};
   cluster.node("c").crash();
   auto early = cluster.client_at("a").call<counter::Get, counter::Total>([](auto) {});
-  ASSERT_TRUE(cluster.advance_until([&] { return early.ended(); }, 10s));
+  ASSERT_TRUE(cluster.advance_until([&] { return early.completed(); }, 10s));
   const std::string why = "waits for c: a new cluster begins once all nodes were reached";
   EXPECT_EQ(early.outcome(), outcome_kind::rejected);
-  EXPECT_THAT(early.text(), HasSubstr(why));
+  EXPECT_THAT(early.error_message(), HasSubstr(why));
   EXPECT_THAT(events(cluster), HasSubstr("a: " + why));
   cluster.node("c").start();
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   EXPECT_THAT(events(cluster), HasSubstr("counter begins empty"));
 }
 
@@ -40,7 +40,7 @@ TEST_P(Told, ANewClusterSaysForWhomItWaits) {
 // before.
 TEST_P(Told, FullDisksTakeDeletesAndHaveSpaceAfterThem) {
   simulated_cluster cluster{three(), kv::make_service};
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
   const auto set = [&](int i) {
     return run_command(cluster, "a", {"SET", std::to_string(i), std::string(1000, 'x')});
@@ -48,7 +48,7 @@ TEST_P(Told, FullDisksTakeDeletesAndHaveSpaceAfterThem) {
   for (int i = 0; i < 100; ++i) ASSERT_EQ(set(i), "OK");
   for (const auto& node : cluster.nodes()) {
     auto& disk = cluster.node(node).disk();
-    disk.capacity(disk.used() + 20'000);  // less than a further file of the log takes
+    disk.capacity(disk.used_bytes() + 20'000);  // less than a further file of the log takes
   }
   std::string refused;
   for (int i = 0; i < 3000 && refused.empty(); ++i)
@@ -68,17 +68,17 @@ TEST_P(Told, FullDisksTakeDeletesAndHaveSpaceAfterThem) {
 // stays: a snapshot would cost space and give none.
 TEST(FullDisk, GetsNoSnapshotThatFreesNothing) {
   simulated_cluster cluster{{.nodes = 3, .seed = 1}, kv::make_service};
-  ASSERT_TRUE(cluster.elects_leader());
+  ASSERT_TRUE(cluster.wait_for_leader());
   const auto run = [&](const std::vector<std::string>& words) {
     auto call = begin_command(cluster, "a", words);
-    for (int i = 0; i < 10'000 && !call.ended(); ++i) {
+    for (int i = 0; i < 10'000 && !call.completed(); ++i) {
       for (const auto& node : cluster.nodes()) {
         auto& disk = cluster.node(node).disk();
-        disk.capacity(disk.used() + 100'000);  // a snapshot has room, a further file of the log not
+        disk.capacity(disk.used_bytes() + 100'000);  // a snapshot has room, a further file of the log not
       }
       cluster.advance(1ms);
     }
-    return call.done() ? "" : call.text();
+    return call.done() ? "" : call.error_message();
   };
   constexpr int keys = 50;
   for (int i = 0; i < keys; ++i) ASSERT_EQ(run({"SET", std::to_string(i), "v"}), "");
@@ -86,7 +86,7 @@ TEST(FullDisk, GetsNoSnapshotThatFreesNothing) {
   for (int i = 0; i < 3000 && refused.empty(); ++i)
     refused = run({"SET", "again and again", std::string(1000, 'x')});
   ASSERT_THAT(refused, HasSubstr("no space left"));
-  const auto taken = [&] { return cluster.world().probes().of(rare::snapshot_taken); };
+  const auto taken = [&] { return cluster.world().coverage().count(coverage_point::snapshot_created); };
   const auto before = taken();
   for (int i = 0; i < keys; ++i) EXPECT_EQ(run({"DEL", std::to_string(i)}), "");
   EXPECT_LE(taken() - before, 2 * cluster.nodes().size());

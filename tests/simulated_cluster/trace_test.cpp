@@ -19,13 +19,13 @@ fault_plan crash_of_a() {
 
 bool spent(const trace_record& run, const std::string& node, const std::string& as) {
   return std::ranges::any_of(run.spans,
-                             [&](const trace_span& s) { return s.node == node && s.what == as; });
+                             [&](const trace_span& s) { return s.node == node && s.state == as; });
 }
 
 TEST(Trace, RecordsRolesFaultsAndFrames) {
   simulated_cluster cluster{{.seed = test_seed(), .plan = crash_of_a()}, counter_service()};
   trace_recorder recorder{cluster};
-  cluster.safety_phase();
+  cluster.run_safety_phase();
   const auto run = recorder.record("");
   EXPECT_EQ(run.length, 3s);
   EXPECT_TRUE(spent(run, "a", "down"));
@@ -54,7 +54,7 @@ TEST(Trace, ChangesNothingOfTheRun) {
     simulated_cluster cluster{{.seed = 4, .plan = crash_of_a()}, counter_service()};
     std::optional<trace_recorder> recorder;
     if (traced) recorder.emplace(cluster);
-    cluster.safety_phase();
+    cluster.run_safety_phase();
     return cluster.world().trace_hash();
   };
   EXPECT_EQ(hash(true), hash(false));
@@ -66,7 +66,7 @@ TEST(Trace, KeepsABoundedNumberOfFrames) {
   cluster.advance(2s);
   const auto run = recorder.record("");
   EXPECT_EQ(run.frames.size(), 10u);
-  EXPECT_GT(run.frames_left_out, 0u);
+  EXPECT_GT(run.frames_omitted, 0u);
 }
 
 TEST(TracePage, HoldsAllAndNeedsNoNetwork) {

@@ -44,12 +44,12 @@ TEST_F(SimulatedClock, GoesOnWithVirtualTime) {
 }
 
 TEST_F(SimulatedClock, DriftsAndItsTimersWithIt) {
-  sim.node("a").clock().drift(100'000);  // ten per cent fast
+  sim.node("a").clock().set_drift(100'000);  // ten per cent fast
   const auto before = now("a");
   sim.run_for(10s);
   EXPECT_EQ(now("a") - before, 11s);
   EXPECT_NEAR(static_cast<double>(fires_after("a", 1100ms).count()), 1e9, 10);
-  sim.node("b").clock().drift(-500'000);
+  sim.node("b").clock().set_drift(-500'000);
   const auto b_before = now("b");
   sim.run_for(10s);
   EXPECT_EQ(now("b") - b_before, 5s);
@@ -62,7 +62,7 @@ TEST_F(SimulatedClock, NeverFiresATimerBeforeItsOwnTimeHasCome) {
   std::optional<time_point> fired;
   a.context()->ports.clock->after(1s, a.root(), task{[&] { fired = now("a"); }});
   sim.run_for(500ms);
-  a.clock().drift(-900'000);  // slowed while the timer was set
+  a.clock().set_drift(-900'000);  // slowed while the timer was set
   EXPECT_TRUE(sim.run_until([&] { return fired.has_value(); }, 60s));
   EXPECT_GE(*fired, due);
   EXPECT_LT(*fired - due, 1ms);

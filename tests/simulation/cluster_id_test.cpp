@@ -22,7 +22,7 @@ struct ClusterId : testing::Test {
     simulation_options how;
     how.nodes = {"a", "b", "c"};
     how.seed = seed;
-    how.restart_exited = 100ms;
+    how.restart_delay = 100ms;
     return std::make_unique<simulation>(how, spawn_id_keeper);
   }
   cluster_id id_of(std::string_view node) {
@@ -37,9 +37,9 @@ TEST_F(ClusterId, IsOneForAllNodesWhateverFailsWhenTheyFirstStart) {
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
     SCOPED_TRACE(seed);
     sim = with_seed(seed);
-    sim->unleash(intensity::brutal, 2s);
+    sim->run_with_faults(intensity::brutal, 2s);
     const auto before = ids();
-    sim->heal_everything();
+    sim->heal_all();
     ASSERT_TRUE(sim->run_until([&] { return agree(); }, 20s));
     for (const auto id : before) EXPECT_TRUE(id.none() || ids().contains(id));
   }
@@ -72,7 +72,7 @@ TEST_F(ClusterId, IsNotLearntByStrangers) {
   sim->play({{{0s, 5s, fault_kind::foreign_cluster, {"c"}}}, 5s});
   sim->run_for(4s);
   EXPECT_TRUE(id_of("strange-a-to-c").none());
-  EXPECT_EQ(sim->network().counts("strange-a-to-c", "c").delivered, 0u);
+  EXPECT_EQ(sim->network().stats("strange-a-to-c", "c").delivered, 0u);
   sim->node("a").restart_empty();
   EXPECT_TRUE(sim->run_until([&] { return agree(); }, 5s)) << "the members go on";
   EXPECT_EQ(ids(), first);

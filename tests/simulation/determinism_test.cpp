@@ -17,9 +17,9 @@ struct run_result {
 
 run_result run_toy(std::uint64_t seed, intensity how) {
   auto seen = std::make_shared<toy::record>();
-  simulation sim{{.nodes = {"a", "b", "c", "d", "e"}, .seed = seed, .restart_exited = 500ms},
+  simulation sim{{.nodes = {"a", "b", "c", "d", "e"}, .seed = seed, .restart_delay = 500ms},
                  toy::beating(seen, 20ms, true)};
-  (void)sim.unleash(how, 5s);
+  (void)sim.run_with_faults(how, 5s);
   sim.run_for(1s);
   return {sim.trace_hash(), sim.event_count(), sim.timeline().text(1000)};
 }
@@ -68,10 +68,10 @@ TEST(Determinism, AFurtherNodeShiftsNoOtherLinksChance) {
   auto losses = [](bool further) {
     auto seen = std::make_shared<toy::record>();
     simulation sim{{.nodes = {"a", "b"}, .seed = 3}, toy::beating(seen)};
-    sim.network().loss(0.5);
+    sim.network().set_loss(0.5);
     if (further) sim.add_node("c", toy::beating(seen), false).start();
     sim.run_for(10s);
-    return sim.network().counts("a", "b").lost;
+    return sim.network().stats("a", "b").lost;
   };
   EXPECT_EQ(losses(false), losses(true));
 }
@@ -100,7 +100,7 @@ TEST(Seeds, StreamsOfOneTreeDiffer) {
 TEST(Simulation, FailsWithItsSeedAndTimelineWhenACheckDoesNotHold) {
   auto seen = std::make_shared<toy::record>();
   simulation sim{{.seed = 99}, toy::beating(seen)};
-  sim.check("few beats", [&]() -> std::optional<std::string> {
+  sim.add_check("few beats", [&]() -> std::optional<std::string> {
     if (seen->heartbeats_heard["a"] < 10) return std::nullopt;
     return "a heard ten";
   });

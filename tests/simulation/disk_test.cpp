@@ -84,13 +84,13 @@ TEST_F(SimulatedDisk, LosesKeepsOrTearsWhatWasNotSynced) {
   EXPECT_GT(lost, 50);
   EXPECT_GT(kept, 50);
   EXPECT_GT(torn, 50);
-  EXPECT_GT(image.counts().writes_torn, 0u);
+  EXPECT_GT(image.stats().torn_writes, 0u);
 }
 
 TEST_F(SimulatedDisk, LosesAFileWhoseDirectoryWasNotSynced) {
   int there = 0;
   for (int i = 0; i < 100; ++i) {
-    image.erase();
+    image.wipe();
     auto f = make("x");
     ASSERT_TRUE(f->write_at(0, bytes_of("hello")));
     ASSERT_TRUE(f->sync());
@@ -105,7 +105,7 @@ TEST_F(SimulatedDisk, RenamesAtomicallyAndDurablyOnceTheDirectoryIsSynced) {
   int old_seen = 0, new_seen = 0;
   for (int i = 0; i < 100; ++i) {
     const auto sync = i % 2 == 0;
-    image.erase();
+    image.wipe();
     auto f = make_durable("x");
     ASSERT_TRUE(f->write_at(0, bytes_of("old")));
     ASSERT_TRUE(f->sync());
@@ -130,7 +130,7 @@ TEST_F(SimulatedDisk, BringsARemovedFileBackUnlessTheDirectoryWasSynced) {
   int back = 0;
   for (int i = 0; i < 100; ++i) {
     const auto sync = i % 2 == 0;
-    image.erase();
+    image.wipe();
     make_durable("x");
     ASSERT_TRUE(port->remove("x"));
     if (sync) {
@@ -146,7 +146,7 @@ TEST_F(SimulatedDisk, BringsARemovedFileBackUnlessTheDirectoryWasSynced) {
 
 TEST_F(SimulatedDisk, LosesWhatLiesInADirectoryThatWasItselfNotDurable) {
   for (int i = 0; i < 50; ++i) {
-    image.erase();
+    image.wipe();
     ASSERT_TRUE(port->make_directory("log"));
     make("log/1");
     ASSERT_TRUE(port->sync_directory("log"));
@@ -176,16 +176,16 @@ TEST_F(SimulatedDisk, FreesTheSpaceOfAFileThatARenameReplaces) {
   auto g = make("y");
   ASSERT_TRUE(g->write_at(0, bytes_of(std::string(700, 'y'))));
   ASSERT_TRUE(port->rename("y", "x"));
-  EXPECT_EQ(image.used(), 700u);
+  EXPECT_EQ(image.used_bytes(), 700u);
   EXPECT_TRUE(f->write_at(0, bytes_of(std::string(5000, 'z')))) << "nameless: counts no more";
-  EXPECT_EQ(image.used(), 700u);
+  EXPECT_EQ(image.used_bytes(), 700u);
 }
 
 TEST_F(SimulatedDisk, FailsWritesWhenTold) {
   auto f = make("x");
   image.fail_writes();
   EXPECT_EQ(f->write_at(0, bytes_of("hello")).error().code, errc::io_failed);
-  image.mend();
+  image.heal();
   EXPECT_TRUE(f->write_at(0, bytes_of("hello")));
 }
 
@@ -200,7 +200,7 @@ TEST_F(SimulatedDisk, MakesNoLaterSyncGoodForAFailedOne) {
     ASSERT_TRUE(f->write_at(0, bytes_of("hello")));
     image.fail_syncs();
     ASSERT_FALSE(f->sync());
-    image.mend();
+    image.heal();
     ASSERT_EQ(content("x"), "hello") << "still in the page cache";
     ASSERT_TRUE(f->sync());
     crash();
@@ -215,9 +215,9 @@ TEST_F(SimulatedDisk, FlipsABitOnReadButNotOnTheDisk) {
   ASSERT_TRUE(f->write_at(0, bytes_of("hello")));
   image.flip_bits_on_read();
   EXPECT_NE(content("x"), "hello");
-  image.mend();
+  image.heal();
   EXPECT_EQ(content("x"), "hello");
-  EXPECT_TRUE(image.damage("x", 2));
+  EXPECT_TRUE(image.corrupt_byte("x", 2));
   EXPECT_NE(content("x"), "hello");
 }
 

@@ -44,20 +44,20 @@ TEST_F(SimulatedExecutor, RunsLanesBesideEachOther) {
 
 TEST_F(SimulatedExecutor, TakesLongerOnASlowDiskAndNeverEndsOnAHangingOne) {
   auto done = false;
-  sim.node("a").disk().slow(1000);
+  sim.node("a").disk().set_slowdown(1000);
   run(
       lane::log, [] {}, [&] { done = true; });
   sim.run_for(100ms);
   EXPECT_FALSE(done);
   EXPECT_TRUE(sim.run_until([&] { return done; }, 10s));
-  sim.node("a").disk().mend();
+  sim.node("a").disk().heal();
   sim.node("a").disk().hang();
   done = false;
   run(
       lane::log, [] {}, [&] { done = true; });
   sim.run_for(60s);
   EXPECT_FALSE(done);
-  sim.node("a").disk().mend();
+  sim.node("a").disk().heal();
   sim.run_for(1ms);
   EXPECT_TRUE(done);
 }
@@ -126,7 +126,7 @@ TEST(ExecutorAndDisk, KeepWhatWasReportedDurableOverManyCrashes) {
       sim.run_for(sim.random().between(1ms, 100ms));
       sim.node("b").crash();
       const auto* image = &sim.node("b").disk();
-      EXPECT_GE(image->used(), seen->synced["b"]);
+      EXPECT_GE(image->used_bytes(), seen->synced["b"]);
       sim.node("b").start();
     }
     EXPECT_GT(seen->synced["b"], 0u);

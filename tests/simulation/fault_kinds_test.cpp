@@ -33,7 +33,7 @@ struct beating_cluster {
     return pairs;
   }
   std::uint64_t under_way() {
-    const auto counts = sim.network().counts();
+    const auto counts = sim.network().stats();
     return counts.sent - counts.delivered;
   }
   void expect_over() {
@@ -88,22 +88,22 @@ TEST(FaultKind, ClientsAloneAreCutOff) {
   auto& sim = cluster.sim;
   sim.add_node("client", toy::beating(cluster.seen, 1ms), false).start();
   sim.run_for(50ms);
-  EXPECT_GT(sim.network().counts("client", "a").delivered, 40u);
+  EXPECT_GT(sim.network().stats("client", "a").delivered, 40u);
   cluster.strike(fault_kind::cut_clients, {});
-  const auto before = sim.network().counts("client", "a").delivered;
+  const auto before = sim.network().stats("client", "a").delivered;
   EXPECT_EQ(cluster.heard(), all_pairs({"a", "b"}));
-  EXPECT_EQ(sim.network().counts("client", "a").delivered, before);
+  EXPECT_EQ(sim.network().stats("client", "a").delivered, before);
   sim.run_for(100ms);
-  EXPECT_GT(sim.network().counts("client", "a").delivered, before);
+  EXPECT_GT(sim.network().stats("client", "a").delivered, before);
 }
 
 TEST(FaultKind, ThrottledLinksQueueAndCatchUpAtTheEnd) {
   beating_cluster cluster{{"a", "b"}};
-  const auto sent = cluster.sim.network().counts().sent;
+  const auto sent = cluster.sim.network().stats().sent;
   cluster.strike(fault_kind::throttle, {}, 1000);
   cluster.sim.run_for(85ms);
   const auto queued = cluster.under_way();
-  EXPECT_GT(queued, (cluster.sim.network().counts().sent - sent) / 2);
+  EXPECT_GT(queued, (cluster.sim.network().stats().sent - sent) / 2);
   cluster.expect_over();
 }
 
@@ -113,12 +113,12 @@ TEST(FaultKind, LargeMessagesAreHeldAndOthersPassThem) {
   auto& sim = cluster.sim;
   std::vector<duration> arrives;
   const auto send = [&](const char* to, std::size_t bytes, bool overtakes) {
-    sim.network().watch([&](const sim::frame_seen& seen) { arrives.push_back(seen.arrives); });
+    sim.network().set_observer([&](const sim::frame_event& seen) { arrives.push_back(seen.arrives_at); });
     const auto f = make_frame<message::Hello>(
         {0, {sim.node("a").id(), {}}, actor_key_of(to), {}, overtakes},
         [&](message::Hello::Builder hello) { hello.initNode(static_cast<unsigned>(bytes)); });
     EXPECT_EQ(sim.node("a").context()->send(sim.node("b").id(), f), errc::none);
-    sim.network().watch({});
+    sim.network().set_observer({});
   };
   cluster.strike(fault_kind::hold_large, {}, 1000);
   const auto ends = sim.now() + 90ms;
@@ -140,7 +140,7 @@ TEST(FaultKind, LargeMessagesAreHeldAndOthersPassThem) {
 TEST(FaultKind, DelaysHaveTheShapeOfTheirName) {
   const auto mean_delay_ms = [](fault_kind kind, double amount) {
     beating_cluster cluster{five_nodes};
-    cluster.sim.network().reorder(1);
+    cluster.sim.network().set_reordering(1);
     cluster.sim.play({{{0s, 4s, kind, {}, amount}}, 4s});
     cluster.sim.run_for(2s);
     double sum = 0;
@@ -163,14 +163,14 @@ TEST(FaultKind, StopIsInOrderAndStartsAgain) {
   EXPECT_EQ(cluster.sim.timeline().count("kill"), 0u);
   cluster.sim.run_for(100ms);
   EXPECT_TRUE(cluster.sim.node("a").running());
-  EXPECT_EQ(cluster.sim.node("a").starts(), 2u);
+  EXPECT_EQ(cluster.sim.node("a").start_count(), 2u);
 }
 
 TEST(FaultKind, UpgradeStartsTheNextProgramOnce) {
   beating_cluster cluster{{"a", "b"}};
   auto& sim = cluster.sim;
   auto next = std::make_shared<toy::record>();
-  sim.node("a").upgrade_to(toy::beating(next, 1ms));
+  sim.node("a").set_next_program(toy::beating(next, 1ms));
   cluster.strike(fault_kind::crash, {"a"});
   sim.run_for(200ms);
   EXPECT_EQ(next->ticks["a"], 0u) << "a crash is no upgrade";
@@ -185,12 +185,12 @@ TEST(FaultKind, ReplaceComesBackWithAnEmptyDisk) {
   auto seen = std::make_shared<toy::record>();
   simulation sim{{.nodes = {"a", "b"}, .seed = test_seed()}, toy::beating(seen, 1ms, true)};
   sim.run_for(500ms);
-  const auto used = sim.node("a").disk().used();
+  const auto used = sim.node("a").disk().used_bytes();
   EXPECT_GT(used, 1000u);
   sim.play({{{0s, 100ms, fault_kind::replace, {"a"}}}, 100ms});
   sim.run_for(110ms);
   EXPECT_TRUE(sim.node("a").running());
-  EXPECT_LT(sim.node("a").disk().used(), used / 2);
+  EXPECT_LT(sim.node("a").disk().used_bytes(), used / 2);
 }
 
 /// What a write, a sync and a read of a file on node a say: "ok" or the error.

@@ -34,7 +34,7 @@ TEST(FaultPlan, GrowsWithIntensityAndHasEveryKind) {
 }
 
 TEST(FaultPlan, FollowsTheWeightsOfItsRecipe) {
-  plan_recipe recipe{.how = intensity::calm, .length = 60s, .gap_max = 10ms};
+  generator_options recipe{.level = intensity::calm, .length = 60s, .gap_max = 10ms};
   for (const auto& kind : all_fault_kinds()) recipe.weights[kind.kind] = 0;
   EXPECT_TRUE(make_fault_plan(1, five, recipe).faults.empty());
   recipe.weights[fault_kind::flip_bits] = 1;
@@ -94,9 +94,9 @@ TEST(FaultPlan, LeavesEverythingHealed) {
   for_each_seed(1, 20, [](std::uint64_t seed) {
     auto seen = std::make_shared<toy::record>();
     simulation sim{{.nodes = five, .seed = seed}, toy::beating(seen, 10ms, true)};
-    const auto plan = sim.unleash(intensity::brutal, 3s);
+    const auto plan = sim.run_with_faults(intensity::brutal, 3s);
     SCOPED_TRACE(to_string(plan));
-    const auto lost = sim.network().counts();
+    const auto lost = sim.network().stats();
     sim.run_for(200ms);
     *seen = {};
     sim.run_for(1s);
@@ -104,9 +104,9 @@ TEST(FaultPlan, LeavesEverythingHealed) {
       EXPECT_TRUE(sim.node(name).running());
       EXPECT_GE(seen->heartbeats_heard[name], 390u) << name;
     }
-    const auto after = sim.network().counts();
+    const auto after = sim.network().stats();
     EXPECT_EQ(after.lost, lost.lost);
-    EXPECT_EQ(after.corrupted, after.caught);
+    EXPECT_EQ(after.corrupted, after.corruption_detected);
   });
 }
 

@@ -30,22 +30,22 @@ TEST_F(SimulatedNetwork, DeliversEverythingInOrderWhenNothingIsWrong) {
   const auto& order = seen->order[{"a", "b"}];
   ASSERT_GT(order.size(), 1990u);
   EXPECT_TRUE(std::is_sorted(order.begin(), order.end()));
-  const auto counts = sim.network().counts();
+  const auto counts = sim.network().stats();
   EXPECT_EQ(counts.lost + counts.cut + counts.duplicated + counts.corrupted, 0u);
   EXPECT_LE(counts.rejected, 3u) << "only while the nodes start, one after another";
 }
 
 TEST_F(SimulatedNetwork, LosesTheShareItWasAskedTo) {
-  sim.network().loss(0.1);
+  sim.network().set_loss(0.1);
   sim.run_for(10s);
-  const auto counts = sim.network().counts("a", "b");
+  const auto counts = sim.network().stats("a", "b");
   EXPECT_NEAR(static_cast<double>(counts.lost) / static_cast<double>(counts.sent), 0.1, 0.02);
   sim.network().heal();
   EXPECT_GE(heard_in(1s, "a", "b"), 999u);
 }
 
 TEST_F(SimulatedNetwork, TakesTheTimeItWasGiven) {
-  sim.network().delay(30ms, 50ms);
+  sim.network().set_delay(30ms, 50ms);
   sim.run_for(100ms);
   const auto before = heard("a", "b");
   sim.network().isolate({"b"});
@@ -57,19 +57,19 @@ TEST_F(SimulatedNetwork, TakesTheTimeItWasGiven) {
 }
 
 TEST_F(SimulatedNetwork, KeepsOrderUnderAnyDelayUntilToldToReorder) {
-  sim.network().delay(0ms, 20ms);
+  sim.network().set_delay(0ms, 20ms);
   sim.run_for(1s);
   auto& order = seen->order[{"a", "b"}];
   EXPECT_TRUE(std::is_sorted(order.begin(), order.end()));
-  sim.network().reorder(0.2);
+  sim.network().set_reordering(0.2);
   sim.run_for(1s);
   EXPECT_FALSE(std::is_sorted(order.begin(), order.end()));
 }
 
 TEST_F(SimulatedNetwork, DuplicatesTheShareItWasAskedTo) {
-  sim.network().duplicate(0.25);
+  sim.network().set_duplication(0.25);
   sim.run_for(4s);
-  const auto counts = sim.network().counts("a", "b");
+  const auto counts = sim.network().stats("a", "b");
   EXPECT_NEAR(static_cast<double>(counts.duplicated) / static_cast<double>(counts.sent), 0.25,
               0.04);
   auto order = seen->order[{"a", "b"}];
@@ -94,7 +94,7 @@ TEST_F(SimulatedNetwork, CutsOneWay) {
   sim.run_for(1s);
   EXPECT_EQ(heard("a", "b"), 0u);
   EXPECT_GT(heard("b", "a"), 990u);
-  sim.network().mend("a", "b");
+  sim.network().heal_link("a", "b");
   EXPECT_GT(heard_in(500ms, "a", "b"), 490u);
 }
 
@@ -110,11 +110,11 @@ TEST_F(SimulatedNetwork, HoldsFramesOfACloggedLinkAndThenDeliversThemInOrder) {
 }
 
 TEST_F(SimulatedNetwork, CatchesDamagedFramesByTheirChecksum) {
-  sim.network().corrupt(0.5);
+  sim.network().set_corruption(0.5);
   sim.run_for(4s);
-  const auto counts = sim.network().counts();
+  const auto counts = sim.network().stats();
   EXPECT_GT(counts.corrupted, 10'000u);
-  EXPECT_EQ(counts.caught, counts.corrupted);
+  EXPECT_EQ(counts.corruption_detected, counts.corrupted);
   EXPECT_GT(sim.timeline().count("frame_dropped reason=corrupted"), 0u);
 }
 
@@ -126,7 +126,7 @@ TEST_F(SimulatedNetwork, PassesNoMoreThanItsBandwidth) {
   auto f = make_frame<message::Heartbeat>({0, {context->id, {}}, toy::beater_key(), {}},
                                           [](message::Heartbeat::Builder) {});
   size = f.size();
-  sim.network().between("a", "b").bytes_per_second = size * 100;
+  sim.network().rules_for("a", "b").bytes_per_second = size * 100;
   sim.run_for(1s);
   EXPECT_NEAR(static_cast<double>(heard("a", "b")), 100, 3);
   // What does not fit waits; beyond the bound in flight it is refused.
@@ -152,7 +152,7 @@ TEST_F(SimulatedNetwork, CountsFramesThatNoActorListensFor) {
                                           [](message::Heartbeat::Builder) {});
   EXPECT_EQ(context->send(sim.node("b").id(), f), errc::none);
   sim.run_for(10ms);
-  EXPECT_EQ(sim.network().counts("a", "b").no_receiver, 1u);
+  EXPECT_EQ(sim.network().stats("a", "b").no_receiver, 1u);
   EXPECT_EQ(sim.timeline().count("frame_dropped reason=no_receiver"), 1u);
 }
 

@@ -27,7 +27,7 @@ TEST_F(SimulatedNode, IsSilentAfterACrashAndNewAfterARestart) {
   EXPECT_NE(sim.node("a").context()->incarnation, old->incarnation);
   sim.run_for(1s);
   EXPECT_GT((seen->heartbeats_from[{"a", "b"}]), heard + 90);
-  EXPECT_EQ(sim.node("a").starts(), 2u);
+  EXPECT_EQ(sim.node("a").start_count(), 2u);
 }
 
 TEST_F(SimulatedNode, HasDeadPortsOnceItsIncarnationEnded) {
@@ -90,9 +90,9 @@ TEST_F(SimulatedNode, LosesUnsyncedWritesAtACrashButNotWhenOnlyTheProcessDies) {
 
 TEST_F(SimulatedNode, RestartsWithAnEmptyDiskWhenItIsReplaced) {
   sim.run_for(1s);
-  EXPECT_GT(sim.node("a").disk().used(), 0u);
+  EXPECT_GT(sim.node("a").disk().used_bytes(), 0u);
   sim.node("a").restart_empty();
-  EXPECT_EQ(sim.node("a").disk().used(), 0u);
+  EXPECT_EQ(sim.node("a").disk().used_bytes(), 0u);
 }
 
 TEST_F(SimulatedNode, DoesNothingWhilePausedAndCatchesUpWhenResumed) {
@@ -128,19 +128,19 @@ TEST_F(SimulatedNode, StopsInOrder) {
   EXPECT_TRUE(sim.node("a").stop());
   EXPECT_FALSE(sim.node("a").running());
   sim.run_for(10s);
-  EXPECT_EQ(sim.node("a").starts(), 1u);
+  EXPECT_EQ(sim.node("a").start_count(), 1u);
 }
 
 TEST(NodeExit, IsNoticedAndRestartedAsByALauncher) {
-  simulation sim{{.nodes = {"a"}, .restart_exited = 300ms}, toy::running([](toy::scripted& self) {
+  simulation sim{{.nodes = {"a"}, .restart_delay = 300ms}, toy::running([](toy::scripted& self) {
                    self.after(1s, [&self] { self.quit(caf::sec::runtime_error); });
                  })};
   sim.run_for(1100ms);
   EXPECT_FALSE(sim.node("a").running());
-  EXPECT_NE(sim.node("a").exit_text(), "");
+  EXPECT_NE(sim.node("a").exit_message(), "");
   sim.run_for(300ms);
   EXPECT_TRUE(sim.node("a").running());
-  EXPECT_EQ(sim.node("a").starts(), 2u);
+  EXPECT_EQ(sim.node("a").start_count(), 2u);
 }
 
 TEST(NodeExit, OfAProgramThatCannotStartIsNoticed) {
@@ -148,7 +148,7 @@ TEST(NodeExit, OfAProgramThatCannotStartIsNoticed) {
                    throw std::runtime_error{"data directory of another cluster"};
                  }};
   EXPECT_FALSE(sim.node("a").running());
-  EXPECT_NE(sim.node("a").exit_text().find("another cluster"), std::string::npos);
+  EXPECT_NE(sim.node("a").exit_message().find("another cluster"), std::string::npos);
 }
 
 TEST(NodeActors, OfACrashedNodeAreAllGone) {
@@ -178,7 +178,7 @@ TEST(NodeActors, ThatSurviveACrashFailTheRun) {
 TEST(NodeActors, HostedByATestEndWithTheNode) {
   auto seen = std::make_shared<toy::record>();
   simulation sim{{.nodes = {"a"}}, toy::running({})};
-  auto guest = sim.node("a").host([&](caf::actor_system& system, const node_ptr& node) {
+  auto guest = sim.node("a").spawn([&](caf::actor_system& system, const node_ptr& node) {
     return caf::actor_cast<caf::actor>(system.spawn<toy::beater>(node, seen, duration{1ms}, false));
   });
   sim.run_for(10ms);
@@ -190,7 +190,7 @@ TEST(NodeActors, HostedByATestEndWithTheNode) {
 }
 
 TEST(NodeMembers, AreKnownToEveryNodeSortedByName) {
-  simulation sim{{.nodes = {"c", "a", "b"}, .start = false}, toy::running({})};
+  simulation sim{{.nodes = {"c", "a", "b"}, .auto_start = false}, toy::running({})};
   sim.add_node("client", toy::running({}), false);
   sim.node("a").start();
   std::vector<std::string> names;
@@ -205,13 +205,13 @@ TEST(SimNode, ThatIsStoppingWhenAllIsHealedStartsAgain) {
                      self.after(200ms, [&self, reason = exit.reason] { self.quit(reason); });
                    });
                  })};
-  sim.node("a").ask_to_stop();
+  sim.node("a").request_stop();
   sim.run_for(10ms);
-  sim.heal_everything();
-  EXPECT_EQ(sim.node("a").starts(), 1u) << "it has not ended yet";
+  sim.heal_all();
+  EXPECT_EQ(sim.node("a").start_count(), 1u) << "it has not ended yet";
   sim.run_for(1s);
   EXPECT_TRUE(sim.node("a").running());
-  EXPECT_EQ(sim.node("a").starts(), 2u);
+  EXPECT_EQ(sim.node("a").start_count(), 2u);
 }
 
 }  // namespace

@@ -53,7 +53,7 @@ pause = 0
       (fault_plan{{{1250ms, 300ms, fault_kind::partition, {"a", "b"}, 0},
                    {0s, 7ns, fault_kind::loss, {}, 0.25}},
                   10s,
-                  plan_recipe{.how = intensity::brutal,
+                  generator_options{.level = intensity::brutal,
                               .length = 2min,
                               .gap_max = 100ms,
                               .weights = {{fault_kind::crash, 7u}, {fault_kind::pause, 0u}}}}));
@@ -85,7 +85,7 @@ TEST(PlanFile, GivesBackNamesNumbersAndRecipesExactly) {
                    {1s, 1us, fault_kind::loss, {}, 5e-324},
                    {1s, 1us, fault_kind::clock_jump, {"a"}, 6e7}},
                   1234567us,
-                  plan_recipe{.length = 1ns,
+                  generator_options{.length = 1ns,
                               .gap_min = 1ms,
                               .gap_max = 2ms,
                               .lasts_min = 3ms,
@@ -189,10 +189,10 @@ TEST(PlanDuration, IsExact) {
   for (auto wrong : {"", "s", "1", "-1s", "1.s", ".5s", "1 s", "1.5ns", "0.0000000001s", "10001h",
                      "10000.1h", "99999999999999999999s", "1.1234567890123s", "1e3s", "1S"})
     EXPECT_EQ(parse_duration(wrong), std::nullopt) << wrong;
-  EXPECT_EQ(write_duration(0s), "0s");
-  EXPECT_EQ(write_duration(90min), "5400s");
-  EXPECT_EQ(write_duration(1250ms), "1250ms");
-  EXPECT_EQ(write_duration(1'000'001ns), "1000001ns");
+  EXPECT_EQ(format_duration(0s), "0s");
+  EXPECT_EQ(format_duration(90min), "5400s");
+  EXPECT_EQ(format_duration(1250ms), "1250ms");
+  EXPECT_EQ(format_duration(1'000'001ns), "1000001ns");
 }
 
 }  // namespace

@@ -20,18 +20,18 @@ app desk_app() {
 
 TEST(SingletonOfAnApp, LivesAndAnswersInASimulatedClusterAndMovesWithItsNodesEnd) {
   simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, desk_app};
-  const auto lives = [&] { return !cluster.lives_at("tickets").empty(); };
+  const auto lives = [&] { return !cluster.singleton_node("tickets").empty(); };
   ASSERT_TRUE(cluster.advance_until(lives, 5s));
-  const auto first = cluster.lives_at("tickets");
-  auto take = cluster.client_of("tickets", "a").call<Take, Ticket>([](Take::Builder asked) {
+  const auto first = cluster.singleton_node("tickets");
+  auto take = cluster.client_for("tickets", "a").call<Take, Ticket>([](Take::Builder asked) {
     asked.setRequest(1);
   });
   cluster.advance(100ms);
-  ASSERT_TRUE(take.done()) << take.text();
+  ASSERT_TRUE(take.done()) << take.error_message();
   EXPECT_EQ(take.reply().getNode(), first.c_str());
   cluster.node(first).kill();
   ASSERT_TRUE(cluster.advance_until(lives, 5s));
-  EXPECT_NE(cluster.lives_at("tickets"), first);
+  EXPECT_NE(cluster.singleton_node("tickets"), first);
 }
 
 TEST(SingletonOfAnApp, SharesItsNameWithNoOther) {

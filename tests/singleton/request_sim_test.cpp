@@ -22,7 +22,7 @@ TEST(SingletonRequests, ReachTheInstanceFromEveryNode) {
   for (const auto& node : cluster.sim().nodes()) {
     auto ticket = cluster.take(node);
     cluster.sim().run_for(100ms);
-    ASSERT_TRUE(ticket.done()) << ticket.text();
+    ASSERT_TRUE(ticket.done()) << ticket.error_message();
     EXPECT_EQ(ticket.reply().getNode(), cluster.lives_on().c_str());
   }
   EXPECT_EQ(cluster.log().executions.size(), 3u);
@@ -36,7 +36,7 @@ TEST(SingletonRequests, ARefusalIsTheInstancesOwn) {
   auto strange = cluster.client_at("a").call<Ticket, Ticket>([](auto) {});
   cluster.sim().run_for(100ms);
   EXPECT_EQ(refused.outcome(), outcome_kind::rejected);
-  EXPECT_EQ(refused.text(), "refused on purpose");
+  EXPECT_EQ(refused.error_message(), "refused on purpose");
   EXPECT_EQ(strange.outcome(), outcome_kind::rejected);
 }
 
@@ -45,7 +45,7 @@ TEST(SingletonRequests, ThatComeBeforeItLivesWaitForIt) {
   timeline_on_failure shown{cluster.sim()};
   auto early = cluster.take("b");
   ASSERT_TRUE(cluster.settles());
-  EXPECT_TRUE(early.done()) << early.text();
+  EXPECT_TRUE(early.done()) << early.error_message();
 }
 
 TEST(SingletonRequests, NoneIsLostOrUnknownInAHandOver) {
@@ -81,7 +81,7 @@ TEST(SingletonRequests, AfterACrashOnlyWhatTheDeadInstanceHadIsUnknown) {
   auto meanwhile = cluster.take(from);
   ASSERT_TRUE(cluster.settles());
   EXPECT_EQ(had.outcome(), outcome_kind::unknown);
-  EXPECT_TRUE(meanwhile.done()) << meanwhile.text();
+  EXPECT_TRUE(meanwhile.done()) << meanwhile.error_message();
   EXPECT_EQ(cluster.check_outcomes(), "");
 }
 
@@ -96,7 +96,7 @@ TEST(SingletonRequests, AreRejectedWhenNoneLivesWithinTheirTime) {
   cluster.sim().run_for(1s);
   auto late = cluster.take(from);
   cluster.sim().run_for(6s);
-  EXPECT_EQ(late.outcome(), outcome_kind::rejected) << late.text();
+  EXPECT_EQ(late.outcome(), outcome_kind::rejected) << late.error_message();
   EXPECT_EQ(cluster.check_outcomes(), "");
 }
 
@@ -126,7 +126,7 @@ TEST(SingletonRequests, CopiesOnTheWayAreExecutedOnce) {
     cluster.load(20ms);
     cluster.sim().run_for(5s);
     cluster.stop_load();
-    cluster.sim().heal_everything();
+    cluster.sim().heal_all();
     cluster.sim().run_for(7s);
     EXPECT_EQ(cluster.check_outcomes(), "");
     EXPECT_GT(cluster.count(outcome_kind::done), cluster.requests().size() * 9 / 10);

@@ -62,7 +62,7 @@ TEST(Singleton, AHandOverEndsTheOldOneFirstAndTellsTheNewOneThatItTakesOver) {
       timeline_on_failure shown{cluster.sim()};
       ASSERT_TRUE(cluster.settles());
       const auto first = cluster.present();
-      cluster.sim().check("one lives", [&] { return cluster.more_than_one(); });
+      cluster.sim().add_check("one lives", [&] { return cluster.more_than_one(); });
       const auto asked = cluster.sim().now();
       cluster.hand_over();
       ASSERT_TRUE(cluster.settles());
@@ -92,7 +92,7 @@ TEST(Singleton, AnInstanceThatHasBegunSomethingMayFinishItBeforeItIsHandedOver) 
   timeline_on_failure shown{cluster.sim()};
   cluster.log().drains = true;
   ASSERT_TRUE(cluster.settles());
-  cluster.sim().check("one lives", [&] { return cluster.more_than_one(); });
+  cluster.sim().add_check("one lives", [&] { return cluster.more_than_one(); });
   const auto first = cluster.lives_on();
   auto slow = cluster.take_later("a", 2500ms);  // more than two leases
   cluster.sim().run_for(100ms);
@@ -104,9 +104,9 @@ TEST(Singleton, AnInstanceThatHasBegunSomethingMayFinishItBeforeItIsHandedOver) 
       [&] { return !cluster.lives_on().empty() && cluster.lives_on() != first; }, 5s));
   EXPECT_EQ(cluster.present().why, start_reason::takeover);
   cluster.sim().run_for(1s);
-  ASSERT_TRUE(slow.done()) << slow.text();
+  ASSERT_TRUE(slow.done()) << slow.error_message();
   EXPECT_EQ(slow.reply().getNode(), first.c_str());
-  ASSERT_TRUE(meanwhile.done()) << meanwhile.text();
+  ASSERT_TRUE(meanwhile.done()) << meanwhile.error_message();
   EXPECT_EQ(meanwhile.reply().getNode(), cluster.lives_on().c_str());
 }
 
@@ -121,10 +121,10 @@ TEST(Singleton, ACrashRestartsItOnItsNodeInTheSameEpoch) {
   EXPECT_EQ(cluster.present().epoch, first.epoch);
   EXPECT_EQ(cluster.present().why, start_reason::restart);
   EXPECT_EQ(cluster.log().lives.size(), 2u);
-  EXPECT_EQ(crash.outcome(), outcome_kind::unknown) << crash.text();
+  EXPECT_EQ(crash.outcome(), outcome_kind::unknown) << crash.error_message();
   auto next = cluster.take("b");
   cluster.sim().run_for(1s);
-  EXPECT_TRUE(next.done()) << next.text();
+  EXPECT_TRUE(next.done()) << next.error_message();
 }
 
 TEST(Singleton, ANodeWhereItKeepsCrashingGivesItUpAndStandsByAgainLater) {
@@ -156,7 +156,7 @@ TEST(Singleton, OnTheMinoritySideOfAPartitionItEndsBeforeAnotherBegins) {
     ticket_cluster cluster{{.seed = seed}};
     timeline_on_failure shown{cluster.sim()};
     ASSERT_TRUE(cluster.settles());
-    cluster.sim().check("one lives", [&] { return cluster.more_than_one(); });
+    cluster.sim().add_check("one lives", [&] { return cluster.more_than_one(); });
     const auto first = cluster.lives_on();
     std::vector<std::string> others;
     for (const auto& node : cluster.sim().nodes())
@@ -179,7 +179,7 @@ TEST(Singleton, OneThatWasPausedDoesNothingAfterItsTime) {
   timeline_on_failure shown{cluster.sim()};
   ASSERT_TRUE(cluster.settles());
   const auto first = cluster.lives_on();
-  cluster.sim().check("one lives", [&] { return cluster.more_than_one(); });
+  cluster.sim().add_check("one lives", [&] { return cluster.more_than_one(); });
   auto later = cluster.take_later(first == "a" ? "b" : "a", 300ms);
   cluster.sim().run_for(100ms);
   cluster.sim().node(first).pause();

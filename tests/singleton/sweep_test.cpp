@@ -51,17 +51,17 @@ TEST_P(SingletonSweep, StaysOneUnderFaultsAndEveryOutcomeIsTrue) {
     if (disks_are_lost)
       cluster.log().one_epoch_at_a_time = false;
     else
-      cluster.sim().guard_disks([](const std::string&) { return false; });
-    if (with.lease) cluster.sim().check("one lives", [&] { return cluster.more_than_one(); });
+      cluster.sim().set_disk_loss_guard([](const std::string&) { return false; });
+    if (with.lease) cluster.sim().add_check("one lives", [&] { return cluster.more_than_one(); });
     ASSERT_TRUE(cluster.sim().run_until([&] { return !cluster.lives_on().empty(); }, 10s));
     cluster.load(25ms);
     move_now_and_then(cluster);
-    cluster.sim().unleash(with.how, 6s);
+    cluster.sim().run_with_faults(with.how, 6s);
     cluster.stop_load();
     if (!cluster.settles("", 20s)) cluster.sim().fail("healed, and yet none lives and stays");
     auto last = cluster.take(with.nodes.front());
     cluster.sim().run_for(7s);
-    if (!last.done()) cluster.sim().fail("healed, and yet it does not answer: " + last.text());
+    if (!last.done()) cluster.sim().fail("healed, and yet it does not answer: " + last.error_message());
     if (const auto wrong = cluster.check_outcomes(); !wrong.empty()) cluster.sim().fail(wrong);
     requests += cluster.requests().size();
     done += cluster.count(outcome_kind::done);

@@ -31,7 +31,7 @@ void enter(desk_actor* self, const std::shared_ptr<desk_log>& log) {
   }
   auto& state = self->state;
   state.life = log->lives.size();
-  log->lives.push_back({how.node->name, log->sim->node(how.node->name).starts(), how.epoch, how.reason,
+  log->lives.push_back({how.node->name, log->sim->node(how.node->name).start_count(), how.epoch, how.reason,
                         how.previous_node.none() ? "" : how.node->name_of(how.previous_node), log->sim->now(),
                         how.lease});
   self->attach_functor([log, life = state.life] { log->lives[life].ended = true; });
@@ -107,13 +107,13 @@ singleton ticket_desk(const std::shared_ptr<desk_log>& log) {
 ticket_cluster::ticket_cluster(const ticket_options& how)
     : log_(std::make_shared<desk_log>()),
       settings_(settings_of(how)),
-      sim_({.nodes = how.nodes, .seed = how.seed, .start = false, .restart_exited = 200ms},
+      sim_({.nodes = how.nodes, .seed = how.seed, .auto_start = false, .restart_delay = 200ms},
            program_of(how, settings_, log_)) {
   log_->sim = &sim_;
   log_->one_epoch_at_a_time = how.lease;
   for (const auto& name : how.nodes) sim_.node(name).start();
   // A fault that is aimed at the leader strikes where the instance lives.
-  sim_.aim([this] { return lives_on(); });
+  sim_.set_leader_locator([this] { return lives_on(); });
 }
 
 std::vector<std::size_t> ticket_cluster::living() const {
@@ -124,7 +124,7 @@ std::vector<std::size_t> ticket_cluster::living() const {
     if (life.ended) continue;
     const auto& node = sim.node(life.node);
     const auto context = node.context();
-    if (!context || node.starts() != life.start_of_node) continue;
+    if (!context || node.start_count() != life.start_of_node) continue;
     if (life.tenure->is_valid(context->ports.clock->now())) found.push_back(i);
   }
   return found;
@@ -229,10 +229,10 @@ std::string ticket_cluster::check_outcomes() const {
     const auto& request = requests_[i];
     const auto times = executed.contains(i) ? executed[i].size() : 0;
     const auto name = "request " + std::to_string(i);
-    if (!request.ended()) return name + " has no outcome";
+    if (!request.completed()) return name + " has no outcome";
     if (times > 1) return name + " was executed " + std::to_string(times) + " times";
     if (request.outcome() == outcome_kind::rejected && times != 0)
-      return name + " is rejected (" + request.text() + "), and was executed";
+      return name + " is rejected (" + request.error_message() + "), and was executed";
     if (!request.done()) continue;
     if (times != 1) return name + " is done, and was never executed";
     const auto& by = log_->lives[executed[i].front()];

@@ -102,9 +102,9 @@ TEST(ActivePassive, OneThatWasPausedHasLetGoBeforeItDoesAnythingElse) {
   ASSERT_TRUE(group.settles("a"));
   group.sim().node("a").pause();
   ASSERT_TRUE(group.held_by("b", 1s));
-  group.sim().check("paused node lets go", [&]() -> std::optional<std::string> {
+  group.sim().add_check("paused node lets go", [&]() -> std::optional<std::string> {
     if (group.sim().now() < 3s) return std::nullopt;
-    return group.board().more_than_one();
+    return group.board().check_single_holder();
   });
   group.sim().run_for(2s);
   group.sim().node("a").resume();

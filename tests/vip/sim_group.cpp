@@ -10,7 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-node_program program_of(const std::shared_ptr<const sim_group_options>& how, address_board& board) {
+node_program program_of(const std::shared_ptr<const sim_group_options>& how, vip_tracker& board) {
   return [how, &board](caf::actor_system& system, const node_ptr& node) {
     supervisor_spec spec;
     spec.name = "node " + node->name;
@@ -37,7 +37,7 @@ node_program program_of(const std::shared_ptr<const sim_group_options>& how, add
 
 sim_group::sim_group(sim_group_options how)
     : how_(std::make_shared<const sim_group_options>(std::move(how))),
-      sim_({.nodes = how_->nodes, .seed = how_->seed, .start = false, .restart_exited = 200ms},
+      sim_({.nodes = how_->nodes, .seed = how_->seed, .auto_start = false, .restart_delay = 200ms},
            program_of(how_, board_)) {
   board_.attach(sim_);
   for (const auto& name : how_->nodes) sim_.node(name).start();
@@ -45,7 +45,7 @@ sim_group::sim_group(sim_group_options how)
 
 void sim_group::at_step(const std::string& node, int steps, std::function<void()> f,
                         std::function<bool()> begins) {
-  sim_.between_steps([node, left = steps, f = std::move(f), begins = std::move(begins),
+  sim_.set_step_hook([node, left = steps, f = std::move(f), begins = std::move(begins),
                       begun = false](const std::string& now) mutable {
     if (now != node) return;
     begun = begun || !begins || begins();

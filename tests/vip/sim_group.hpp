@@ -30,7 +30,7 @@ class sim_group {
   explicit sim_group(sim_group_options how);
 
   simulation& sim() { return sim_; }
-  address_board& board() { return board_; }
+  vip_tracker& board() { return board_; }
   const active_passive::group_timing& timing() const { return how_->timing; }
   /// The one that holds the address now; empty: none, or more than one.
   std::string holder() const;
@@ -51,7 +51,7 @@ class sim_group {
 
  private:
   std::shared_ptr<const sim_group_options> how_;
-  address_board board_;
+  vip_tracker board_;
   simulation sim_;
 };
 

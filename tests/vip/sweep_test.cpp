@@ -44,7 +44,7 @@ void move_now_and_then(sim_group& group) {
 
 /// Checks and links that fail for some steps of the actors, now and then; in the end all is well.
 void disturb(sim_group& group) {
-  group.sim().between_steps(
+  group.sim().set_step_hook(
       [&group, ill = std::set<std::string>{}](const std::string& node) mutable {
         const bool over = group.sim().now() > 5s;
         const auto one_of = [&group](std::uint64_t many) {
@@ -53,12 +53,12 @@ void disturb(sim_group& group) {
         if (ill.contains(node)) {
           if (!over && !one_of(10)) return;
           ill.erase(node);
-          group.board().happens(node, {address_event_kind::link_up, "e0 is up"});
+          group.board().inject_event(node, {address_event_kind::link_up, "e0 is up"});
           group.tell_now(node, active_passive::health_changed{});
         } else if (!over && one_of(200)) {
           ill.insert(node);
           if (one_of(2)) return group.tell_now(node, active_passive::health_changed{"no answer"});
-          group.board().happens(node, {address_event_kind::link_down, "e0 is down"});
+          group.board().inject_event(node, {address_event_kind::link_down, "e0 is down"});
         }
       });
 }
@@ -77,10 +77,10 @@ TEST_P(ActivePassiveSweep, StaysSafeUnderFaultsAndLivesOnceHealed) {
                      .witness = with.witness,
                      .timing = drifting()}};
     if (with.safety == safety::lease)
-      group.sim().check("one active", [&group] { return group.board().more_than_one(); });
+      group.sim().add_check("one active", [&group] { return group.board().check_single_holder(); });
     move_now_and_then(group);
     disturb(group);
-    group.sim().unleash(with.how, 5s);
+    group.sim().run_with_faults(with.how, 5s);
     if (!group.settles("", 20s)) group.sim().fail("healed, and yet nobody stays active");
     group.sim().node(group.holder()).crash();
     if (!group.settles("", 20s)) group.sim().fail("healed, and yet nobody was ready to follow");

@@ -187,7 +187,7 @@ void admin_api::post(const http_request& request, const http_reply& reply) const
 void admin_api::health(const http_reply& reply) const {
   // At one long piece of work it lives, and a restart would cost more than waiting.
   const bool works =
-      node_->ports.clock->now() - node_->ports.busy_heartbeat->at_work(node_->id) < event_loop_grace;
+      node_->ports.clock->now() - node_->ports.busy_heartbeat->last_busy_at(node_->id) < event_loop_grace;
   reply.otherwise(event_loop_grace,
                   works ? http_response{200, "{\"status\":\"at work\"}"}
                         : error_response(503, "the node's loop did not answer within 1 s"));

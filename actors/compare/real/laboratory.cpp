@@ -77,7 +77,7 @@ void real_laboratory::play(const fault& what) {
   const auto struck = std::make_shared<std::vector<std::size_t>>();
   through_.after(what.at, [this, what, struck] {
     for (const auto& name : what.nodes)
-      struck->push_back(name == the_leader ? through_.leaders().newest()
+      struck->push_back(name == current_leader ? through_.leaders().newest()
                                            : static_cast<std::size_t>(name.front() - 'a'));
     for (const auto node : *struck) strike(what, node, nodes_);
   });

@@ -63,7 +63,7 @@ void simulated_access::ask(std::uint32_t client, std::size_t node,
 void simulated_access::submit(std::uint32_t client, std::size_t node,
                               std::shared_ptr<const marked_request> what, taker then) {
   const auto& at = cluster_.node(cluster_.nodes()[node]);
-  if (at.powerless() || !connected(beside(client), node)) return;
+  if (at.powered_off() || !connected(beside(client), node)) return;
   // A process that stands still has it in its socket, and executes it when it goes on, though its
   // client has perhaps given it up.
   if (at.paused())
@@ -72,7 +72,7 @@ void simulated_access::submit(std::uint32_t client, std::size_t node,
     });
   const auto come_back = [this, client, node, &at,
                           then = std::move(then)](const node_reply& reply) {
-    if (at.powerless() || !connected(node, beside(client))) return;
+    if (at.powered_off() || !connected(node, beside(client))) return;
     after(way, [then, reply] { then(reply); });
   };
   if (!listens(node)) return come_back({node_reply::kind::rejected});

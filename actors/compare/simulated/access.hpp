@@ -25,7 +25,7 @@ class simulated_access final : public access {
   /// All of them outlive this. `marks`: the service leaves them; else requests are sent as they
   /// are.
   simulated_access(simulated_cluster& cluster, const combination& under,
-                   const address_board& addresses, std::string service, bool marks)
+                   const vip_tracker& addresses, std::string service, bool marks)
       : cluster_(cluster),
         under_(under),
         addresses_(addresses),
@@ -65,7 +65,7 @@ class simulated_access final : public access {
 
   simulated_cluster& cluster_;
   const combination& under_;
-  const address_board& addresses_;
+  const vip_tracker& addresses_;
   std::string service_;
   bool marks_;
   std::map<std::pair<std::size_t, std::uint32_t>, std::unique_ptr<simulated_client>> connections_;

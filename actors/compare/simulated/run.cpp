@@ -19,7 +19,7 @@ constexpr std::uint64_t retained_bytes = 16u << 20;
 
 /// A node's program: the service under that combination.
 node_program program_of(const std::function<us::service()>& make, const combination& how,
-                        std::size_t nodes, address_board& addresses, bool marks) {
+                        std::size_t nodes, vip_tracker& addresses, bool marks) {
   auto config = simulated_config();
   config.log.retain_bytes = retained_bytes;
   service_config service{.name = make().name(),
@@ -60,12 +60,12 @@ class simulated_laboratory {
       cluster_.world().fail("nobody took the address");
     // Where clients ask one address, a fault of the leader strikes who holds it.
     if (under.one_address())
-      cluster_.world().aim([this] {
+      cluster_.world().set_leader_locator([this] {
         const auto held = addresses_.holders();
         return held.empty() ? cluster_.leader() : held.front();
       });
     cluster_.advance(1s);
-    cluster_.network().watch([this](const sim::frame_seen& frame) { sent_ += frame.bytes; });
+    cluster_.network().set_observer([this](const sim::frame_event& frame) { sent_ += frame.bytes; });
   }
 
   const std::string& service() const { return service_.name(); }
@@ -74,12 +74,12 @@ class simulated_laboratory {
   std::uint64_t sent() const { return sent_; }
   std::uint64_t syncs() {
     std::uint64_t sum = 0;
-    for (const auto& name : cluster_.nodes()) sum += cluster_.node(name).disk().counts().syncs;
+    for (const auto& name : cluster_.nodes()) sum += cluster_.node(name).disk().stats().syncs;
     return sum;
   }
 
  private:
-  address_board addresses_;
+  vip_tracker addresses_;
   us::service service_;
   simulated_cluster cluster_;
   simulated_access access_;
@@ -130,20 +130,20 @@ run_record simulate(const experiment& what, const combination& under, const faul
   run_record seen;
   const auto began = cluster.now();
   const auto roles = std::make_shared<role_log>(what.nodes);
-  cluster.every(10ms, [&cluster, began, roles] {
+  cluster.run_every(10ms, [&cluster, began, roles] {
     for (std::size_t i = 0; i < cluster.nodes().size(); ++i)
       roles->note(i, role_of(cluster, i), cluster.now() - began);
     return true;
   });
   where.clients().start();
-  cluster.safety_phase();
+  cluster.run_safety_phase();
   where.clients().stop();
   seen.length = cluster.plan().length;
   seen.nodes = roles->end(cluster.now() - began);
   seen.node_names = cluster.nodes();
   seen.faults = spans_of(cluster.plan());
-  cluster.network().watch({});
-  cluster.world().heal_everything();
+  cluster.network().set_observer({});
+  cluster.world().heal_all();
   cluster.advance(what.clients.timeout + 5s);
   auto left = where.clients().read_all(30s);
   if (!left) cluster.world().fail("healed, and yet some records cannot be read");
@@ -173,7 +173,7 @@ costs simulate_costs(const experiment& what, const combination& under, std::uint
   found.nodes = what.nodes;
   for (const auto& name : where.cluster().nodes()) {
     auto& node = where.cluster().node(name);
-    found.disk_bytes += node.disk().used();
+    found.disk_bytes += node.disk().used_bytes();
     for (const auto* replica : node.replicas()) found.memory_bytes += replica->record_bytes();
   }
   if (writes == 0) return found;

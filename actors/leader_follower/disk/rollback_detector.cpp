@@ -4,7 +4,7 @@
 #include "actors/leader_follower/follower.hpp"
 #include "actors/leader_follower/leader.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -116,10 +116,10 @@ void tick(leader_actor* self) {
 bool check_local_disk(follower_actor* self, capnp::List<message::DurablePosition>::Reader positions) {
   auto& s = self->state;
   if (s.rollback_pending) return false;
-  if (!self->store().recovery.counts_for_quorum() || mutant(bug::older_disk_trusted)) return true;
+  if (!self->store().recovery.counts_for_quorum() || mutant(bug::rolled_back_disk_trusted)) return true;
   const auto missing = find_missing_entry(*self, positions);
   if (missing.none()) return true;
-  probe(rare::disk_went_back);
+  coverage_mark(coverage_point::disk_rolled_back);
   s.rollback_pending = true;
   self->node().ports.log->write(
       severity::event, self->node().name + " has had entry " + to_string(missing) + " of " +

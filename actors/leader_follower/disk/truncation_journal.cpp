@@ -4,7 +4,7 @@
 #include "actors/leader_follower/replication/entry.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 #include "runtime/state/records_digest.hpp"
 
 #include <algorithm>
@@ -201,12 +201,12 @@ bool ensure_journaled_after(follower_actor* self, log_index last, const std::str
     const bool full = !journaled && journaled.error().code == errc::disk_full;
     if (!journaled && !full) throw std::runtime_error{journaled.error().text};
     if (journaled) {
-      probe(rare::loss_journalled);
+      coverage_mark(coverage_point::loss_journaled);
       report_losses(self, *journaled);
     }
     for (auto& each : waiters) each(!full);
   });
-  return mutant(bug::journal_written_after_cut);
+  return mutant(bug::journal_written_after_truncation);
 }
 
 namespace {
@@ -253,7 +253,7 @@ void journal_from(follower_actor* self, log_index first, const std::string& reas
 void handle_divergence(follower_actor* self, log_index first) {
   auto& s = self->state;
   if (std::exchange(s.diverged, true)) return;
-  probe(rare::committed_overruled);
+  coverage_mark(coverage_point::committed_log_diverged);
   const auto& store = self->store();
   const auto from = std::max(first, store.log->first_index());
   const auto leader =

@@ -2,7 +2,7 @@
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 #include <string>
@@ -23,8 +23,8 @@ duration leader_timeout(follower_actor* self) {
 /// When the leader has spoken, or was at a long piece of work and could not.
 time_point last_sign_of_life(follower_actor* self) {
   const auto& s = self->state;
-  if (s.leader_suspected || mutant(bug::work_taken_for_silence)) return s.last_contact;
-  return std::max(s.last_contact, self->node().ports.busy_heartbeat->at_work(self->leader()));
+  if (s.leader_suspected || mutant(bug::busy_leader_suspected)) return s.last_contact;
+  return std::max(s.last_contact, self->node().ports.busy_heartbeat->last_busy_at(self->leader()));
 }
 
 /// By how much a node that is up and has a higher priority goes first.
@@ -42,12 +42,12 @@ void on_timer(follower_actor* self, time_point due) {
   const auto now = self->now();
   // Fired late: this node was not scheduled, so the silence may be its own. Listen again.
   if (now - due > 3 * duration{self->node().timing.heartbeat}) {
-    probe(rare::woke_late);
+    coverage_mark(coverage_point::election_timer_late);
     s.election_deadline = now + self->election_timeout();
     return arm_timer(self);
   }
   if (const auto busy_at = last_sign_of_life(self); busy_at > s.last_contact && now - busy_at < leader_timeout(self)) {
-    probe(rare::leader_at_work);
+    coverage_mark(coverage_point::leader_busy);
     s.election_deadline = busy_at + self->election_timeout();
   }
   if (now < s.election_deadline + priority_delay(self)) return arm_timer(self);
@@ -59,7 +59,7 @@ void on_timer(follower_actor* self, time_point due) {
                                    : self->name_of(self->leader()) + " was not heard for " +
                                          std::to_string((now - s.last_contact) / 1ms) + " ms";
   if (s.leader_suspected && !s.suspicion_reason.empty()) reason = s.suspicion_reason;
-  if (!self->configuration().is_voter(self->node().id)) probe(rare::stood_while_removed);
+  if (!self->configuration().is_voter(self->node().id)) coverage_mark(coverage_point::campaigned_while_removed);
   self->transition_to(role::candidate, std::move(reason));
 }
 
@@ -103,9 +103,9 @@ bool is_leader_alive(follower_actor* self, node_id requester) {
 bool can_campaign(follower_actor* self) {
   const auto& store = self->store();
   const bool is_electable =
-      self->group().priority(self->node().id) > 0 || mutant(bug::priority_zero_stands);
+      self->group().priority(self->node().id) > 0 || mutant(bug::priority_zero_campaigns);
   return is_electable && store.recovery.can_vote() &&
-         !(store.recovery.witness && !mutant(bug::witness_stands)) &&
+         !(store.recovery.witness && !mutant(bug::witness_campaigns)) &&
          store.configurations.can_campaign(self->node().id, store.commit);
 }
 

@@ -4,7 +4,7 @@
 #include "actors/leader_follower/leader.hpp"
 #include "actors/leader_follower/replication/commit_pipeline.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -18,7 +18,7 @@ using namespace std::chrono_literals;
 constexpr int disk_stall_timeouts = 10;
 
 bool can_lead(leader_actor* self, const follower_progress& f) {
-  const bool caught_up = f.match == self->log().last_index() || mutant(bug::handed_over_before_all);
+  const bool caught_up = f.match == self->log().last_index() || mutant(bug::transfer_to_lagging_follower);
   return caught_up && f.is_voter && !f.witness && !f.disk_full && !f.recovering &&
          self->group().priority(f.node) > 0;
 }
@@ -45,7 +45,7 @@ void pick_successor(leader_actor* self) {
   if (next.none()) return;
   attempt.successor = next;
   self->state.rounds.lease_revoked = true;  // for good: what is sent now may come late
-  probe(rare::handed_over);
+  coverage_mark(coverage_point::timeout_now_sent);
   send_timeout_now(self, attempt);
 }
 
@@ -88,7 +88,7 @@ bool detect_disk_stall(leader_actor* self) {
 }
 
 void report_disk_stall(leader_actor* self) {
-  probe(rare::disk_stuck);
+  coverage_mark(coverage_point::disk_stalled);
   self->node().ports.log->write(severity::event,
                                 "the disk of " + self->node().name + " has not answered for " +
                                     std::to_string((self->now() - self->state.local_disk.advanced_at) / 1ms) +
@@ -114,7 +114,7 @@ std::string start_to(leader_actor* self, node_id target, bool pinned) {
   if (f == nullptr) return name + " is no member of this group";
   if (!f->is_voter) return name + " does not vote in this group: promote it first";
   if (f->witness) return name + " is a witness: it has no records to lead with";
-  if (self->group().priority(target) == 0 && !mutant(bug::priority_zero_chosen))
+  if (self->group().priority(target) == 0 && !mutant(bug::transfer_to_priority_zero))
     return name + " has priority = 0 in the configuration file: it never leads";
   if (f->recovering) return name + " has lost its disk and has not caught up yet";
   if (f->disk_full) return "the disk of " + name + " is full";
@@ -143,7 +143,7 @@ bool tick(leader_actor* self) {
       return false;
     }
     // It may still win, if it was asked: then its newer epoch ends this leadership.
-    probe(rare::hand_over_given_up);
+    coverage_mark(coverage_point::leadership_transfer_aborted);
     s.transfer.reset();
     self->node().ports.log->write(self->group().partition_event_severity(),
                                   self->name_of(target) + " did not take over " +

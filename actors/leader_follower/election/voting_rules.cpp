@@ -1,7 +1,7 @@
 #include "actors/leader_follower/election/voting_rules.hpp"
 
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -10,10 +10,10 @@ namespace us::rules {
 bool should_grant_vote(const vote& current_vote, const log_position& last_log, const ballot& request) {
   if (request.epoch < current_vote.epoch) return false;
   const bool can_vote =
-      request.epoch > current_vote.epoch || current_vote.candidate.none() || mutant(bug::vote_given_twice);
+      request.epoch > current_vote.epoch || current_vote.candidate.none() || mutant(bug::vote_granted_twice);
   if (mutant(bug::vote_for_any_log)) return can_vote;
-  if (!can_vote && current_vote.candidate != request.candidate) probe(rare::vote_rejected_already_cast);
-  if (request.last_log < last_log) probe(rare::vote_rejected_log_behind);
+  if (!can_vote && current_vote.candidate != request.candidate) coverage_mark(coverage_point::vote_rejected_already_cast);
+  if (request.last_log < last_log) coverage_mark(coverage_point::vote_rejected_log_behind);
   return (can_vote || current_vote.candidate == request.candidate) && request.last_log >= last_log;
 }
 
@@ -21,8 +21,8 @@ bool should_grant_pre_vote(us::epoch current_epoch, const log_position& last_log
                      const ballot& request) {
   if (mutant(bug::pre_vote_always)) return true;
   if (mutant(bug::pre_vote_despite_leader)) leader_alive = false;
-  if (leader_alive) probe(rare::pre_vote_rejected_leader_alive);
-  if (request.last_log < last_log) probe(rare::pre_vote_behind);
+  if (leader_alive) coverage_mark(coverage_point::pre_vote_rejected_leader_alive);
+  if (request.last_log < last_log) coverage_mark(coverage_point::pre_vote_rejected_log_behind);
   return !leader_alive && request.epoch > current_epoch && request.last_log >= last_log;
 }
 

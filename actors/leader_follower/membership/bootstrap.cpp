@@ -3,7 +3,7 @@
 #include "actors/leader_follower/election/vote_messages.hpp"
 #include "actors/leader_follower/requests/follower_reads.hpp"
 #include "runtime/ensure.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include "messages/members.capnp.h"
 
@@ -52,7 +52,7 @@ void try_decide(bootstrap_actor* self) {
   switch (rules::decide_bootstrap(self->node().id, recovery, s.peer_states, self->node().nodes.size())) {
     case rules::bootstrap_decision::wait: return;
     case rules::bootstrap_decision::recover:
-      probe(rare::disk_lost);
+      coverage_mark(coverage_point::disk_lost);
       self->node().ports.log->write(self->group().node_event_severity(),
                                     self->node().name +
                                         " has an empty data directory although the group exists: "

@@ -3,7 +3,7 @@
 #include "actors/leader_follower/leader.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -47,12 +47,12 @@ conf_change_context make_context(leader_actor* self, const conf_change_request& 
 }
 
 void mark_coverage(conf_change_verdict verdict, conf_change_action action) {
-  if (verdict == conf_change_verdict::retry_later) probe(rare::conf_change_deferred);
-  if (verdict == conf_change_verdict::rejected) probe(rare::conf_change_rejected);
+  if (verdict == conf_change_verdict::retry_later) coverage_mark(coverage_point::conf_change_deferred);
+  if (verdict == conf_change_verdict::rejected) coverage_mark(coverage_point::conf_change_rejected);
   if (verdict != conf_change_verdict::propose) return;
-  probe(action == conf_change_action::add       ? rare::member_added
-        : action == conf_change_action::promote ? rare::member_promoted
-                                           : rare::member_removed);
+  coverage_mark(action == conf_change_action::add       ? coverage_point::member_added
+        : action == conf_change_action::promote ? coverage_point::member_promoted
+                                           : coverage_point::member_removed);
 }
 
 }  // namespace

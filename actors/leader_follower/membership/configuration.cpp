@@ -177,7 +177,7 @@ void configuration_history::restore(group_configuration from_snapshot) {
 
 bool configuration_history::can_campaign(node_id node, log_index commit) const {
   const auto can_campaign_in = [node](const group_configuration& c) {
-    return c.is_voter(node) && (!c.is_witness(node) || mutant(bug::witness_stands));
+    return c.is_voter(node) && (!c.is_witness(node) || mutant(bug::witness_campaigns));
   };
   if (can_campaign_in(latest())) return true;
   if (latest().find(node) != nullptr || latest().index() <= commit || history_.size() < 2) return false;
@@ -199,7 +199,7 @@ std::string millis_text(duration length) {
 
 /// Why this learner does not become a voter yet; empty: it may.
 std::string promotion_blocker(const conf_change_spec& change, const conf_change_context& context, node_id node) {
-  if (mutant(bug::promoted_unseen)) return {};
+  if (mutant(bug::lagging_learner_promoted)) return {};
   const auto it = std::find_if(context.followers.begin(), context.followers.end(),
                                [&](const auto& other) { return other.node == node; });
   if (it == context.followers.end() || !it->reachable)

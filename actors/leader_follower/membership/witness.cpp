@@ -2,7 +2,7 @@
 
 #include "actors/leader_follower/election/vote_messages.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <utility>
 
@@ -30,7 +30,7 @@ void persist_witness_flag(follower_actor* self, bool for_witness) {
 
 void report_mismatch(follower_actor* self) {
   if (std::exchange(self->state.witness_mismatch_reported, true)) return;
-  probe(rare::witness_misplaced);
+  coverage_mark(coverage_point::witness_directory_mismatch);
   const auto& node = self->node();
   node.ports.log->write(severity::event,
                         node.name + " is no witness of " + self->group().name +
@@ -42,7 +42,7 @@ void report_mismatch(follower_actor* self) {
 
 bool check_directory_kind(follower_actor* self, bool for_witness) {
   const auto& store = self->store();
-  if (store.recovery.witness == for_witness || mutant(bug::witness_taken_for_replica)) return true;
+  if (store.recovery.witness == for_witness || mutant(bug::witness_used_as_replica)) return true;
   const bool empty = store.log->last_index().none() && store.commit.none();
   if (for_witness || empty)
     persist_witness_flag(self, for_witness);

@@ -5,7 +5,7 @@
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/replication/replicator.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -60,7 +60,7 @@ bool can_flush(leader_actor* self) {
   const bool large = s.batch->bytes() >= self->group().limits.append_bytes / 4;
   if (large || s.transfer) return true;
   if (!is_disk_busy(self) && !defer_for_group_commit(self)) return true;
-  probe(rare::batch_kept_open);
+  coverage_mark(coverage_point::batch_kept_open);
   return false;
 }
 
@@ -108,7 +108,7 @@ void release_replies(leader_actor* self) {
   const reply_watermarks watermarks{self->log().last_index(), self->log().durable_index(), commit,
                             in_sync::min_match(self), s.rounds.confirmed};
   s.pending_replies.release(watermarks, [&](const pending_reply& reply) {
-    if (reply.index > commit) probe(rare::replied_before_commit);
+    if (reply.index > commit) coverage_mark(coverage_point::replied_before_commit);
     send_reply(self, reply);
   });
 }
@@ -116,7 +116,7 @@ void release_replies(leader_actor* self) {
 void advance_commit(leader_actor* self) {
   auto& s = self->state;
   const auto index = replicator::committable_index(self);
-  if (index && self->store().commit.next() < s.epoch_start_index) probe(rare::old_epoch_committed);
+  if (index && self->store().commit.next() < s.epoch_start_index) coverage_mark(coverage_point::old_epoch_committed);
   self->store().commit_up_to(index.value_or(log_index{}),
                              [&](const log_entry& entry) { s.uncommitted->on_applied(entry.index); });
   if (index && !s.backlog.entries.empty()) {
@@ -166,14 +166,14 @@ void enqueue_reply(leader_actor* self, pending_reply reply) {
   if (reply.index > self->log().last_index() || reply.mode == acknowledgement::async) {
     // nothing but its index
   } else if (replicator::holds_lease(self)) {
-    probe(rare::read_by_lease);
+    coverage_mark(coverage_point::read_by_lease);
   } else {
     reply.round = s.rounds.last_sent + (mutant(bug::read_confirmed_by_earlier_round) ? 0 : 1);
     if (mutant(bug::read_unconfirmed)) reply.round = 0;
     if (mutant(bug::read_of_uncommitted))
       reply.index = std::min(reply.index, std::max(self->store().commit, s.epoch_start_index));
     s.rounds.requested = true;
-    probe(rare::read_waited);
+    coverage_mark(coverage_point::read_waited);
   }
   s.pending_replies.push(std::move(reply), self->store().commit);
   schedule_flush(self);
@@ -240,7 +240,7 @@ void flush(leader_actor* self) {
 void flush_if_due(leader_actor* self) {
   if (self->state.linger.released_index == self->log().last_index()) return;
   if (is_due(self)) return flush(self);
-  probe(rare::entries_lingered);
+  coverage_mark(coverage_point::entries_lingered);
   arm_timer(self);
 }
 

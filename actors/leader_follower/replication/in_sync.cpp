@@ -2,7 +2,7 @@
 
 #include "actors/leader_follower/leader.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 void report_change(leader_actor* self, const follower_progress& follower, sync_change change, duration lag) {
   const auto& node = self->node();
   const bool left = change == sync_change::left;
-  probe(left ? rare::in_sync_left : rare::in_sync_back);
+  coverage_mark(left ? coverage_point::in_sync_shrunk : coverage_point::in_sync_expanded);
   const auto& group = self->group();
   if (left && node.metrics)
     node.metrics
@@ -72,7 +72,7 @@ bool update_set(leader_actor* self) {
 
 log_index min_match(leader_actor* self) {
   auto lowest = self->log().durable_index();
-  if (mutant(bug::all_ignores_lagging_out)) return lowest;
+  if (mutant(bug::ack_all_ignores_followers)) return lowest;
   for (const auto& f : self->state.followers)
     if (f.sync.in_sync) lowest = std::min(lowest, f.match);
   return lowest;

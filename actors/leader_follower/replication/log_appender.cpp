@@ -3,7 +3,7 @@
 #include "actors/leader_follower/disk/truncation_journal.hpp"
 #include "actors/leader_follower/replication/log_matching.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -43,7 +43,7 @@ bool prepare_truncation(follower_actor* self, log_index first_new) {
 
 void report_conf_change_reverted(follower_actor* self) {
   self->publish_member_addresses();
-  probe(rare::conf_change_reverted);
+  coverage_mark(coverage_point::conf_change_reverted);
   self->node().ports.log->write(severity::event,
                                 "a change of members of " + self->group().name +
                                     " was not committed and is undone: the members are " +
@@ -87,13 +87,13 @@ std::optional<log_index> append_entries(follower_actor* self, const append_reque
     }
     if (first_new <= store.log->last_index()) {
       if (!prepare_truncation(self, first_new)) return std::nullopt;
-      probe(rare::conflict_cut);
+      coverage_mark(coverage_point::conflict_truncated);
       if (store.truncate_after(first_new.previous())) report_conf_change_reverted(self);
     }
     for (; skip < request.entries.size(); ++skip) store.append(request.entries[skip]);
     self->publish_member_addresses();
   } else if (skip > 0) {
-    probe(rare::append_repeated);
+    coverage_mark(coverage_point::append_duplicate);
   }
   return last;
 }

@@ -2,7 +2,7 @@
 
 #include "actors/leader_follower/replication/commit_rules.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 #include <functional>
@@ -12,11 +12,11 @@ namespace us::rules {
 append_verdict match_previous(const change_log& log, log_index previous, us::epoch previous_epoch,
                               log_index commit) {
   if (mutant(bug::gap_accepted) && previous > log.last_index()) return {true, {}};
-  if (previous > log.last_index()) probe(rare::append_after_gap);
+  if (previous > log.last_index()) coverage_mark(coverage_point::append_after_gap);
   if (previous > log.last_index()) return {false, log.last_index().next()};
   auto local_epoch = log.epoch_at(previous);
   if (local_epoch && (*local_epoch == previous_epoch || mutant(bug::previous_epoch_unchecked))) return {true, {}};
-  probe(rare::append_of_conflict);
+  coverage_mark(coverage_point::append_conflict);
   // Skip back over the whole conflicting epoch at once, but not below what is committed, unless
   // that is what conflicts.
   const bool diverged = local_epoch && previous <= commit;

@@ -3,7 +3,7 @@
 #include "actors/leader_follower/leader.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -60,7 +60,7 @@ bool try_quiesce(leader_actor* self) {
         return f.quiesce_round >= q.request_round;
       })) {
     q.quiescent = true;
-    probe(rare::group_rested);
+    coverage_mark(coverage_point::group_quiesced);
     return true;
   }
   if (++q.idle_heartbeats >= idle_heartbeats_min && q.request_round == 0)

@@ -7,7 +7,7 @@
 #include "messages/text.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 #include <array>
@@ -59,7 +59,7 @@ bool is_unelectable(leader_actor* self, const follower_progress& follower) {
 /// Otherwise it could have an entry that none of these has after a crash, and then it would vote
 /// for none of them.
 log_index unelectable_send_limit(leader_actor* self) {
-  if (mutant(bug::witness_told_before_disk)) return self->log().last_index();
+  if (mutant(bug::witness_sent_undurable_entries)) return self->log().last_index();
   log_index limit;
   if (self->configuration().is_voter(self->node().id)) limit = self->log().durable_index();
   for (const auto& f : self->state.followers)
@@ -143,7 +143,7 @@ void send_up_to(leader_actor* self, follower_progress& follower, log_index last,
     if (shared.request.empty() || shared.previous != previous) {
       auto entries = self->log().read_cached(follower.next, limits.append_bytes);
       if (entries.empty()) {
-        probe(rare::read_from_disk);
+        coverage_mark(coverage_point::read_from_disk);
         return read_entries_from_disk(self, follower);
       }
       shared = encode_append(self, previous, std::move(entries), follower);
@@ -151,7 +151,7 @@ void send_up_to(leader_actor* self, follower_progress& follower, log_index last,
     send_entries(self, follower, shared);
   }
   const bool has_more = follower.next <= last && !follower.probing;
-  if (has_more && follower.inflight_bytes >= limits.window_bytes) probe(rare::window_full);
+  if (has_more && follower.inflight_bytes >= limits.window_bytes) coverage_mark(coverage_point::window_full);
 }
 
 }  // namespace
@@ -215,8 +215,8 @@ namespace {
 bool check_disk_id(follower_progress& follower, message::AppendReply::Reader reply) {
   const auto disk = reply.getDiskId();
   if (follower.disk_id != 0 && disk != follower.disk_id) {
-    if (!reply.getRecovering()) probe(rare::reply_of_lost_disk);
-    if (!reply.getRecovering()) return mutant(bug::reply_of_lost_disk_counted);
+    if (!reply.getRecovering()) coverage_mark(coverage_point::reply_from_lost_disk);
+    if (!reply.getRecovering()) return mutant(bug::reply_from_lost_disk_counted);
     follower.on_disk_replaced(disk);
     follower.votes_lost = !reply.getLastVoteIntact();
   }
@@ -235,7 +235,7 @@ void record_round(leader_actor* self, follower_progress& follower, message::Appe
   follower.acked_round_sent_at = std::max(follower.acked_round_sent_at, *sent_at);
   if (reply.getLeaseGrantMicros() == 0) return;
   const duration grant = std::chrono::microseconds{reply.getLeaseGrantMicros()};
-  const auto lease = mutant(bug::lease_outlives_promise)
+  const auto lease = mutant(bug::lease_outlives_grant)
                          ? 4 * grant
                          : lease_duration(grant, self->group().acknowledge.clock_drift_ppm);
   follower.lease_granted_until = std::max(follower.lease_granted_until, *sent_at + lease);
@@ -303,7 +303,7 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
   const log_index match{mutant(bug::leader_counts_sent) ? follower->next.previous().value
                                                         : reply.getMatch()};
   if (reply.getRejected()) {
-    probe(rare::probed);
+    coverage_mark(coverage_point::follower_probed);
     follower->on_rejected({reply.getRejectHint()}, reply.getDiskFull());
   } else if (match <= self->log().last_index())  // beyond: no follower of this epoch says that
     follower->on_acknowledged(match);
@@ -330,7 +330,7 @@ std::uint64_t confirmed_round(leader_actor* self) {
 bool holds_lease(leader_actor* self) {
   const auto& s = self->state;
   if (!self->group().acknowledge.read_lease) return false;
-  if (s.rounds.lease_revoked && !mutant(bug::lease_kept_when_handing_over)) return false;
+  if (s.rounds.lease_revoked && !mutant(bug::lease_kept_during_transfer)) return false;
   const auto as_index = [](time_point time) {
     return log_index{static_cast<std::uint64_t>(time.time_since_epoch().count())};
   };
@@ -344,14 +344,14 @@ bool has_quorum_contact(leader_actor* self, duration timeout) {
   const auto now = self->now();
   std::size_t reachable = self->configuration().is_voter(self->node().id) ? 1 : 0;
   for (const auto& f : self->state.followers) {
-    const auto busy_at = self->node().ports.busy_heartbeat->at_work(f.node);
+    const auto busy_at = self->node().ports.busy_heartbeat->last_busy_at(f.node);
     if (f.is_voter && now - std::max({f.acked_round_sent_at, f.tracked_since, busy_at}) <= timeout) ++reachable;
   }
   return reachable >= rules::majority(self->configuration().voter_count());
 }
 
 duration time_since_contact(leader_actor* self, const follower_progress& follower) {
-  return self->now() - std::max(follower.last_contact, self->node().ports.busy_heartbeat->at_work(follower.node));
+  return self->now() - std::max(follower.last_contact, self->node().ports.busy_heartbeat->last_busy_at(follower.node));
 }
 
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {

@@ -26,7 +26,7 @@ void client_sessions::open_or_advance(session_id session, request_sequence first
   if (first_open > s.first_open) {
     s.first_open = first_open;
     s.replies.erase_below(first_open);
-    if (mutant(bug::replies_forgotten_early)) s.replies.clear();
+    if (mutant(bug::replies_evicted_early)) s.replies.clear();
   }
   touch(session, s, index);
   evict();

@@ -1,7 +1,7 @@
 #include "actors/leader_follower/requests/follower_reads.hpp"
 
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -138,7 +138,7 @@ std::string timeout_reason(role_base* self, const pending_reads::pending_read& r
 void expire(role_base* self, pending_reads& reads) {
   const auto reject_if_expired = [&](const pending_reads::pending_read& read) {
     if (self->now() < read.deadline) return false;
-    probe(rare::stale_read_expired);
+    coverage_mark(coverage_point::stale_read_expired);
     follower_reads::reject(self, read.batch, read.from, message::Reason::NO_LEADER,
                     timeout_reason(self, read));
     return true;
@@ -230,7 +230,7 @@ bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const se
   }
   reads.batches.push_back(std::move(read));
   serve_ready(self, reads);
-  if (!reads.batches.empty()) probe(rare::stale_read_waited);
+  if (!reads.batches.empty()) coverage_mark(coverage_point::stale_read_waited);
   arm_timer(self, reads);
   return true;
 }

@@ -2,7 +2,7 @@
 
 #include "actors/replica/client_messages.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <capnp/any.h>
 #include <xxhash.h>
@@ -47,7 +47,7 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
       replies.push_back(
           {sequence, message::Outcome::REJECTED, message::Reason::SESSION_EXPIRED, {}, {}});
     else if (sequence < replied_below && !mutant(bug::late_request_executed))
-      probe(rare::came_late);  // its client has the answer
+      coverage_mark(coverage_point::late_request_dropped);  // its client has the answer
     else {
       const auto bytes_before = bytes_;
       replies.push_back(execute_one(session, request, next_index, limits, mode));
@@ -91,8 +91,8 @@ request_batch::reply_type request_batch::execute_one(session_id session, message
   const request_sequence sequence{request.getSequence()};
   const auto* reply = mutant(bug::retry_executed) ? nullptr : uncommitted_.find_reply(session, sequence);
   if (reply != nullptr)
-    probe(uncommitted_.has_committed_reply(session, sequence) ? rare::retry_deduplicated
-                                                    : rare::retry_before_commit);
+    coverage_mark(uncommitted_.has_committed_reply(session, sequence) ? coverage_point::retry_deduplicated
+                                                    : coverage_point::retry_before_commit);
   if (reply != nullptr)
     return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
   const auto* rejected =
@@ -180,7 +180,7 @@ request_batch::reply_type request_batch::run_handler(session_id session, message
     return reject(session, sequence,
                   {message::Reason::DISK_FULL,
                    "no space left on the leader's disk, free some: reads and deletes go on"});
-  if (!view.has_changes()) probe(rare::no_op_outcome_logged);
+  if (!view.has_changes()) coverage_mark(coverage_point::no_op_outcome_logged);
   const auto changes = add_changes(view.take_changes(), next_index);
   if (body) {
     bytes_ += body_bytes;

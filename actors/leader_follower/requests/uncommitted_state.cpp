@@ -10,7 +10,7 @@
 namespace us {
 
 uncommitted_state::uncommitted_state(replica_store& store) : store_(store), revisions_(store.epoch()) {
-  if (mutant(bug::uncommitted_forgotten_by_leader)) return;
+  if (mutant(bug::leader_ignores_uncommitted)) return;
   for (const auto& pending : store.unapplied) {
     const auto& content = entries_.emplace_back(entry{pending.index, effects_of(pending)}).content;
     for (const auto& c : content.changes) add_to_index(c, pending.index);

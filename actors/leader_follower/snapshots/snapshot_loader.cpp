@@ -2,7 +2,7 @@
 
 #include "runtime/log/corruption.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -106,7 +106,7 @@ result<bool> snapshot_loader::load(const snapshot_name& name) {
   if (!created) return created.error();
   if (!info && info.error().code == errc::corrupted) {
     if (auto confirmed = confirm_corruption(info.error(), path, is_first); !confirmed) return confirmed.error();
-    probe(rare::snapshot_damaged);
+    coverage_mark(coverage_point::snapshot_corrupted);
     ports_.log->write(severity::error, "snapshot_damaged", {{"error", info.error().text}});
     auto moved = quarantine(path);
     return moved ? result<bool>{true} : moved.error();

@@ -4,7 +4,7 @@
 #include "actors/leader_follower/store.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -101,7 +101,7 @@ void snapshot_manager::attach(caf::actor owner, replica_store& store, const grou
   limits_ = limits;
   pinned_.clear();
   requested_until_ = {};
-  if (phase_ != phase::idle) probe(rare::snapshot_dropped);
+  if (phase_ != phase::idle) coverage_mark(coverage_point::snapshot_aborted);
   phase_ = phase::idle;
   writer_.reset();
   schedule_retention_check();
@@ -254,7 +254,7 @@ void snapshot_manager::fill_chunk() {
   writer_->is_last = true;
   current_.records = writer_->records;
   current_.consistent_index = store_->applied;
-  if (current_.consistent_index > current_.id.index) probe(rare::snapshot_fuzzy);
+  if (current_.consistent_index > current_.id.index) coverage_mark(coverage_point::snapshot_fuzzy);
   encode_snapshot_end(current_, bytes, writer_->offset + bytes.size());
 }
 
@@ -301,7 +301,7 @@ void snapshot_manager::finalize() {
 
 void snapshot_manager::on_finalized() {
   if (!writer_->outcome) return abort(writer_->outcome.error());
-  probe(rare::snapshot_taken);
+  coverage_mark(coverage_point::snapshot_created);
   phase_ = phase::idle;
   writer_.reset();
   ports_.log->write(severity::info, "snapshot_taken",
@@ -372,7 +372,7 @@ void snapshot_manager::compact() {
   if (retained_.empty()) return;
   auto up_to = retained_.front().id.index;
   if (!pinned_.empty()) up_to = std::min(up_to, pinned_.begin()->index);
-  if (mutant(bug::log_cut_beyond_snapshot)) up_to = store_->log->synced_index();
+  if (mutant(bug::log_compacted_beyond_snapshot)) up_to = store_->log->synced_index();
   store_->log->compact(std::min(up_to, store_->log->synced_index()),
                        store_->log->is_full() ? log_retention{0, {}} : limits_.retention);
   const auto first = store_->log->first_index();

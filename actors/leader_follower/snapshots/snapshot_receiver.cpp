@@ -6,7 +6,7 @@
 #include "actors/leader_follower/snapshots/snapshot_installer.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 namespace us::rules {
 
@@ -16,15 +16,15 @@ bool needs_snapshot(const change_log& log, log_index commit, const snapshot_id& 
 }
 
 chunk_verdict check_chunk(const std::optional<snapshot_download>& download, const snapshot_chunk& chunk) {
-  const bool same = download && (download->id == chunk.id || mutant(bug::chunk_of_another_snapshot_taken));
+  const bool same = download && (download->id == chunk.id || mutant(bug::foreign_snapshot_chunk_accepted));
   if (download && download->busy) return chunk_verdict::ignore;
   if (!same) {
-    if (download) probe(rare::chunk_of_another_snapshot);
+    if (download) coverage_mark(coverage_point::chunk_of_another_snapshot);
     return chunk_verdict::start_new;
   }
   const bool is_next = chunk.offset == download->written_bytes && !chunk.bytes.empty() &&
                     chunk.bytes.size() <= download->total_bytes - download->written_bytes && chunk.total_bytes == download->total_bytes;
-  if (!is_next && !chunk.bytes.empty()) probe(rare::chunk_out_of_order);
+  if (!is_next && !chunk.bytes.empty()) coverage_mark(coverage_point::chunk_out_of_order);
   return is_next ? chunk_verdict::accept : chunk_verdict::resend_offset;
 }
 
@@ -206,9 +206,9 @@ void install(follower_actor* self, node_id leader, loaded_snapshot& snapshot) {
   const auto id = snapshot.info.id;
   const auto total_bytes = s.incoming_snapshot->total_bytes;
   ensure(rules::needs_snapshot(*store.log, store.commit, id), id.index.value);
-  probe(rare::snapshot_installed);
+  coverage_mark(coverage_point::snapshot_installed);
   s.incoming_snapshot.reset();
-  if (snapshot.members.index() > self->configuration().index()) probe(rare::configuration_from_snapshot);
+  if (snapshot.members.index() > self->configuration().index()) coverage_mark(coverage_point::configuration_from_snapshot);
   const auto old_number = store_number_of(*store.state);
   auto old_state = std::make_shared<std::unique_ptr<state>>(std::move(store.state));
   store.install(snapshot);
@@ -253,7 +253,7 @@ void resume(follower_actor* self, node_id leader) {
   if (download.written_bytes < download.total_bytes || download.total_bytes == 0)
     return send_reply(self, leader, download.id, download.written_bytes, false);
   if (!rules::needs_snapshot(*self->store().log, self->store().commit, download.id)) {
-    probe(rare::snapshot_came_late);  // entries of another leader were faster
+    coverage_mark(coverage_point::snapshot_obsolete);  // entries of another leader were faster
     send_reply(self, leader, download.id, download.total_bytes, true);
     self->state.incoming_snapshot.reset();
     return;
@@ -285,7 +285,7 @@ void start_download(follower_actor* self, node_id leader, const snapshot_chunk& 
       self,
       [id = chunk.id](const log_files& files, job_result& job) { return prepare_file(files, id, job); },
       [self, leader](job_result& job) {
-        if (job.written_bytes > 0) probe(rare::transfer_resumed);
+        if (job.written_bytes > 0) coverage_mark(coverage_point::snapshot_transfer_resumed);
         self->state.incoming_snapshot->written_bytes = job.written_bytes;
         resume(self, leader);
       });

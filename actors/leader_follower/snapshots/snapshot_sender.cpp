@@ -5,7 +5,7 @@
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/log/segment_files.hpp"
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -148,12 +148,12 @@ void maybe_start(leader_actor* self, follower_progress& peer) {
   });
   if (!reachable) return;
   if (!peer.witness && static_cast<std::size_t>(running) >= self->group().limits.snapshot_transfers_max) {
-    probe(rare::transfer_waited);
+    coverage_mark(coverage_point::snapshot_transfer_queued);
     return;
   }
   if (!peer.witness && manager->request_sendable() == nullptr) return;
-  probe(rare::transfer_begun);
-  if (peer.witness) probe(rare::witness_sent_snapshot);
+  coverage_mark(coverage_point::snapshot_transfer_started);
+  if (peer.witness) coverage_mark(coverage_point::witness_snapshot_sent);
   auto transfer = peer.witness ? witness_snapshot(self) : newest_snapshot(*manager);
   transfer.follower = peer.node;
   s.snapshot_transfers.push_back(transfer);
@@ -169,7 +169,7 @@ void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, cons
   auto* transfer = find_transfer(self, from.node);
   if (transfer == nullptr || transfer->info.id.salt != reply.getSalt() || transfer->installed) return;
   if (reply.getCorrupted()) {
-    probe(rare::snapshot_rejected);
+    coverage_mark(coverage_point::snapshot_rejected);
     if (transfer->witness_bytes.empty()) self->store().snapshots->discard(transfer->info.id);
     return finish(self, *transfer);
   }
@@ -194,7 +194,7 @@ void tick(leader_actor* self, duration timeout) {
     auto& transfer = s.snapshot_transfers[i];
     const auto* follower = s.find(transfer.follower);
     const bool unreachable = replicator::time_since_contact(self, *follower) > timeout;
-    if (unreachable) probe(rare::transfer_given_up);
+    if (unreachable) coverage_mark(coverage_point::snapshot_transfer_aborted);
     const bool caught_up = transfer.installed && follower->match >= transfer.catch_up_index;
     const bool superseded = !transfer.installed && follower->match >= transfer.info.id.index;
     if (unreachable || caught_up || superseded) {

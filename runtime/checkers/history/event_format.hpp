@@ -2,7 +2,7 @@
 /// One line of a history file as an event, per format. Errors: the text of what is wrong with the
 /// line, without its place.
 
-#include "runtime/checkers/history/history_pairing.hpp"
+#include "runtime/checkers/history/history_builder.hpp"
 #include "runtime/error.hpp"
 
 #include <string>

@@ -6,71 +6,71 @@
 
 namespace us::checkers {
 
-history::index history::begin(operation_call call) {
-  ensure(!busy_.contains(call.process), call.process);
-  ensure(call.at_ns >= latest_ns_, call.at_ns, latest_ns_);
-  latest_ns_ = call.at_ns;
-  busy_[call.process] = operations_.size();
-  operation o{};
-  static_cast<operation_call&>(o) = std::move(call);
-  o.begun = positions_++;
-  operations_.push_back(std::move(o));
+history::index history::invoke(invocation call) {
+  ensure(!pending_.contains(call.process), call.process);
+  ensure(call.time_ns >= latest_ns_, call.time_ns, latest_ns_);
+  latest_ns_ = call.time_ns;
+  pending_[call.process] = operations_.size();
+  operation op{};
+  static_cast<invocation&>(op) = std::move(call);
+  op.invoked_at = event_count_++;
+  operations_.push_back(std::move(op));
   return operations_.size() - 1;
 }
 
-void history::end(index which, operation_end end) {
-  ensure(which < operations_.size(), which, operations_.size());
-  auto& o = operations_[which];
-  const auto busy = busy_.find(o.process);
-  ensure(busy != busy_.end() && busy->second == which, which);
-  ensure(end.at_ns >= latest_ns_, end.at_ns, latest_ns_);
-  latest_ns_ = end.at_ns;
-  busy_.erase(busy);
-  o.output = std::move(end.output);
-  o.version = end.version;
-  o.outcome = end.outcome;
-  o.ended_ns = end.at_ns;
-  const auto position = positions_++;
-  if (end.outcome != operation_outcome::open) o.ended = position;
+void history::complete(index op_index, completion result) {
+  ensure(op_index < operations_.size(), op_index, operations_.size());
+  auto& op = operations_[op_index];
+  const auto pending = pending_.find(op.process);
+  ensure(pending != pending_.end() && pending->second == op_index, op_index);
+  ensure(result.time_ns >= latest_ns_, result.time_ns, latest_ns_);
+  latest_ns_ = result.time_ns;
+  pending_.erase(pending);
+  op.output = std::move(result.output);
+  op.version = result.version;
+  op.outcome = result.outcome;
+  op.completed_ns = result.time_ns;
+  const auto position = event_count_++;
+  if (result.outcome != operation_outcome::open) op.completed_at = position;
 }
 
-void history::set_lines(index which, std::size_t begin_line, std::size_t end_line) {
-  operations_[which].begin_line = begin_line;
-  operations_[which].end_line = end_line;
+void history::set_lines(index op_index, std::size_t invocation_line, std::size_t completion_line) {
+  operations_[op_index].invocation_line = invocation_line;
+  operations_[op_index].completion_line = completion_line;
 }
 
 namespace {
 
-bool observes(const operation& o) {
-  return o.f == "read" || o.f == "get";
+bool is_read(const operation& op) {
+  return op.f == "read" || op.f == "get";
 }
 
-std::string arguments(const operation& o) {
-  if (o.f == "cas") return to_text(o.expected) + ", " + to_text(o.input);
-  return observes(o) ? "" : to_text(o.input);
+std::string format_arguments(const operation& op) {
+  if (op.f == "cas") return to_text(op.expected) + ", " + to_text(op.input);
+  return is_read(op) ? "" : to_text(op.input);
 }
 
 }  // namespace
 
-std::string to_text(const operation& o) {
-  auto text = o.f + "(" + arguments(o) + ")";
-  switch (o.outcome) {
+std::string to_text(const operation& op) {
+  auto text = op.f + "(" + format_arguments(op) + ")";
+  switch (op.outcome) {
     case operation_outcome::open: return text + ", outcome unknown";
-    case operation_outcome::failed: return text + (o.f == "cas" ? " -> did not match" : ", failed");
+    case operation_outcome::failed: return text + (op.f == "cas" ? " -> did not match" : ", failed");
     case operation_outcome::done: break;
   }
-  if (observes(o) || o.output != history_value{}) text += " -> " + to_text(o.output);
+  if (is_read(op) || op.output != history_value{}) text += " -> " + to_text(op.output);
   return text;
 }
 
-std::string to_text_with_place(const operation& o) {
-  auto text = "process " + std::to_string(o.process);
-  if (o.begin_line > 0) {
-    text += o.end_line > 0
-                ? ", lines " + std::to_string(o.begin_line) + "-" + std::to_string(o.end_line)
-                : ", line " + std::to_string(o.begin_line);
+std::string to_text_with_location(const operation& op) {
+  auto text = "process " + std::to_string(op.process);
+  if (op.invocation_line > 0) {
+    text += op.completion_line > 0
+                ? ", lines " + std::to_string(op.invocation_line) + "-" + std::to_string(op.completion_line)
+                : ", line " + std::to_string(op.invocation_line);
   }
-  return text + ": " + to_text(o);
+  return text + ": " + to_text(op);
 }
 
 }  // namespace us::checkers

@@ -30,64 +30,64 @@ enum class operation_outcome {
 };
 
 /// What a client asks for.
-struct operation_call {
+struct invocation {
   std::int64_t process = 0;  ///< client or session: does one thing at a time
   std::string f;             ///< "read", "write", "cas", "get", "put", "append", or a user's own
   std::string key;           ///< the object; operations on different keys do not touch
   history_value input;       ///< what is written, put or appended
   history_value expected;    ///< of a cas: what the register must hold
-  std::int64_t at_ns = 0;
+  std::int64_t time_ns = 0;
 };
 
-struct operation : operation_call {
+struct operation : invocation {
   static constexpr std::size_t never = std::numeric_limits<std::size_t>::max();
 
   history_value output;       ///< what a read or get returned
   std::uint64_t version = 0;  ///< of what was read or written, where the system tells; else 0
   operation_outcome outcome = operation_outcome::open;
-  std::size_t begun = 0;      ///< position at which it was sent
-  std::size_t ended = never;  ///< position at which its outcome came; never: open
-  std::int64_t ended_ns = 0;
-  std::size_t begin_line = 0;  ///< in the file it was read from; 0: not from a file
-  std::size_t end_line = 0;
+  std::size_t invoked_at = 0;      ///< position at which it was sent
+  std::size_t completed_at = never;  ///< position at which its outcome came; never: open
+  std::int64_t completed_ns = 0;
+  std::size_t invocation_line = 0;  ///< in the file it was read from; 0: not from a file
+  std::size_t completion_line = 0;
 };
 
 /// How an operation ended.
-struct operation_end {
+struct completion {
   operation_outcome outcome = operation_outcome::done;
   history_value output{};
   std::uint64_t version = 0;
-  std::int64_t at_ns = 0;
+  std::int64_t time_ns = 0;
 };
 
 class history {
  public:
   using index = std::size_t;  ///< of an operation, by the order in which they began
 
-  index begin(operation_call call);
+  index invoke(invocation call);
   /// With operation_outcome::open the process gives up waiting and may go on; the operation stays
   /// open.
-  void end(index which, operation_end end);
+  void complete(index op_index, completion result);
 
   const std::vector<operation>& operations() const { return operations_; }
-  const operation& operator[](index which) const { return operations_[which]; }
+  const operation& operator[](index op_index) const { return operations_[op_index]; }
   std::size_t size() const { return operations_.size(); }
   bool empty() const { return operations_.empty(); }
   /// How many beginnings and ends there were.
-  std::size_t positions() const { return positions_; }
+  std::size_t event_count() const { return event_count_; }
 
-  void set_lines(index which, std::size_t begin_line, std::size_t end_line);
+  void set_lines(index op_index, std::size_t invocation_line, std::size_t completion_line);
 
  private:
   std::vector<operation> operations_;
-  std::map<std::int64_t, index> busy_;
-  std::size_t positions_ = 0;
+  std::map<std::int64_t, index> pending_;
+  std::size_t event_count_ = 0;
   std::int64_t latest_ns_ = std::numeric_limits<std::int64_t>::min();
 };
 
 /// "write(3)", "cas(1, 2)", "read() -> null", "get() -> \"a\"", with how it ended if not well.
-std::string to_text(const operation& o);
+std::string to_text(const operation& op);
 /// The same with who and where: "process 4, lines 12-15: write(3)".
-std::string to_text_with_place(const operation& o);
+std::string to_text_with_location(const operation& op);
 
 }  // namespace us::checkers

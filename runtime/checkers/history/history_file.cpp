@@ -1,7 +1,7 @@
 #include "runtime/checkers/history/history_file.hpp"
 
 #include "runtime/checkers/history/event_format.hpp"
-#include "runtime/checkers/history/history_pairing.hpp"
+#include "runtime/checkers/history/history_builder.hpp"
 
 namespace us::checkers {
 
@@ -12,9 +12,9 @@ enum class line_state { read, end, too_long };
 /// The next line without its end; stops at the bound, so that no input makes it hold more.
 line_state next_line(std::istream& in, std::string& line, std::size_t bytes_max) {
   line.clear();
-  auto* from = in.rdbuf();
+  auto* buffer = in.rdbuf();
   for (;;) {
-    const auto c = from->sbumpc();
+    const auto c = buffer->sbumpc();
     if (c == std::char_traits<char>::eof())
       return line.empty() ? line_state::end : line_state::read;
     if (c == '\n') return line_state::read;
@@ -23,44 +23,44 @@ line_state next_line(std::istream& in, std::string& line, std::size_t bytes_max)
   }
 }
 
-bool blank(const std::string& line) {
+bool is_blank(const std::string& line) {
   return line.find_first_not_of(" \t\r") == std::string::npos;
 }
 
-failure at_line(const std::string& name, std::size_t number, const std::string& what) {
-  return {errc::invalid_input, name + ":" + std::to_string(number) + ": " + what};
+failure line_error(const std::string& name, std::size_t line_number, const std::string& message) {
+  return {errc::invalid_input, name + ":" + std::to_string(line_number) + ": " + message};
 }
 
 }  // namespace
 
 result<history> read_history(std::istream& in, const std::string& name, object_model model,
                              history_format format, const history_limits& limits) {
-  history_pairing pairing{model};
+  history_builder builder{model};
   const auto parse =
       format == history_format::json_lines ? parse_json_event : parse_porcupine_event;
   std::string line;
-  std::size_t number = 0;
+  std::size_t line_number = 0;
   std::size_t invoked = 0;
   for (;;) {
-    const auto state = next_line(in, line, limits.line_bytes);
+    const auto state = next_line(in, line, limits.line_bytes_max);
     if (state == line_state::end) break;
-    ++number;
+    ++line_number;
     if (state == line_state::too_long) {
-      return at_line(name, number,
-                     "the line is longer than " + std::to_string(limits.line_bytes) + " bytes");
+      return line_error(name, line_number,
+                     "the line is longer than " + std::to_string(limits.line_bytes_max) + " bytes");
     }
-    if (blank(line)) continue;
+    if (is_blank(line)) continue;
     auto event = parse(line);
-    if (!event) return at_line(name, number, event.error().text);
-    event->line = number;
-    if (auto wrong = pairing.add(*event)) return at_line(name, number, *wrong);
-    if (event->type == event_type::invoke && ++invoked > limits.operations) {
-      return at_line(name, number,
-                     "more than " + std::to_string(limits.operations) + " operations");
+    if (!event) return line_error(name, line_number, event.error().text);
+    event->line = line_number;
+    if (auto error = builder.add(*event)) return line_error(name, line_number, *error);
+    if (event->type == event_type::invoke && ++invoked > limits.operations_max) {
+      return line_error(name, line_number,
+                     "more than " + std::to_string(limits.operations_max) + " operations");
     }
   }
   if (invoked == 0) return failure{errc::invalid_input, name + ":1: there is no operation in it"};
-  return pairing.take();
+  return builder.build();
 }
 
 }  // namespace us::checkers

@@ -31,8 +31,8 @@ namespace us::checkers {
 enum class history_format { json_lines, porcupine };
 
 struct history_limits {
-  std::size_t line_bytes = 16u << 20;
-  std::size_t operations = 10'000'000;
+  std::size_t line_bytes_max = 16u << 20;
+  std::size_t operations_max = 10'000'000;
 };
 
 /// `name` is what errors call the input.
@@ -42,6 +42,6 @@ result<history> read_history(std::istream& in, const std::string& name, object_m
 
 /// Writes JSON lines that read_history reads as the same history. Fails when a string is not
 /// UTF-8, which JSON cannot carry, or when the stream does.
-status write_history(std::ostream& out, const history& h);
+status write_history(std::ostream& out, const history& hist);
 
 }  // namespace us::checkers

@@ -7,16 +7,16 @@ namespace us::checkers {
 
 namespace {
 
-constexpr std::size_t shown_max = 120;  ///< bytes of a string in a message
+constexpr std::size_t quoted_bytes_max = 120;  ///< bytes of a string in a message
 
 /// Printable ASCII as it is, everything else as \xNN: a message is one line whatever was read.
 void append_quoted(std::string& to, const std::string& from, std::size_t begin, std::size_t end) {
   constexpr const char* digits = "0123456789abcdef";
-  for (auto at = begin; at < end; ++at) {
-    const auto byte = static_cast<unsigned char>(from[at]);
+  for (auto i = begin; i < end; ++i) {
+    const auto byte = static_cast<unsigned char>(from[i]);
     if (byte == '"' || byte == '\\') to += '\\';
     if (byte >= 0x20 && byte < 0x7f)
-      to += from[at];
+      to += from[i];
     else
       (to += "\\x").append(1, digits[byte >> 4u]).append(1, digits[byte & 15u]);
   }
@@ -24,33 +24,33 @@ void append_quoted(std::string& to, const std::string& from, std::size_t begin, 
 
 std::string quoted(const std::string& text) {
   std::string result = "\"";
-  if (text.size() <= shown_max) {
+  if (text.size() <= quoted_bytes_max) {
     append_quoted(result, text, 0, text.size());
   } else {
-    append_quoted(result, text, 0, shown_max / 2);
+    append_quoted(result, text, 0, quoted_bytes_max / 2);
     result += "...(" + std::to_string(text.size()) + " bytes)...";
-    append_quoted(result, text, text.size() - shown_max / 2, text.size());
+    append_quoted(result, text, text.size() - quoted_bytes_max / 2, text.size());
   }
   return result + "\"";
 }
 
-std::string shortest(double number) {
+std::string format_double(double number) {
   char digits[32];
   const auto end = std::to_chars(std::begin(digits), std::end(digits), number);
   return {std::begin(digits), end.ptr};
 }
 
-struct text_of {
+struct text_visitor {
   std::string operator()(std::monostate) const { return "null"; }
   std::string operator()(std::int64_t number) const { return std::to_string(number); }
-  std::string operator()(double number) const { return shortest(number); }
+  std::string operator()(double number) const { return format_double(number); }
   std::string operator()(const std::string& text) const { return quoted(text); }
 };
 
 }  // namespace
 
 std::string to_text(const history_value& v) {
-  return std::visit(text_of{}, v);
+  return std::visit(text_visitor{}, v);
 }
 
 history_value number_value(double number) {

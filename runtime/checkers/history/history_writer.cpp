@@ -21,60 +21,60 @@ json json_of(const history_value& v) {
   return std::visit(to_json_value{}, v);
 }
 
-json input_of(const operation& o) {
-  if (o.f == "cas") return json::array({json_of(o.expected), json_of(o.input)});
-  return json_of(o.input);
+json input_json(const operation& op) {
+  if (op.f == "cas") return json::array({json_of(op.expected), json_of(op.input)});
+  return json_of(op.input);
 }
 
-json line_of(const operation& o, const char* type, json value, std::int64_t at_ns) {
-  return {{"process", o.process},      {"type", type},    {"f", o.f}, {"key", o.key},
-          {"value", std::move(value)}, {"time_ns", at_ns}};
+json event_json(const operation& op, const char* type, json value, std::int64_t time_ns) {
+  return {{"process", op.process},      {"type", type},    {"f", op.f}, {"key", op.key},
+          {"value", std::move(value)}, {"time_ns", time_ns}};
 }
 
-json begin_of(const operation& o) {
-  return line_of(o, "invoke", input_of(o), o.at_ns);
+json invocation_json(const operation& op) {
+  return event_json(op, "invoke", input_json(op), op.time_ns);
 }
 
-json end_of(const operation& o) {
-  const bool observes = o.f == "read" || o.f == "get";
-  if (o.outcome == operation_outcome::failed) return line_of(o, "fail", input_of(o), o.ended_ns);
-  auto line = line_of(o, "ok", observes ? json_of(o.output) : input_of(o), o.ended_ns);
-  if (o.version > 0) line["version"] = o.version;
+json completion_json(const operation& op) {
+  const bool is_read_op = op.f == "read" || op.f == "get";
+  if (op.outcome == operation_outcome::failed) return event_json(op, "fail", input_json(op), op.completed_ns);
+  auto line = event_json(op, "ok", is_read_op ? json_of(op.output) : input_json(op), op.completed_ns);
+  if (op.version > 0) line["version"] = op.version;
   return line;
 }
 
 /// A process that gave up an operation and went on has to say so before its next one.
-json give_up_of(const operation& o, std::int64_t at_ns) {
-  return line_of(o, "info", input_of(o), at_ns);
+json info_json(const operation& op, std::int64_t time_ns) {
+  return event_json(op, "info", input_json(op), time_ns);
 }
 
-struct written_event {
+struct output_event {
   std::size_t position;
-  const operation* of;
-  bool begins;
+  const operation* op;
+  bool is_invocation;
 };
 
-std::vector<written_event> events_of(const history& h) {
-  std::vector<written_event> events;
-  events.reserve(2 * h.size());
-  for (const auto& o : h.operations()) {
-    events.push_back({o.begun, &o, true});
-    if (o.ended != operation::never) events.push_back({o.ended, &o, false});
+std::vector<output_event> events_of(const history& hist) {
+  std::vector<output_event> events;
+  events.reserve(2 * hist.size());
+  for (const auto& op : hist.operations()) {
+    events.push_back({op.invoked_at, &op, true});
+    if (op.completed_at != operation::never) events.push_back({op.completed_at, &op, false});
   }
-  std::ranges::sort(events, {}, &written_event::position);
+  std::ranges::sort(events, {}, &output_event::position);
   return events;
 }
 
 }  // namespace
 
-status write_history(std::ostream& out, const history& h) {
-  std::map<std::int64_t, const operation*> busy;
+status write_history(std::ostream& out, const history& hist) {
+  std::map<std::int64_t, const operation*> pending;
   try {
-    for (const auto& e : events_of(h)) {
-      auto& running = busy[e.of->process];
-      if (e.begins && running != nullptr) out << give_up_of(*running, e.of->at_ns).dump() << '\n';
-      running = e.begins ? e.of : nullptr;
-      out << (e.begins ? begin_of(*e.of) : end_of(*e.of)).dump() << '\n';
+    for (const auto& e : events_of(hist)) {
+      auto& running = pending[e.op->process];
+      if (e.is_invocation && running != nullptr) out << info_json(*running, e.op->time_ns).dump() << '\n';
+      running = e.is_invocation ? e.op : nullptr;
+      out << (e.is_invocation ? invocation_json(*e.op) : completion_json(*e.op)).dump() << '\n';
     }
   } catch (const json::exception&) {
     return failure{errc::invalid_input,

@@ -12,7 +12,7 @@ namespace us::checkers {
 namespace {
 
 struct field {
-  enum class kind { absent, one, list, invalid } kind = kind::absent;
+  enum class kind { absent, scalar, list, invalid } kind = kind::absent;
   std::vector<history_value> items;
   std::string error;  ///< why it cannot be a value
 };
@@ -23,7 +23,7 @@ enum field_index { process, type, f, key_field, value, time_ns, version, field_c
 using fields = std::array<field, field_count>;
 
 /// Collects the known fields of one object.
-class event_tokens {
+class event_sax_handler {
  public:
   using number_integer_t = nlohmann::json::number_integer_t;
   using number_unsigned_t = nlohmann::json::number_unsigned_t;
@@ -31,23 +31,23 @@ class event_tokens {
   using string_t = nlohmann::json::string_t;
   using binary_t = nlohmann::json::binary_t;
 
-  const fields& found() const { return fields_; }
-  const std::string& wrong() const { return wrong_; }
+  const fields& parsed_fields() const { return fields_; }
+  const std::string& error() const { return error_; }
 
-  bool null() { return item(history_value{}); }
+  bool null() { return add_item(history_value{}); }
   bool boolean(bool) { return reject("is true or false"); }
-  bool number_integer(number_integer_t n) { return item(history_value{std::int64_t{n}}); }
+  bool number_integer(number_integer_t n) { return add_item(history_value{std::int64_t{n}}); }
   bool number_unsigned(number_unsigned_t n) {
     if (n > static_cast<number_unsigned_t>(std::numeric_limits<std::int64_t>::max()))
       return reject("does not fit into 64 bits with a sign: write it as a string");
-    return item(history_value{static_cast<std::int64_t>(n)});
+    return add_item(history_value{static_cast<std::int64_t>(n)});
   }
-  bool number_float(number_float_t n, const string_t& written) {
-    if (written.find_first_of(".eE") == string_t::npos)
+  bool number_float(number_float_t n, const string_t& literal) {
+    if (literal.find_first_of(".eE") == string_t::npos)
       return reject("does not fit into 64 bits with a sign: write it as a string");
-    return item(number_value(n));
+    return add_item(number_value(n));
   }
-  bool string(string_t& text) { return item(history_value{std::move(text)}); }
+  bool string(string_t& text) { return add_item(history_value{std::move(text)}); }
   bool binary(binary_t&) { return reject("is binary"); }
 
   bool start_object(std::size_t) {
@@ -71,17 +71,17 @@ class event_tokens {
       return fail(name + ": is there twice");
     return true;
   }
-  bool parse_error(std::size_t at, const std::string&, const nlohmann::json::exception& e) {
+  bool parse_error(std::size_t column, const std::string&, const nlohmann::json::exception& e) {
     const std::string_view text{e.what()};
     if (text.find("out_of_range") != std::string_view::npos)
-      return fail("a number is out of range at column " + std::to_string(at));
+      return fail("a number is out of range at column " + std::to_string(column));
     return fail("is not a JSON object: something is wrong or missing at column " +
-                std::to_string(at));
+                std::to_string(column));
   }
 
  private:
-  bool fail(std::string what) {
-    wrong_ = std::move(what);
+  bool fail(std::string message) {
+    error_ = std::move(message);
     return false;
   }
   bool reject(const char* reason) {
@@ -91,10 +91,10 @@ class event_tokens {
     if (current_->error.empty()) current_->error = reason;
     return true;
   }
-  bool item(history_value v) {
+  bool add_item(history_value v) {
     if (depth_ == 0) return fail("must be a JSON object");
     if (current_ == nullptr || current_->kind == field::kind::invalid) return true;
-    if (depth_ == 1) current_->kind = field::kind::one;
+    if (depth_ == 1) current_->kind = field::kind::scalar;
     if (current_->items.size() == 3) return true;  // more than any list may have
     current_->items.push_back(std::move(v));
     return true;
@@ -103,70 +103,70 @@ class event_tokens {
   fields fields_;
   field* current_ = nullptr;
   std::size_t depth_ = 0;
-  std::string wrong_;
+  std::string error_;
 };
 
-failure wrong(std::string text) {
+failure invalid_event(std::string text) {
   return {errc::invalid_input, std::move(text)};
 }
 
 /// The one value of a field that is of type T; what is wrong with it else.
 template <class T>
-result<T> one(const fields& all, field_index which, const char* must) {
-  const auto& from = all.at(which);
-  const std::string name{field_names.at(which)};
-  switch (from.kind) {
-    case field::kind::absent: return wrong(name + ": is missing, " + must);
-    case field::kind::invalid: return wrong(name + ": " + must + ", " + from.error);
-    case field::kind::list: return wrong(name + ": " + must + ", is a list");
-    case field::kind::one: break;
+result<T> read_scalar(const fields& parsed, field_index index, const char* requirement) {
+  const auto& entry = parsed.at(index);
+  const std::string name{field_names.at(index)};
+  switch (entry.kind) {
+    case field::kind::absent: return invalid_event(name + ": is missing, " + requirement);
+    case field::kind::invalid: return invalid_event(name + ": " + requirement + ", " + entry.error);
+    case field::kind::list: return invalid_event(name + ": " + requirement + ", is a list");
+    case field::kind::scalar: break;
   }
-  if (const auto* found = std::get_if<T>(&from.items[0])) return *found;
-  return wrong(name + ": " + must + ", is " + to_text(from.items[0]));
+  if (const auto* found = std::get_if<T>(&entry.items[0])) return *found;
+  return invalid_event(name + ": " + requirement + ", is " + to_text(entry.items[0]));
 }
 
-bool given(const fields& all, field_index which) {
-  const auto& from = all.at(which);
-  return from.kind != field::kind::absent &&
-         !(from.kind == field::kind::one && is_null(from.items[0]));
+bool is_present(const fields& parsed, field_index index) {
+  const auto& entry = parsed.at(index);
+  return entry.kind != field::kind::absent &&
+         !(entry.kind == field::kind::scalar && is_null(entry.items[0]));
 }
 
 /// The fields that say what happened to what.
-std::optional<failure> read_names(const fields& all, history_event& e) {
-  const auto who = one<std::int64_t>(all, process, "must be an integer");
-  if (!who) return who.error();
-  e.process = *who;
-  const auto kind = one<std::string>(all, type, "must be invoke, ok, fail or info");
+std::optional<failure> read_operation_fields(const fields& parsed, history_event& e) {
+  const auto process_id = read_scalar<std::int64_t>(parsed, process, "must be an integer");
+  if (!process_id) return process_id.error();
+  e.process = *process_id;
+  const auto kind = read_scalar<std::string>(parsed, type, "must be invoke, ok, fail or info");
   if (!kind) return kind.error();
   const auto known = parse_event_type(*kind);
   if (!known)
-    return wrong("type: must be invoke, ok, fail or info, is " + to_text(history_value{*kind}));
+    return invalid_event("type: must be invoke, ok, fail or info, is " + to_text(history_value{*kind}));
   e.type = *known;
-  auto what = one<std::string>(all, f, "must be the operation's name");
-  if (!what) return what.error();
-  e.f = std::move(*what);
-  if (!given(all, key_field)) return {};
-  auto object = one<std::string>(all, key_field, "must be a string");
+  auto function_name = read_scalar<std::string>(parsed, f, "must be the operation's name");
+  if (!function_name) return function_name.error();
+  e.f = std::move(*function_name);
+  if (!is_present(parsed, key_field)) return {};
+  auto object = read_scalar<std::string>(parsed, key_field, "must be a string");
   if (!object) return object.error();
   e.key = std::move(*object);
   return {};
 }
 
-std::optional<failure> read_numbers(const fields& all, history_event& e) {
-  const auto& v = all[value];
+std::optional<failure> read_value_fields(const fields& parsed, history_event& e) {
+  const auto& v = parsed[value];
   if (v.kind == field::kind::invalid)
-    return wrong("value: must be null, a number, a string or [old, new], " + v.error);
+    return invalid_event("value: must be null, a number, a string or [old, new], " + v.error);
   e.value = v.items;
   e.is_pair = v.kind == field::kind::list;
-  if (given(all, time_ns)) {
-    const auto at = one<std::int64_t>(all, time_ns, "must be an integer of nanoseconds");
-    if (!at) return at.error();
-    e.time_ns = *at;
+  if (is_present(parsed, time_ns)) {
+    const auto timestamp = read_scalar<std::int64_t>(parsed, time_ns, "must be an integer of nanoseconds");
+    if (!timestamp) return timestamp.error();
+    e.time_ns = *timestamp;
   }
-  if (given(all, version)) {
-    const auto number = one<std::int64_t>(all, version, "must be an integer");
+  if (is_present(parsed, version)) {
+    const auto number = read_scalar<std::int64_t>(parsed, version, "must be an integer");
     if (!number) return number.error();
-    if (*number < 0) return wrong("version: must not be negative");
+    if (*number < 0) return invalid_event("version: must not be negative");
     e.version = static_cast<std::uint64_t>(*number);
   }
   return {};
@@ -175,11 +175,11 @@ std::optional<failure> read_numbers(const fields& all, history_event& e) {
 }  // namespace
 
 result<history_event> parse_json_event(const std::string& line) {
-  event_tokens tokens;
-  if (!nlohmann::json::sax_parse(line, &tokens)) return wrong(tokens.wrong());
+  event_sax_handler tokens;
+  if (!nlohmann::json::sax_parse(line, &tokens)) return invalid_event(tokens.error());
   history_event e;
-  if (auto problem = read_names(tokens.found(), e)) return *problem;
-  if (auto problem = read_numbers(tokens.found(), e)) return *problem;
+  if (auto error = read_operation_fields(tokens.parsed_fields(), e)) return *error;
+  if (auto error = read_value_fields(tokens.parsed_fields(), e)) return *error;
   return e;
 }
 

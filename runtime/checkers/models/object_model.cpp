@@ -8,24 +8,24 @@ std::optional<object_model> parse_object_model(std::string_view name) {
   return {};
 }
 
-bool knows(object_model model, std::string_view f) {
+bool supports_operation(object_model model, std::string_view f) {
   if (model == object_model::cas_register) return f == "read" || f == "write" || f == "cas";
   return f == "get" || f == "put" || f == "append";
 }
 
-std::string_view operations_of(object_model model) {
+std::string_view operation_names(object_model model) {
   return model == object_model::cas_register ? "read, write or cas" : "get, put or append";
 }
 
-std::optional<register_model::state> register_model::step(const state& now,
+std::optional<register_model::state> register_model::step(const state& current,
                                                           const operation& op) const {
   if (op.f == "write") return op.input;
   if (op.f == "cas") {
-    const bool matches = now == op.expected;
-    if (op.outcome == operation_outcome::failed) return matches ? std::nullopt : std::optional{now};
+    const bool matches = current == op.expected;
+    if (op.outcome == operation_outcome::failed) return matches ? std::nullopt : std::optional{current};
     return matches ? std::optional{op.input} : std::nullopt;
   }
-  if (op.outcome == operation_outcome::open || now == op.output) return now;
+  if (op.outcome == operation_outcome::open || current == op.output) return current;
   return {};
 }
 
@@ -35,12 +35,12 @@ std::optional<std::string> kv_bytes(const history_value& v) {
   return to_text(v);
 }
 
-std::optional<kv_model::state> kv_model::step(const state& now, const operation& op) const {
+std::optional<kv_model::state> kv_model::step(const state& current, const operation& op) const {
   if (op.f == "put") return kv_bytes(op.input);
-  if (op.f == "append") return now.value_or("") + kv_bytes(op.input).value_or("");
-  const auto seen = kv_bytes(op.output);
-  const bool agrees = now == seen || (!now && seen == "");
-  if (op.outcome == operation_outcome::open || agrees) return now;
+  if (op.f == "append") return current.value_or("") + kv_bytes(op.input).value_or("");
+  const auto observed = kv_bytes(op.output);
+  const bool agrees = current == observed || (!current && observed == "");
+  if (op.outcome == operation_outcome::open || agrees) return current;
   return {};
 }
 

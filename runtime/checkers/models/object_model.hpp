@@ -27,9 +27,9 @@ enum class object_model { cas_register, key_value };
 /// "register" or "kv".
 std::optional<object_model> parse_object_model(std::string_view name);
 /// Whether the model knows this f.
-bool knows(object_model model, std::string_view f);
+bool supports_operation(object_model model, std::string_view f);
 /// "read, write or cas"
-std::string_view operations_of(object_model model);
+std::string_view operation_names(object_model model);
 
 /// What a model is: a state to begin with, what an operation makes of a state (nothing: it cannot
 /// have happened there with the output that it has; of an open one there is no output), and a hash.
@@ -45,14 +45,14 @@ concept sequential_model = requires(const Model& model, const typename Model::st
 struct register_model {
   using state = history_value;
   state initial() const { return {}; }
-  std::optional<state> step(const state& now, const operation& op) const;
+  std::optional<state> step(const state& current, const operation& op) const;
   std::size_t hash(const state& s) const { return std::hash<state>{}(s); }
 };
 
 struct kv_model {
   using state = std::optional<std::string>;  ///< nothing: absent
   state initial() const { return {}; }
-  std::optional<state> step(const state& now, const operation& op) const;
+  std::optional<state> step(const state& current, const operation& op) const;
   std::size_t hash(const state& s) const { return std::hash<state>{}(s); }
 };
 

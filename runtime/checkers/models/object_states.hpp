@@ -18,7 +18,7 @@
 
 namespace us::checkers {
 
-struct planned_operation {
+struct encoded_operation {
   enum class kind : std::uint8_t {
     observe,      ///< saw the state
     observe_not,  ///< saw that the state was not this
@@ -29,14 +29,14 @@ struct planned_operation {
   enum kind kind = kind::observe;
   std::uint32_t from = 0;  ///< what it observes or finds (a number that its object_states gave)
   std::uint32_t to = 0;    ///< what it leaves or appends
-  std::size_t begun = 0;
-  std::size_t ended = operation::never;
+  std::size_t invoked_at = 0;
+  std::size_t completed_at = operation::never;
   std::size_t index = 0;  ///< in the history
 
-  bool changes() const { return kind >= kind::set; }
-  bool open() const { return ended == operation::never; }
+  bool is_mutation() const { return kind >= kind::set; }
+  bool is_open() const { return completed_at == operation::never; }
   /// Needs a state to be there before it ends: what it observes, or finds.
-  bool expects() const { return kind == kind::observe || kind == kind::swap; }
+  bool expects_state() const { return kind == kind::observe || kind == kind::swap; }
 };
 
 class object_states {
@@ -45,41 +45,41 @@ class object_states {
   static constexpr state dead = 0;
   virtual ~object_states() = default;
 
-  const std::vector<planned_operation>& operations() const { return operations_; }
+  const std::vector<encoded_operation>& operations() const { return operations_; }
 
   virtual state initial() const = 0;
   /// The state that `o`, which changes, leaves; nothing: it cannot happen there.
-  virtual std::optional<state> after(state s, const planned_operation& o) = 0;
-  virtual bool agrees(state s, const planned_operation& o) const = 0;
+  virtual std::optional<state> apply(state s, const encoded_operation& op) = 0;
+  virtual bool is_consistent(state s, const encoded_operation& op) const = 0;
   /// The last end of an operation that can tell `s` from other states; 0: none can.
-  virtual std::size_t last_observed(state s) const = 0;
+  virtual std::size_t last_observation(state s) const = 0;
 
   /// Whether using `change` can be what lets `o` agree; may err to true.
-  virtual bool helps(const planned_operation& change, const planned_operation& o) const = 0;
+  virtual bool can_enable(const encoded_operation& mutation, const encoded_operation& op) const = 0;
   /// The last beginning of an operation that `change` helps; may err to later.
-  virtual std::size_t last_helped(const planned_operation& change) const = 0;
+  virtual std::size_t last_enabled_invocation(const encoded_operation& mutation) const = 0;
 
   /// Whether `o` expects what can come out of `before` without a set, and cannot out of `now`.
-  virtual bool lost(state before, state now, const planned_operation& o) const = 0;
+  virtual bool is_invalidated(state previous, state current, const encoded_operation& op) const = 0;
   /// One operation that begins after `position` and is lost by the step; nothing: none is known.
-  virtual const planned_operation* lost_later(state before, state now,
+  virtual const encoded_operation* find_later_invalidated(state previous, state current,
                                               std::size_t position) const = 0;
   /// Whether `change` can begin a way to what `o` expects, out of any state.
-  virtual bool restores(const planned_operation& change, const planned_operation& o) const = 0;
+  virtual bool can_restore(const encoded_operation& mutation, const encoded_operation& op) const = 0;
   /// The last beginning of a change that restores what `o` expects.
-  virtual std::size_t last_restored(const planned_operation& o) const = 0;
+  virtual std::size_t last_restoring_invocation(const encoded_operation& op) const = 0;
 
  protected:
-  std::vector<planned_operation> operations_;
+  std::vector<encoded_operation> operations_;
 };
 
 /// The operations `subset` of `h` as they look to somebody who stops listening at position `until`:
 /// what has not ended by then is open, and what has not begun is not there.
-std::unique_ptr<object_states> make_object_states(const history& h,
+std::unique_ptr<object_states> make_object_states(const history& hist,
                                                   const std::vector<std::size_t>& subset,
                                                   object_model model, std::size_t until);
 
 /// The part of an operation's plan that every model shares; nothing: it is not seen before `until`.
-std::optional<planned_operation> plan_times(const history& h, std::size_t index, std::size_t until);
+std::optional<encoded_operation> encode_interval(const history& hist, std::size_t index, std::size_t until);
 
 }  // namespace us::checkers

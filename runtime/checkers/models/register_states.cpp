@@ -4,81 +4,81 @@
 
 namespace us::checkers {
 
-using kind = enum planned_operation::kind;
+using kind = enum encoded_operation::kind;
 
-register_states::register_states(const history& h, const std::vector<std::size_t>& subset,
+register_states::register_states(const history& hist, const std::vector<std::size_t>& subset,
                                  std::size_t until)
     : values_(1) {
-  initial_ = number(history_value{});
+  initial_ = intern(history_value{});
   for (const auto index : subset)
-    if (auto p = plan_times(h, index, until)) plan(h[index], *p);
-  for (std::size_t i = 0; i < operations_.size(); ++i) note(i);
+    if (auto encoded = encode_interval(hist, index, until)) encode(hist[index], *encoded);
+  for (std::size_t i = 0; i < operations_.size(); ++i) index_operation(i);
 }
 
-object_states::state register_states::number(const history_value& v) {
-  const auto [at, added] = numbers_.emplace(v, static_cast<state>(values_.size()));
+object_states::state register_states::intern(const history_value& v) {
+  const auto [it, added] = state_ids_.emplace(v, static_cast<state>(values_.size()));
   if (added) values_.emplace_back();
-  return at->second;
+  return it->second;
 }
 
-void register_states::plan(const operation& o, planned_operation p) {
-  if (o.f == "read") {
-    p.kind = kind::observe;
-    p.from = number(o.output);
-    if (p.open()) return;
-  } else if (o.f == "write") {
-    p.kind = kind::set;
-    p.to = number(o.input);
+void register_states::encode(const operation& op, encoded_operation encoded) {
+  if (op.f == "read") {
+    encoded.kind = kind::observe;
+    encoded.from = intern(op.output);
+    if (encoded.is_open()) return;
+  } else if (op.f == "write") {
+    encoded.kind = kind::set;
+    encoded.to = intern(op.input);
   } else {
-    p.kind = o.outcome == operation_outcome::failed && !p.open() ? kind::observe_not : kind::swap;
-    if (o.outcome == operation_outcome::failed && p.open()) return;
-    p.from = number(o.expected);
-    p.to = number(o.input);
+    encoded.kind = op.outcome == operation_outcome::failed && !encoded.is_open() ? kind::observe_not : kind::swap;
+    if (op.outcome == operation_outcome::failed && encoded.is_open()) return;
+    encoded.from = intern(op.expected);
+    encoded.to = intern(op.input);
   }
-  operations_.push_back(p);
+  operations_.push_back(encoded);
 }
 
-void register_states::note(std::size_t which) {
-  const auto& p = operations_[which];
-  auto& wanted = values_[p.from];
-  if (p.kind != kind::set) wanted.last_observed = std::max(wanted.last_observed, p.ended);
-  if (p.kind == kind::observe_not) last_not_begun_ = std::max(last_not_begun_, p.begun);
-  if (p.expects()) wanted.last_wanted = std::max(wanted.last_wanted, p.begun);
-  if (p.expects() && !p.open()) wanted.last_expected = which;
-  if (p.changes()) values_[p.to].last_produced = std::max(values_[p.to].last_produced, p.begun);
+void register_states::index_operation(std::size_t op_index) {
+  const auto& encoded = operations_[op_index];
+  auto& info = values_[encoded.from];
+  if (encoded.kind != kind::set) info.last_observation = std::max(info.last_observation, encoded.completed_at);
+  if (encoded.kind == kind::observe_not) last_failed_cas_invocation_ = std::max(last_failed_cas_invocation_, encoded.invoked_at);
+  if (encoded.expects_state()) info.last_expecting_invocation = std::max(info.last_expecting_invocation, encoded.invoked_at);
+  if (encoded.expects_state() && !encoded.is_open()) info.last_expecting_operation = op_index;
+  if (encoded.is_mutation()) values_[encoded.to].last_writing_invocation = std::max(values_[encoded.to].last_writing_invocation, encoded.invoked_at);
 }
 
-std::optional<object_states::state> register_states::after(state s, const planned_operation& o) {
-  if (o.kind == kind::set) return o.to;
-  return s == o.from ? std::optional{o.to} : std::nullopt;
+std::optional<object_states::state> register_states::apply(state s, const encoded_operation& op) {
+  if (op.kind == kind::set) return op.to;
+  return s == op.from ? std::optional{op.to} : std::nullopt;
 }
 
-bool register_states::agrees(state s, const planned_operation& o) const {
-  return (s == o.from) == (o.kind == kind::observe);
+bool register_states::is_consistent(state s, const encoded_operation& op) const {
+  return (s == op.from) == (op.kind == kind::observe);
 }
 
-bool register_states::helps(const planned_operation& change, const planned_operation& o) const {
-  if (o.kind == kind::observe_not) return true;
-  return o.expects() && o.from == change.to;
+bool register_states::can_enable(const encoded_operation& mutation, const encoded_operation& op) const {
+  if (op.kind == kind::observe_not) return true;
+  return op.expects_state() && op.from == mutation.to;
 }
 
-std::size_t register_states::last_helped(const planned_operation& change) const {
-  return std::max(values_[change.to].last_wanted, last_not_begun_);
+std::size_t register_states::last_enabled_invocation(const encoded_operation& mutation) const {
+  return std::max(values_[mutation.to].last_expecting_invocation, last_failed_cas_invocation_);
 }
 
-bool register_states::lost(state before, state now, const planned_operation& o) const {
-  return o.from == before && before != now;
+bool register_states::is_invalidated(state previous, state current, const encoded_operation& op) const {
+  return op.from == previous && previous != current;
 }
 
-const planned_operation* register_states::lost_later(state before, state now,
+const encoded_operation* register_states::find_later_invalidated(state previous, state current,
                                                      std::size_t position) const {
-  const auto last = values_[before].last_expected;
-  if (before == now || before == dead || !last) return nullptr;
-  return operations_[*last].begun > position ? &operations_[*last] : nullptr;
+  const auto last = values_[previous].last_expecting_operation;
+  if (previous == current || previous == dead || !last) return nullptr;
+  return operations_[*last].invoked_at > position ? &operations_[*last] : nullptr;
 }
 
-bool register_states::restores(const planned_operation& change, const planned_operation& o) const {
-  return change.to == o.from;
+bool register_states::can_restore(const encoded_operation& mutation, const encoded_operation& op) const {
+  return mutation.to == op.from;
 }
 
 }  // namespace us::checkers

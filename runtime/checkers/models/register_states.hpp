@@ -9,35 +9,35 @@ namespace us::checkers {
 
 class register_states final : public object_states {
  public:
-  register_states(const history& h, const std::vector<std::size_t>& subset, std::size_t until);
+  register_states(const history& hist, const std::vector<std::size_t>& subset, std::size_t until);
 
   state initial() const override { return initial_; }
-  std::optional<state> after(state s, const planned_operation& o) override;
-  bool agrees(state s, const planned_operation& o) const override;
-  std::size_t last_observed(state s) const override { return values_[s].last_observed; }
-  bool helps(const planned_operation& change, const planned_operation& o) const override;
-  std::size_t last_helped(const planned_operation& change) const override;
-  bool lost(state before, state now, const planned_operation& o) const override;
-  const planned_operation* lost_later(state before, state now, std::size_t position) const override;
-  bool restores(const planned_operation& change, const planned_operation& o) const override;
-  std::size_t last_restored(const planned_operation& o) const override {
-    return values_[o.from].last_produced;
+  std::optional<state> apply(state s, const encoded_operation& op) override;
+  bool is_consistent(state s, const encoded_operation& op) const override;
+  std::size_t last_observation(state s) const override { return values_[s].last_observation; }
+  bool can_enable(const encoded_operation& mutation, const encoded_operation& op) const override;
+  std::size_t last_enabled_invocation(const encoded_operation& mutation) const override;
+  bool is_invalidated(state previous, state current, const encoded_operation& op) const override;
+  const encoded_operation* find_later_invalidated(state previous, state current, std::size_t position) const override;
+  bool can_restore(const encoded_operation& mutation, const encoded_operation& op) const override;
+  std::size_t last_restoring_invocation(const encoded_operation& op) const override {
+    return values_[op.from].last_writing_invocation;
   }
 
  private:
-  struct value_facts {
-    std::size_t last_observed = 0;             ///< end of what can tell it from others
-    std::size_t last_wanted = 0;               ///< beginning of what observes or finds it
-    std::size_t last_produced = 0;             ///< beginning of what leaves it
-    std::optional<std::size_t> last_expected;  ///< operation that must see it and begins last
+  struct value_info {
+    std::size_t last_observation = 0;             ///< end of what can tell it from others
+    std::size_t last_expecting_invocation = 0;               ///< beginning of what observes or finds it
+    std::size_t last_writing_invocation = 0;             ///< beginning of what leaves it
+    std::optional<std::size_t> last_expecting_operation;  ///< operation that must see it and begins last
   };
-  state number(const history_value& v);
-  void plan(const operation& o, planned_operation p);
-  void note(std::size_t which);
+  state intern(const history_value& v);
+  void encode(const operation& op, encoded_operation encoded);
+  void index_operation(std::size_t op_index);
 
-  std::unordered_map<history_value, state> numbers_;
-  std::vector<value_facts> values_;
-  std::size_t last_not_begun_ = 0;  ///< beginning of the last observe_not
+  std::unordered_map<history_value, state> state_ids_;
+  std::vector<value_info> values_;
+  std::size_t last_failed_cas_invocation_ = 0;  ///< beginning of the last observe_not
   state initial_ = dead;
 };
 

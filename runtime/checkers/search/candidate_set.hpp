@@ -21,7 +21,7 @@ namespace us::checkers {
 struct candidate_layout {
   std::size_t slots = 0;
   std::size_t words() const { return (slots + 63) / 64; }
-  std::size_t row() const { return 1 + 2 * words(); }
+  std::size_t row_words() const { return 1 + 2 * words(); }
 };
 
 using candidate = std::vector<std::uint64_t>;
@@ -36,13 +36,13 @@ class candidate_set {
   bool covers(candidate_view c) const;
   void clear();
 
-  std::size_t size() const { return alive_; }
+  std::size_t size() const { return live_count_; }
   std::size_t bytes() const;
 
-  template <class Each>
-  void each(Each f) const {
-    for (std::size_t number = 0; number < dropped_.size(); ++number)
-      if (!dropped_[number]) f(row(number));
+  template <class Visitor>
+  void for_each(Visitor f) const {
+    for (std::size_t row_index = 0; row_index < dropped_.size(); ++row_index)
+      if (!dropped_[row_index]) f(row(row_index));
   }
   /// Keeps the `count` candidates that allow most.
   void keep_best(std::size_t count);
@@ -50,8 +50,8 @@ class candidate_set {
  private:
   /// How many of the newest of one state are compared with a new one.
   static constexpr std::size_t compared_max = 2048;
-  candidate_view row(std::size_t number) const {
-    return {rows_.data() + number * layout_.row(), layout_.row()};
+  candidate_view row(std::size_t row_index) const {
+    return {rows_.data() + row_index * layout_.row_words(), layout_.row_words()};
   }
 
   candidate_layout layout_;
@@ -59,7 +59,7 @@ class candidate_set {
   std::vector<bool> dropped_;
   std::unordered_map<std::uint64_t, std::vector<std::uint32_t>> by_state_;
   std::unordered_map<std::uint64_t, std::vector<std::uint32_t>> by_hash_;
-  std::size_t alive_ = 0;
+  std::size_t live_count_ = 0;
 };
 
 }  // namespace us::checkers

@@ -17,9 +17,9 @@ namespace us::checkers {
 class candidate_steps {
  public:
   using slot = slot_table::slot;
-  struct made {
+  struct step_result {
     candidate next;
-    bool fruitful = false;  ///< it settled something other than itself and what it hides
+    bool made_progress = false;  ///< it settled something other than itself and what it hides
   };
 
   candidate_steps(object_states& states, const slot_table& slots)
@@ -27,23 +27,23 @@ class candidate_steps {
 
   /// Everything is as it looks at this position; observed states may have become dead.
   void set_position(std::size_t position) { position_ = position; }
-  object_states::state seen(object_states::state s) const;
+  object_states::state canonical_state(object_states::state s) const;
 
   /// An operation has begun and taken a slot.
-  void begin(candidate& c, slot s);
+  void on_invocation(candidate& c, slot s);
   /// Gives the change its moment now; nothing: it cannot be, or leads nowhere.
-  std::optional<made> use(candidate_view c, slot s);
+  std::optional<step_result> linearize(candidate_view c, slot s);
   /// The changes worth trying, the most promising last. `any`: also sets.
-  void moves(candidate_view c, bool any, std::vector<slot>& to);
+  void collect_moves(candidate_view c, bool allow_sets, std::vector<slot>& out);
 
   /// Whether giving the pending operation its moment may yet matter to another one.
-  bool worth_using(candidate_view c, slot s) const;
-  bool settled(candidate_view c, slot s) const { return has_bit(c.data() + 1 + words_, s); }
-  bool usable(candidate_view c, slot s) const { return has_bit(c.data() + 1, s); }
-  bool is_set(slot s) const { return at(s).kind == planned_operation::kind::set; }
+  bool is_worth_linearizing(candidate_view c, slot s) const;
+  bool is_settled(candidate_view c, slot s) const { return has_bit(c.data() + 1 + words_, s); }
+  bool is_usable(candidate_view c, slot s) const { return has_bit(c.data() + 1, s); }
+  bool is_set(slot s) const { return operation_at(s).kind == encoded_operation::kind::set; }
 
  private:
-  const planned_operation& at(slot s) const { return states_.operations()[slots_[s]]; }
+  const encoded_operation& operation_at(slot s) const { return states_.operations()[slots_[s]]; }
   std::uint64_t* usable_bits(candidate& c) const { return c.data() + 1; }
   std::uint64_t* settled_bits(candidate& c) const { return c.data() + 1 + words_; }
   object_states::state state_of(candidate_view c) const {
@@ -52,17 +52,17 @@ class candidate_steps {
 
   void hide_before_set(candidate& c) const;
   void settle(candidate& c);
-  bool settles_in(object_states::state s, const planned_operation& o) const;
-  bool fruitful(candidate_view before, candidate_view after) const;
-  bool starves(candidate_view c, object_states::state left) const;
-  bool restorable(candidate_view c, const planned_operation& o) const;
-  bool idle(candidate_view c, slot s, object_states::state after) const;
-  bool useless(candidate_view c, slot s) const;
-  void forget_useless(candidate& c) const;
+  bool settles_in(object_states::state s, const encoded_operation& op) const;
+  bool makes_progress(candidate_view before, candidate_view after) const;
+  bool is_dead_end(candidate_view c, object_states::state previous) const;
+  bool is_restorable(candidate_view c, const encoded_operation& op) const;
+  bool is_redundant(candidate_view c, slot s, object_states::state after) const;
+  bool is_useless(candidate_view c, slot s) const;
+  void normalize_useless(candidate& c) const;
 
   struct move {
-    std::uint64_t kind;  ///< what the change does, as far as it matters
-    slot at;
+    std::uint64_t effect;  ///< what the change does, as far as it matters
+    slot slot_index;
     bool needed_later;
   };
 

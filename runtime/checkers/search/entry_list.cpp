@@ -9,16 +9,16 @@ namespace {
 struct timed_event {
   std::size_t position;
   std::uint32_t operation;
-  bool is_begin;
+  bool is_invocation;
 };
 
-std::vector<timed_event> events_of(const history& h, const std::vector<std::size_t>& subset,
+std::vector<timed_event> events_of(const history& hist, const std::vector<std::size_t>& subset,
                                    std::size_t until) {
   std::vector<timed_event> events;
   for (std::uint32_t i = 0; i < subset.size(); ++i) {
-    const auto& o = h[subset[i]];
-    events.push_back({o.begun, i, true});
-    if (o.ended < until) events.push_back({o.ended, i, false});
+    const auto& op = hist[subset[i]];
+    events.push_back({op.invoked_at, i, true});
+    if (op.completed_at < until) events.push_back({op.completed_at, i, false});
   }
   std::ranges::sort(events, {}, &timed_event::position);
   return events;
@@ -26,22 +26,22 @@ std::vector<timed_event> events_of(const history& h, const std::vector<std::size
 
 }  // namespace
 
-entry_list::entry_list(const history& h, const std::vector<std::size_t>& subset,
+entry_list::entry_list(const history& hist, const std::vector<std::size_t>& subset,
                        std::size_t until) {
-  const auto events = events_of(h, subset, until);
-  std::vector<entry> begins(subset.size());
+  const auto events = events_of(hist, subset, until);
+  std::vector<entry> calls(subset.size());
   nodes_.resize(events.size() + 1);
   for (entry e = 1; e < nodes_.size(); ++e) {
     const auto& from = events[e - 1];
     auto& to = nodes_[e];
     to.operation = from.operation;
-    to.is_begin = from.is_begin;
+    to.is_invocation = from.is_invocation;
     to.previous = e - 1;
     nodes_[e - 1].next = e;
-    if (from.is_begin)
-      begins[from.operation] = e;
+    if (from.is_invocation)
+      calls[from.operation] = e;
     else
-      nodes_[begins[from.operation]].match = e;
+      nodes_[calls[from.operation]].match = e;
   }
 }
 
@@ -57,14 +57,14 @@ void entry_list::relink(entry e) {
   if (n.next != tail) nodes_[n.next].previous = e;
 }
 
-void entry_list::lift(entry begin) {
-  unlink(begin);
-  if (nodes_[begin].match != head) unlink(nodes_[begin].match);
+void entry_list::lift(entry call) {
+  unlink(call);
+  if (nodes_[call].match != head) unlink(nodes_[call].match);
 }
 
-void entry_list::put_back(entry begin) {
-  if (nodes_[begin].match != head) relink(nodes_[begin].match);
-  relink(begin);
+void entry_list::unlift(entry call) {
+  if (nodes_[call].match != head) relink(nodes_[call].match);
+  relink(call);
 }
 
 }  // namespace us::checkers

@@ -18,15 +18,15 @@ class entry_list {
   static constexpr entry tail = static_cast<entry>(-1);
 
   /// What ends at position `until` or later counts as open.
-  entry_list(const history& h, const std::vector<std::size_t>& subset, std::size_t until);
+  entry_list(const history& hist, const std::vector<std::size_t>& subset, std::size_t until);
 
   entry next(entry e) const { return nodes_[e].next; }
   /// Which of the subset it is of.
   std::uint32_t operation_of(entry e) const { return nodes_[e].operation; }
-  bool is_begin(entry e) const { return nodes_[e].is_begin; }
+  bool is_invocation(entry e) const { return nodes_[e].is_invocation; }
 
-  void lift(entry begin);
-  void put_back(entry begin);
+  void lift(entry call);
+  void unlift(entry call);
 
  private:
   struct node {
@@ -34,7 +34,7 @@ class entry_list {
     entry next = tail;
     entry match = head;  ///< of a beginning: its end; the head: none
     std::uint32_t operation = 0;
-    bool is_begin = false;
+    bool is_invocation = false;
   };
   void unlink(entry e);
   void relink(entry e);

@@ -11,20 +11,20 @@ namespace us::checkers {
 namespace {
 
 constexpr std::size_t unlimited = std::numeric_limits<std::size_t>::max();
-constexpr std::array<std::size_t, 4> widths{16, 256, 4096, unlimited};
+constexpr std::array<std::size_t, 4> beam_widths{16, 256, 4096, unlimited};
 
 struct search_event {
   std::size_t position;
   std::uint32_t operation;
-  bool begins;
+  bool is_invocation;
 };
 
 std::vector<search_event> events_of(const object_states& states) {
   std::vector<search_event> events;
   for (std::uint32_t i = 0; i < states.operations().size(); ++i) {
-    const auto& o = states.operations()[i];
-    events.push_back({o.begun, i, true});
-    if (!o.open()) events.push_back({o.ended, i, false});
+    const auto& op = states.operations()[i];
+    events.push_back({op.invoked_at, i, true});
+    if (!op.is_open()) events.push_back({op.completed_at, i, false});
   }
   std::ranges::sort(events, {}, &search_event::position);
   return events;
@@ -33,32 +33,32 @@ std::vector<search_event> events_of(const object_states& states) {
 /// One pass through the events that holds at most `width` candidates.
 class frontier_pass {
  public:
-  frontier_pass(object_states& states, const search_limits& limits, std::size_t width)
+  frontier_pass(object_states& states, const search_limits& limits, std::size_t beam_width)
       : states_(states),
         limits_(limits),
-        width_(width),
+        beam_width_(beam_width),
         slots_(states),
         steps_(states, slots_),
         frontier_(slots_.layout()),
         next_(slots_.layout()),
-        reached_(slots_.layout()),
-        reached_idle_(slots_.layout()) {}
+        visited_(slots_.layout()),
+        visited_without_progress_(slots_.layout()) {}
 
   frontier_outcome run() {
     std::vector<slot_table::slot> slot_of(states_.operations().size());
-    candidate first(slots_.layout().row());
+    candidate first(slots_.layout().row_words());
     first[0] = states_.initial();
     frontier_.add(first);
     for (const auto& e : events_of(states_)) {
       steps_.set_position(e.position);
-      if (e.begins)
-        begin(slot_of[e.operation] = slots_.take(e.operation), e.position);
+      if (e.is_invocation)
+        on_invocation(slot_of[e.operation] = slots_.acquire(e.operation), e.position);
       else
-        end(slot_of[e.operation]);
-      if (!outcome_.undecided_by.empty()) return outcome_;
+        on_completion(slot_of[e.operation]);
+      if (!outcome_.undecided_reason.empty()) return outcome_;
       if (frontier_.size() == 0) {
         outcome_.blocked = states_.operations()[e.operation].index;
-        outcome_.verdict = left_out_ ? verdict::undecided : verdict::not_linearizable;
+        outcome_.verdict = pruned_ ? verdict::undecided : verdict::not_linearizable;
         return outcome_;
       }
     }
@@ -68,46 +68,46 @@ class frontier_pass {
 
  private:
   using slot = slot_table::slot;
-  struct pending {
-    candidate c;
-    bool any;  ///< sets may follow; after a step that bore no fruit only what builds on it may
+  struct search_node {
+    candidate value;
+    bool allow_sets;  ///< sets may follow; after a step that bore no fruit only what builds on it may
   };
 
-  void begin(slot s, std::size_t position) {
-    const auto spent = slots_.spent(position);
+  void on_invocation(slot s, std::size_t position) {
+    const auto expired = slots_.expired_slots(position);
     next_.clear();
-    frontier_.each([&](candidate_view old) {
+    frontier_.for_each([&](candidate_view old) {
       candidate c{old.begin(), old.end()};
-      c[0] = steps_.seen(static_cast<object_states::state>(c[0]));
-      steps_.begin(c, s);
-      for (const auto gone : spent) c = released(std::move(c), gone);
+      c[0] = steps_.canonical_state(static_cast<object_states::state>(c[0]));
+      steps_.on_invocation(c, s);
+      for (const auto expired_slot : expired) c = without_slot(std::move(c), expired_slot);
       next_.add(c);
     });
-    for (const auto gone : spent) slots_.give_back(gone);
+    for (const auto expired_slot : expired) slots_.release(expired_slot);
     std::swap(frontier_, next_);
   }
 
-  void end(slot s) {
+  void on_completion(slot s) {
     next_.clear();
-    reached_.clear();
-    reached_idle_.clear();
-    tried_ = 0;
-    frontier_.each([&](candidate_view old) {
+    visited_.clear();
+    visited_without_progress_.clear();
+    moves_tried_ = 0;
+    frontier_.for_each([&](candidate_view old) {
       candidate c{old.begin(), old.end()};
-      c[0] = steps_.seen(static_cast<object_states::state>(c[0]));
-      const bool settled = steps_.settled(c, s);
-      if (settled) next_.add(released(c, s));
-      if (!settled || steps_.worth_using(c, s)) try_moves(std::move(c), s);
+      c[0] = steps_.canonical_state(static_cast<object_states::state>(c[0]));
+      const bool settled = steps_.is_settled(c, s);
+      if (settled) next_.add(without_slot(c, s));
+      if (!settled || steps_.is_worth_linearizing(c, s)) try_moves(std::move(c), s);
     });
-    if (next_.size() > width_) {
-      next_.keep_best(width_);
-      left_out_ = true;
+    if (next_.size() > beam_width_) {
+      next_.keep_best(beam_width_);
+      pruned_ = true;
     }
-    slots_.give_back(s);
+    slots_.release(s);
     std::swap(frontier_, next_);
   }
 
-  candidate released(candidate c, slot s) const {
+  candidate without_slot(candidate c, slot s) const {
     clear_bit(c.data() + 1, s);
     clear_bit(c.data() + 1 + slots_.layout().words(), s);
     return c;
@@ -116,60 +116,60 @@ class frontier_pass {
   /// Gives changes their moments until the operation that ends is settled or, if it may matter,
   /// used: it is the last occasion.
   void try_moves(candidate c, slot target) {
-    std::vector<pending> stack;
+    std::vector<search_node> stack;
     stack.push_back({std::move(c), true});
     std::vector<slot> moves;
     while (!stack.empty()) {
       const auto from = std::move(stack.back());
       stack.pop_back();
-      if (out_of_bounds()) return;
-      steps_.moves(from.c, from.any, moves);
-      for (const auto s : moves) try_move(from.c, s, target, stack);
+      if (limit_reached()) return;
+      steps_.collect_moves(from.value, from.allow_sets, moves);
+      for (const auto s : moves) try_move(from.value, s, target, stack);
     }
   }
 
-  void try_move(candidate_view from, slot s, slot target, std::vector<pending>& stack) {
-    if (width_ != unlimited && ++tried_ > 8 * width_ + 256) {
-      left_out_ = true;
+  void try_move(candidate_view from, slot s, slot target, std::vector<search_node>& stack) {
+    if (beam_width_ != unlimited && ++moves_tried_ > 8 * beam_width_ + 256) {
+      pruned_ = true;
       return;
     }
-    auto made = steps_.use(from, s);
-    if (!made) return;
-    if (steps_.settled(made->next, target)) {
+    auto step = steps_.linearize(from, s);
+    if (!step) return;
+    if (steps_.is_settled(step->next, target)) {
       // By another change: only if it did more than hide the one that ends, which else could come
       // first, and the other one later.
-      const bool by_other = !steps_.settled(from, target) && (made->fruitful || !steps_.is_set(s));
-      if (s == target || by_other) next_.add(released(made->next, target));
-      if (s == target || !steps_.worth_using(made->next, target)) return;
+      const bool by_other = !steps_.is_settled(from, target) && (step->made_progress || !steps_.is_set(s));
+      if (s == target || by_other) next_.add(without_slot(step->next, target));
+      if (s == target || !steps_.is_worth_linearizing(step->next, target)) return;
     }
-    if (reached_.covers(made->next)) return;
-    if (!(made->fruitful ? reached_ : reached_idle_).add(made->next)) return;
-    stack.push_back({std::move(made->next), made->fruitful});
+    if (visited_.covers(step->next)) return;
+    if (!(step->made_progress ? visited_ : visited_without_progress_).add(step->next)) return;
+    stack.push_back({std::move(step->next), step->made_progress});
   }
 
-  bool out_of_bounds() {
-    if (!outcome_.undecided_by.empty()) return true;
-    if (++looked_ % 64 != 0) return false;
-    const auto bytes = frontier_.bytes() + next_.bytes() + reached_.bytes() + reached_idle_.bytes();
+  bool limit_reached() {
+    if (!outcome_.undecided_reason.empty()) return true;
+    if (++limit_checks_ % 64 != 0) return false;
+    const auto bytes = frontier_.bytes() + next_.bytes() + visited_.bytes() + visited_without_progress_.bytes();
     if (bytes > limits_.memory_bytes)
-      outcome_.undecided_by = "memory limit";
-    else if (limits_.stop && limits_.stop())
-      outcome_.undecided_by = "time limit";
-    return !outcome_.undecided_by.empty();
+      outcome_.undecided_reason = "memory limit";
+    else if (limits_.should_stop && limits_.should_stop())
+      outcome_.undecided_reason = "time limit";
+    return !outcome_.undecided_reason.empty();
   }
 
   object_states& states_;
   const search_limits& limits_;
-  std::size_t width_;
+  std::size_t beam_width_;
   slot_table slots_;
   candidate_steps steps_;
   candidate_set frontier_;
   candidate_set next_;
-  candidate_set reached_;       ///< at the present end
-  candidate_set reached_idle_;  ///< by a step that bore no fruit
-  std::size_t tried_ = 0;
-  std::size_t looked_ = 0;
-  bool left_out_ = false;
+  candidate_set visited_;       ///< at the present end
+  candidate_set visited_without_progress_;  ///< by a step that bore no fruit
+  std::size_t moves_tried_ = 0;
+  std::size_t limit_checks_ = 0;
+  bool pruned_ = false;
   frontier_outcome outcome_;
 };
 
@@ -177,9 +177,9 @@ class frontier_pass {
 
 frontier_outcome search_frontier(object_states& states, const search_limits& limits) {
   frontier_outcome outcome;
-  for (const auto width : widths) {
-    outcome = frontier_pass{states, limits, width}.run();
-    if (outcome.verdict != verdict::undecided || !outcome.undecided_by.empty()) break;
+  for (const auto beam_width : beam_widths) {
+    outcome = frontier_pass{states, limits, beam_width}.run();
+    if (outcome.verdict != verdict::undecided || !outcome.undecided_reason.empty()) break;
   }
   return outcome;
 }

@@ -25,7 +25,7 @@ namespace us::checkers {
 
 struct frontier_outcome {
   enum verdict verdict = verdict::undecided;
-  std::string undecided_by;
+  std::string undecided_reason;
   std::size_t blocked = search_result::none;  ///< the operation at whose end no candidate was left
 };
 

@@ -14,12 +14,12 @@ enum class verdict { linearizable, not_linearizable, undecided };
 struct search_limits {
   std::size_t memory_bytes = std::size_t{1} << 30;  ///< of what a search remembers, about
   /// Asked now and then; true ends the search as undecided. Empty: never.
-  std::function<bool()> stop;
+  std::function<bool()> should_stop;
 };
 
 struct search_result {
   enum verdict verdict = verdict::undecided;
-  std::string undecided_by;             ///< "memory limit" or "time limit"
+  std::string undecided_reason;             ///< "memory limit" or "time limit"
   std::vector<std::size_t> linearized;  ///< the longest order found, as indices of operations
   std::size_t blocked = none;  ///< the operation that ended before it could be given a moment
   std::vector<std::size_t>

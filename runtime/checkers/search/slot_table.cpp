@@ -7,61 +7,61 @@ namespace us::checkers {
 namespace {
 
 /// The most operations that are ever pending at once.
-std::size_t most_pending(const object_states& states) {
+std::size_t peak_concurrency(const object_states& states) {
   std::vector<std::size_t> ends;
-  for (const auto& o : states.operations())
-    if (!o.open()) ends.push_back(o.ended);
+  for (const auto& op : states.operations())
+    if (!op.is_open()) ends.push_back(op.completed_at);
   std::ranges::sort(ends);
-  std::size_t ended = 0;
-  std::size_t begun = 0;
-  std::size_t most = 0;
-  for (const auto& o : states.operations()) {
-    while (ended < ends.size() && ends[ended] < o.begun) ++ended;
-    most = std::max(most, ++begun - ended);
+  std::size_t completed = 0;
+  std::size_t invoked = 0;
+  std::size_t peak = 0;
+  for (const auto& op : states.operations()) {
+    while (completed < ends.size() && ends[completed] < op.invoked_at) ++completed;
+    peak = std::max(peak, ++invoked - completed);
   }
-  return most;
+  return peak;
 }
 
 }  // namespace
 
 slot_table::slot_table(const object_states& states)
     : states_(states),
-      layout_{most_pending(states)},
-      at_(layout_.slots, free),
-      helped_(layout_.slots, mask(layout_.words())) {}
+      layout_{peak_concurrency(states)},
+      operation_by_slot_(layout_.slots, free),
+      enabled_(layout_.slots, mask(layout_.words())) {}
 
-void slot_table::note_helped(slot change, slot other) {
-  const auto& all = states_.operations();
-  if (all[at_[change]].changes() && states_.helps(all[at_[change]], all[at_[other]]))
-    set_bit(helped_[change].data(), other);
+void slot_table::update_enabled(slot mutation, slot other) {
+  const auto& operations = states_.operations();
+  if (operations[operation_by_slot_[mutation]].is_mutation() && states_.can_enable(operations[operation_by_slot_[mutation]], operations[operation_by_slot_[other]]))
+    set_bit(enabled_[mutation].data(), other);
 }
 
-slot_table::slot slot_table::take(std::uint32_t operation) {
-  const auto taken = static_cast<slot>(std::ranges::find(at_, free) - at_.begin());
-  at_[taken] = operation;
-  std::ranges::fill(helped_[taken], 0u);
+slot_table::slot slot_table::acquire(std::uint32_t operation) {
+  const auto acquired = static_cast<slot>(std::ranges::find(operation_by_slot_, free) - operation_by_slot_.begin());
+  operation_by_slot_[acquired] = operation;
+  std::ranges::fill(enabled_[acquired], 0u);
   for (slot s = 0; s < slots(); ++s) {
-    if (at_[s] == free) continue;
-    note_helped(taken, s);
-    if (s != taken) note_helped(s, taken);
+    if (operation_by_slot_[s] == free) continue;
+    update_enabled(acquired, s);
+    if (s != acquired) update_enabled(s, acquired);
   }
-  return taken;
+  return acquired;
 }
 
-std::vector<slot_table::slot> slot_table::spent(std::size_t position) const {
+std::vector<slot_table::slot> slot_table::expired_slots(std::size_t position) const {
   std::vector<slot> found;
   for (slot s = 0; s < slots(); ++s) {
-    if (at_[s] == free || !states_.operations()[at_[s]].open()) continue;
-    const bool helps_pending = std::ranges::any_of(helped_[s], [](auto word) { return word != 0; });
-    if (!helps_pending && states_.last_helped(states_.operations()[at_[s]]) <= position)
+    if (operation_by_slot_[s] == free || !states_.operations()[operation_by_slot_[s]].is_open()) continue;
+    const bool enables_pending = std::ranges::any_of(enabled_[s], [](auto word) { return word != 0; });
+    if (!enables_pending && states_.last_enabled_invocation(states_.operations()[operation_by_slot_[s]]) <= position)
       found.push_back(s);
   }
   return found;
 }
 
-void slot_table::give_back(slot given) {
-  at_[given] = free;
-  for (auto& m : helped_) clear_bit(m.data(), given);
+void slot_table::release(slot released) {
+  operation_by_slot_[released] = free;
+  for (auto& m : enabled_) clear_bit(m.data(), released);
 }
 
 }  // namespace us::checkers

@@ -21,23 +21,23 @@ class slot_table {
   explicit slot_table(const object_states& states);
 
   candidate_layout layout() const { return layout_; }
-  slot take(std::uint32_t operation);
-  void give_back(slot s);
+  slot acquire(std::uint32_t operation);
+  void release(slot s);
   /// The operation that has the slot, or `free`.
-  std::uint32_t operator[](slot s) const { return at_[s]; }
+  std::uint32_t operator[](slot s) const { return operation_by_slot_[s]; }
   slot slots() const { return static_cast<slot>(layout_.slots); }
-  const mask& helped_by(slot s) const { return helped_[s]; }
+  const mask& enabled_by(slot s) const { return enabled_[s]; }
   /// Slots of open operations that can help nothing that has not ended by `position`. They owe
   /// nothing, so they may be forgotten.
-  std::vector<slot> spent(std::size_t position) const;
+  std::vector<slot> expired_slots(std::size_t position) const;
 
  private:
-  void note_helped(slot change, slot other);
+  void update_enabled(slot mutation, slot other);
 
   const object_states& states_;
   candidate_layout layout_;
-  std::vector<std::uint32_t> at_;
-  std::vector<mask> helped_;
+  std::vector<std::uint32_t> operation_by_slot_;
+  std::vector<mask> enabled_;
 };
 
 /// A bit of a row of words.

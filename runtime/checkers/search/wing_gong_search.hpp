@@ -11,7 +11,7 @@
 
 #include "runtime/checkers/models/object_model.hpp"
 #include "runtime/checkers/search/entry_list.hpp"
-#include "runtime/checkers/search/search_memory.hpp"
+#include "runtime/checkers/search/visited_set.hpp"
 #include "runtime/checkers/search/search_result.hpp"
 
 #include <unordered_map>
@@ -26,34 +26,34 @@ class wing_gong_search {
 
   /// `subset`: indices of one object's operations in `h`, in the order in which they began. What
   /// ends at position `until` or later counts as open.
-  wing_gong_search(const history& h, const std::vector<std::size_t>& subset, const Model& model,
+  wing_gong_search(const history& hist, const std::vector<std::size_t>& subset, const Model& model,
                    const search_limits& limits, std::size_t until = operation::never)
-      : history_(h),
+      : history_(hist),
         subset_(subset),
         model_(model),
         limits_(limits),
         until_(until),
-        list_(h, subset, until),
-        states_(16, state_hash{&model}),
-        memory_(subset.size()) {}
+        list_(hist, subset, until),
+        state_ids_(16, state_hash{&model}),
+        visited_(subset.size()) {}
 
   search_result run() {
     for (const auto index : subset_)
-      if (must_be_placed(history_[index])) ++to_place_;
-    auto now = state_number(model_.initial());
-    auto at = list_.next(entry_list::head);
-    while (to_place_ > 0) {
-      if (++steps_ % 1024 == 0 && out_of_bounds()) return std::move(result_);
-      if (list_.is_begin(at)) {
-        const auto next = place(at, now);
-        at = next ? list_.next(entry_list::head) : list_.next(at);
-        if (next) now = *next;
+      if (must_be_placed(history_[index])) ++unplaced_count_;
+    auto current = intern_state(model_.initial());
+    auto cursor = list_.next(entry_list::head);
+    while (unplaced_count_ > 0) {
+      if (++steps_ % 1024 == 0 && limit_reached()) return std::move(result_);
+      if (list_.is_invocation(cursor)) {
+        const auto next = place(cursor, current);
+        cursor = next ? list_.next(entry_list::head) : list_.next(cursor);
+        if (next) current = *next;
         continue;
       }
-      remember_longest(at);
-      if (placed_.empty()) return blocked();
-      now = placed_.back().before;
-      at = take_back();
+      record_longest(cursor);
+      if (placed_.empty()) return not_linearizable_result();
+      current = placed_.back().previous_state;
+      cursor = backtrack();
     }
     result_.verdict = verdict::linearizable;
     result_.linearized = order();
@@ -63,9 +63,9 @@ class wing_gong_search {
   }
 
  private:
-  struct step {
-    entry_list::entry begin;
-    std::uint32_t before;  ///< the state before it
+  struct stack_frame {
+    entry_list::entry call;
+    std::uint32_t previous_state;  ///< the state before it
   };
   struct state_hash {
     const Model* model;
@@ -76,16 +76,16 @@ class wing_gong_search {
     return history_[subset_[list_.operation_of(e)]];
   }
 
-  bool must_be_placed(const operation& o) const { return o.ended < until_; }
+  bool must_be_placed(const operation& op) const { return op.completed_at < until_; }
 
-  std::uint32_t state_number(state s) {
-    const auto [at, added] =
-        states_.emplace(std::move(s), static_cast<std::uint32_t>(numbered_.size()));
+  std::uint32_t intern_state(state s) {
+    const auto [it, added] =
+        state_ids_.emplace(std::move(s), static_cast<std::uint32_t>(states_by_id_.size()));
     if (added) {
-      numbered_.push_back(&at->first);
-      state_bytes_ += sizeof(state) + 64 + extra_bytes(at->first);
+      states_by_id_.push_back(&it->first);
+      state_bytes_ += sizeof(state) + 64 + extra_bytes(it->first);
     }
-    return at->second;
+    return it->second;
   }
   static std::size_t extra_bytes(const state& s) {
     if constexpr (requires { s->size(); }) return s ? s->size() : 0;
@@ -94,37 +94,37 @@ class wing_gong_search {
   }
 
   /// The state after the operation is placed, unless the model or the memory says no.
-  std::optional<std::uint32_t> place(entry_list::entry begin, std::uint32_t now) {
-    const auto& o = operation_at(begin);
-    auto next = model_.step(*numbered_[now], o);
+  std::optional<std::uint32_t> place(entry_list::entry call, std::uint32_t current) {
+    const auto& op = operation_at(call);
+    auto next = model_.step(*states_by_id_[current], op);
     if (!next) return {};
-    const auto number = state_number(std::move(*next));
-    const auto which = list_.operation_of(begin);
-    memory_.flip(which);
-    if (!memory_.remember(number)) return memory_.flip(which), std::nullopt;
-    placed_.push_back({begin, now});
-    if (must_be_placed(o)) --to_place_;
-    list_.lift(begin);
-    return number;
+    const auto state_id = intern_state(std::move(*next));
+    const auto op_index = list_.operation_of(call);
+    visited_.toggle(op_index);
+    if (!visited_.insert(state_id)) return visited_.toggle(op_index), std::nullopt;
+    placed_.push_back({call, current});
+    if (must_be_placed(op)) --unplaced_count_;
+    list_.lift(call);
+    return state_id;
   }
 
-  entry_list::entry take_back() {
-    const auto last = placed_.back().begin;
+  entry_list::entry backtrack() {
+    const auto last = placed_.back().call;
     placed_.pop_back();
-    memory_.flip(list_.operation_of(last));
-    if (must_be_placed(operation_at(last))) ++to_place_;
-    list_.put_back(last);
+    visited_.toggle(list_.operation_of(last));
+    if (must_be_placed(operation_at(last))) ++unplaced_count_;
+    list_.unlift(last);
     return list_.next(last);
   }
 
   std::vector<std::size_t> order() const {
     std::vector<std::size_t> indices;
-    for (const auto& s : placed_) indices.push_back(subset_[list_.operation_of(s.begin)]);
+    for (const auto& s : placed_) indices.push_back(subset_[list_.operation_of(s.call)]);
     return indices;
   }
 
   /// At the end entry at which the search got stuck.
-  void remember_longest(entry_list::entry end) {
+  void record_longest(entry_list::entry end) {
     if (result_.blocked != search_result::none && placed_.size() <= result_.linearized.size())
       return;
     result_.linearized = order();
@@ -134,17 +134,17 @@ class wing_gong_search {
       result_.unplaced.push_back(subset_[list_.operation_of(e)]);
   }
 
-  search_result blocked() {
+  search_result not_linearizable_result() {
     result_.verdict = verdict::not_linearizable;
     return std::move(result_);
   }
 
-  bool out_of_bounds() {
-    if (memory_.bytes() + state_bytes_ > limits_.memory_bytes)
-      result_.undecided_by = "memory limit";
-    else if (limits_.stop && limits_.stop())
-      result_.undecided_by = "time limit";
-    return !result_.undecided_by.empty();
+  bool limit_reached() {
+    if (visited_.bytes() + state_bytes_ > limits_.memory_bytes)
+      result_.undecided_reason = "memory limit";
+    else if (limits_.should_stop && limits_.should_stop())
+      result_.undecided_reason = "time limit";
+    return !result_.undecided_reason.empty();
   }
 
   const history& history_;
@@ -153,12 +153,12 @@ class wing_gong_search {
   const search_limits& limits_;
   std::size_t until_;
   entry_list list_;
-  std::unordered_map<state, std::uint32_t, state_hash> states_;
-  std::vector<const state*> numbered_;
+  std::unordered_map<state, std::uint32_t, state_hash> state_ids_;
+  std::vector<const state*> states_by_id_;
   std::size_t state_bytes_ = 0;
-  search_memory memory_;
-  std::vector<step> placed_;
-  std::size_t to_place_ = 0;
+  visited_set visited_;
+  std::vector<stack_frame> placed_;
+  std::size_t unplaced_count_ = 0;
   std::size_t steps_ = 0;
   search_result result_;
 };

@@ -59,7 +59,7 @@ hardware_address live_vip_manager::hardware() const {
   return worker_->interface().hardware;
 }
 
-bool live_vip_manager::link_up() const {
+bool live_vip_manager::is_link_up() const {
   return worker_->interface().up;
 }
 

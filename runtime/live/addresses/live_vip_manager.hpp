@@ -22,7 +22,7 @@ class live_vip_manager final : public vip_manager {
   void probe(duration wait, caf::actor receiver, probe_callback then) override;
   const std::vector<ip_prefix>& addresses() const override;
   hardware_address hardware() const override;
-  bool link_up() const override;
+  bool is_link_up() const override;
 
  private:
   explicit live_vip_manager(std::unique_ptr<address_worker> worker)

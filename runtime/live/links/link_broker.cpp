@@ -201,7 +201,7 @@ void link_broker::start_handshake_timer(const link_connection& connection) {
     if (!pending || pending->serial != serial || pending->peer != nullptr) return;
     const auto* dialed = pending->dialed;
     if (dialed != nullptr &&
-        node_->ports.clock->now() - setup_->heartbeat->at_work(dialed->id()) < handshake_timeout)
+        node_->ports.clock->now() - setup_->heartbeat->last_busy_at(dialed->id()) < handshake_timeout)
       return start_handshake_timer(*pending);
     disconnect(pending);
   });
@@ -328,7 +328,7 @@ void link_broker::poll_busy_peers() {
   const auto now = node_->ports.clock->now();
   for (auto& other : peers_)
     if (other->connection())
-      other->set_busy(now - setup_->heartbeat->at_work(other->id()) < std::chrono::seconds{1});
+      other->set_busy(now - setup_->heartbeat->last_busy_at(other->id()) < std::chrono::seconds{1});
   after(interval, [this] { poll_busy_peers(); });
 }
 

@@ -8,7 +8,7 @@ namespace us {
 
 namespace {
 
-constexpr auto any = std::numeric_limits<std::size_t>::max();
+constexpr auto unbounded = std::numeric_limits<std::size_t>::max();
 constexpr double day_ms = 86'400'000;
 
 using k = fault_kind;
@@ -16,20 +16,20 @@ using k = fault_kind;
 // Weights of 0: upgrade, which needs the test's next program; reads that fail or lie, which no log
 // can tell from a disk that is lost; rewind, which nobody notices when the others know of nothing
 // that the node did since; and large frames, of which most services have none.
-constexpr std::array<fault_traits, 36> table{{
-    {k::crash, "crash", 1, any, 0, -1, 1, 2},
-    {k::kill, "kill", 1, any, 0, -1, 1, 1},
-    {k::stop, "stop", 1, any, 0, -1, 1, 1},
-    {k::upgrade, "upgrade", 1, any, 0, -1, 0, 0},
+constexpr std::array<fault_traits, 36> fault_table{{
+    {k::crash, "crash", 1, unbounded, 0, -1, 1, 2},
+    {k::kill, "kill", 1, unbounded, 0, -1, 1, 1},
+    {k::stop, "stop", 1, unbounded, 0, -1, 1, 1},
+    {k::upgrade, "upgrade", 1, unbounded, 0, -1, 0, 0},
     {k::replace, "replace", 1, 1, 0, -1, 0, 1},
-    {k::put_back, "put_back", 1, 1, 0, -1, 0, 1},
-    {k::rewind, "rewind", 1, 1, 0, -1, 0, 0},
+    {k::restore_backup, "put_back", 1, 1, 0, -1, 0, 1},
+    {k::disk_rollback, "rewind", 1, 1, 0, -1, 0, 0},
     {k::clone, "clone", 2, 2, 0, -1, 0, 1},
-    {k::pause, "pause", 1, any, 0, -1, 1, 1},
-    {k::work, "work", 1, any, 0, -1, 1, 2},
-    {k::partition, "partition", 1, any, 0, -1, 1, 3},
-    {k::partition_one_way, "partition_one_way", 1, any, 0, -1, 0, 1},
-    {k::partition_ring, "partition_ring", 3, any, 0, -1, 0, 1},
+    {k::pause, "pause", 1, unbounded, 0, -1, 1, 1},
+    {k::stall, "work", 1, unbounded, 0, -1, 1, 2},
+    {k::partition, "partition", 1, unbounded, 0, -1, 1, 3},
+    {k::partition_one_way, "partition_one_way", 1, unbounded, 0, -1, 0, 1},
+    {k::partition_ring, "partition_ring", 3, unbounded, 0, -1, 0, 1},
     {k::cut_clients, "cut_clients", 0, 0, 0, -1, 0, 1},
     {k::cut_one_way, "cut_one_way", 2, 2, 0, -1, 0, 2},
     {k::clog, "clog", 2, 2, 0, -1, 0, 1},
@@ -42,40 +42,40 @@ constexpr std::array<fault_traits, 36> table{{
     {k::reorder, "reorder", 0, 0, 0, 1, 0, 1},
     {k::duplicate, "duplicate", 0, 0, 0, 1, 0, 1},
     {k::corrupt, "corrupt", 0, 0, 0, 1, 0, 1},
-    {k::slow_disk, "slow_disk", 1, any, 1, 1e6, 0, 1},
-    {k::hang_disk, "hang_disk", 1, any, 0, -1, 0, 1},
-    {k::full_disk, "full_disk", 1, any, 0, 1e15, 0, 1},
-    {k::fail_writes, "fail_writes", 1, any, 0, 1, 0, 1},
-    {k::fail_syncs, "fail_syncs", 1, any, 0, 1, 0, 1},
-    {k::fail_reads, "fail_reads", 1, any, 0, 1, 0, 0},
-    {k::flip_bits, "flip_bits", 1, any, 0, 1, 0, 0},
-    {k::clock_jump, "clock_jump", 1, any, -1000 * day_ms, 1000 * day_ms, 0, 1},
-    {k::clock_drift, "clock_drift", 1, any, -999'000, 1e6, 0, 1},
-    {k::moves, "moves", 1, 1, 0, -1, 0, 0},
+    {k::slow_disk, "slow_disk", 1, unbounded, 1, 1e6, 0, 1},
+    {k::hang_disk, "hang_disk", 1, unbounded, 0, -1, 0, 1},
+    {k::full_disk, "full_disk", 1, unbounded, 0, 1e15, 0, 1},
+    {k::fail_writes, "fail_writes", 1, unbounded, 0, 1, 0, 1},
+    {k::fail_syncs, "fail_syncs", 1, unbounded, 0, 1, 0, 1},
+    {k::fail_reads, "fail_reads", 1, unbounded, 0, 1, 0, 0},
+    {k::flip_bits, "flip_bits", 1, unbounded, 0, 1, 0, 0},
+    {k::clock_jump, "clock_jump", 1, unbounded, -1000 * day_ms, 1000 * day_ms, 0, 1},
+    {k::clock_drift, "clock_drift", 1, unbounded, -999'000, 1e6, 0, 1},
+    {k::change_address, "moves", 1, 1, 0, -1, 0, 0},
     {k::foreign_cluster, "strangers", 1, 1, 0, -1, 0, 0},
 }};
 
-constexpr bool in_order() {
-  for (std::size_t i = 0; i < table.size(); ++i)
-    if (static_cast<std::size_t>(table[i].kind) != i) return false;
+constexpr bool is_in_enum_order() {
+  for (std::size_t i = 0; i < fault_table.size(); ++i)
+    if (static_cast<std::size_t>(fault_table[i].kind) != i) return false;
   return true;
 }
-static_assert(in_order());
+static_assert(is_in_enum_order());
 
 }  // namespace
 
 std::span<const fault_traits> all_fault_kinds() {
-  return table;
+  return fault_table;
 }
 
 const fault_traits& traits_of(fault_kind kind) {
-  return table.at(static_cast<std::size_t>(kind));
+  return fault_table.at(static_cast<std::size_t>(kind));
 }
 
 const fault_traits* find_fault_kind(std::string_view name) {
-  const auto* at = std::find_if(table.begin(), table.end(),
+  const auto* it = std::find_if(fault_table.begin(), fault_table.end(),
                                 [&](const fault_traits& each) { return each.name == name; });
-  return at == table.end() ? nullptr : at;
+  return it == fault_table.end() ? nullptr : it;
 }
 
 std::string to_string(fault_kind kind) {

@@ -16,12 +16,12 @@ enum class fault_kind : std::uint8_t {
   stop,      ///< asked to end in order; killed at the fault's end if it has not; then restarts
   upgrade,   ///< as stop; restarts with the program that node::upgrade_to() gave, if it did
   replace,   ///< power loss, then restart with an empty disk
-  put_back,  ///< power loss at the fault's end, then restart on copies of the files of its
+  restore_backup,  ///< power loss at the fault's end, then restart on copies of the files of its
              ///< beginning
-  rewind,    ///< the same, but it is the disk that is as it was: no file shows that it is a copy
+  disk_rollback,    ///< the same, but it is the disk that is as it was: no file shows that it is a copy
   clone,     ///< power loss of nodes[1], then restart on copies of the files of nodes[0]
   pause,     ///< nothing of the node is scheduled
-  work,      ///< its loop is at one long piece of work, and its pulse says so
+  stall,      ///< its loop is at one long piece of work, and its pulse says so
   // -- links
   partition,          ///< `nodes` cut off from all others, both ways
   partition_one_way,  ///< frames from `nodes` to all others are lost
@@ -50,7 +50,7 @@ enum class fault_kind : std::uint8_t {
   clock_jump,   ///< the wall clock jumps by `amount` milliseconds (stays)
   clock_drift,  ///< runs `amount` ppm fast
   // -- addresses
-  moves,      ///< killed, and started at another address: who has to dial it finds nobody there
+  change_address,      ///< killed, and started at another address: who has to dial it finds nobody there
   foreign_cluster,  ///< another cluster of the same name has the address of nodes[0]
 };
 
@@ -63,7 +63,7 @@ struct fault_traits {
   double amount_min;
   double amount_max;
   /// How often plans made from a seed have it, against the other kinds.
-  std::uint32_t weight_calm;
+  std::uint32_t calm_weight;
   std::uint32_t weight;  ///< rough and brutal
 
   bool takes_amount() const { return amount_min <= amount_max; }

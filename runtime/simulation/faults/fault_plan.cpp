@@ -16,22 +16,22 @@ using std::chrono::milliseconds;
 constexpr double hour_ms = 3'600'000;
 
 /// How hard a plan is: pauses between faults, their lengths, and how strong they are.
-struct temper {
+struct intensity_profile {
   duration gap_min, gap_max;
   duration lasts_min, lasts_max;
   double probability_max;  ///< loss, reordering, ...
   double delay_ms_max;
   double throttle_bytes_min;  ///< a second; at most twenty times that
-  double slow_max;
+  double slowdown_max;
   double jump_ms_max;
   double drift_ppm_max;
-  double aimed;  ///< of the faults that strike nodes, how many strike the leader
-  double all;    ///< of those that may strike any number of nodes, how many strike all
+  double leader_probability;  ///< of the faults that strike nodes, how many strike the leader
+  double all_nodes_probability;    ///< of those that may strike any number of nodes, how many strike all
 };
 
-temper temper_of(intensity how) {
+intensity_profile profile_of(intensity level) {
   using ms = milliseconds;
-  switch (how) {
+  switch (level) {
     case intensity::calm:
       return {ms{2000}, ms{5000}, ms{100}, ms{800}, 0.05, 15, 1e6, 5, 100, 50, 0, 0};
     case intensity::rough:
@@ -41,59 +41,59 @@ temper temper_of(intensity how) {
   return {ms{30}, ms{400}, ms{50}, ms{3000}, 0.6, 250, 2e4, 500, 30 * hour_ms, 50'000, 0.4, 0.1};
 }
 
-temper temper_of(const plan_recipe& recipe) {
-  auto t = temper_of(recipe.how);
-  const auto choose = [](auto& low, auto& high, auto low_given, auto high_given, duration least) {
+intensity_profile profile_of(const generator_options& generator) {
+  auto profile = profile_of(generator.level);
+  const auto apply_bounds = [](auto& low, auto& high, auto low_given, auto high_given, duration minimum) {
     // One bound given may lie beyond the other as the intensity has it.
-    high = std::max(high_given.value_or(std::max(high, low_given.value_or(high))), least);
-    low = std::clamp(low_given.value_or(low), least, high);
+    high = std::max(high_given.value_or(std::max(high, low_given.value_or(high))), minimum);
+    low = std::clamp(low_given.value_or(low), minimum, high);
   };
   // A gap of nothing would make faults without end at one moment.
-  choose(t.gap_min, t.gap_max, recipe.gap_min, recipe.gap_max, milliseconds{1});
-  choose(t.lasts_min, t.lasts_max, recipe.lasts_min, recipe.lasts_max, duration{0});
-  return t;
+  apply_bounds(profile.gap_min, profile.gap_max, generator.gap_min, generator.gap_max, milliseconds{1});
+  apply_bounds(profile.lasts_min, profile.lasts_max, generator.lasts_min, generator.lasts_max, duration{0});
+  return profile;
 }
 
-std::uint64_t weight_of(const fault_traits& kind, const plan_recipe& recipe) {
-  if (auto given = recipe.weights.find(kind.kind); given != recipe.weights.end())
+std::uint64_t weight_of(const fault_traits& kind, const generator_options& generator) {
+  if (auto given = generator.weights.find(kind.kind); given != generator.weights.end())
     return given->second;
-  return recipe.how == intensity::calm ? kind.weight_calm : kind.weight;
+  return generator.level == intensity::calm ? kind.calm_weight : kind.weight;
 }
 
 /// Kinds as a recipe weighs them.
-class kind_chooser {
+class kind_sampler {
  public:
-  explicit kind_chooser(const plan_recipe& recipe) {
+  explicit kind_sampler(const generator_options& generator) {
     for (const auto& each : all_fault_kinds()) {
-      sum_ += weight_of(each, recipe);
-      bounds_.push_back(sum_);
+      total_weight_ += weight_of(each, generator);
+      cumulative_weights_.push_back(total_weight_);
     }
   }
-  bool empty() const { return sum_ == 0; }
-  fault_kind choose(sim::random_stream& chance) const {
-    const auto drawn = chance.between(0, sum_ - 1);
-    const auto at = std::upper_bound(bounds_.begin(), bounds_.end(), drawn);
-    return static_cast<fault_kind>(at - bounds_.begin());
+  bool empty() const { return total_weight_ == 0; }
+  fault_kind sample(sim::random_stream& random) const {
+    const auto drawn = random.between(0, total_weight_ - 1);
+    const auto it = std::upper_bound(cumulative_weights_.begin(), cumulative_weights_.end(), drawn);
+    return static_cast<fault_kind>(it - cumulative_weights_.begin());
   }
 
  private:
-  std::uint64_t sum_ = 0;
-  std::vector<std::uint64_t> bounds_;
+  std::uint64_t total_weight_ = 0;
+  std::vector<std::uint64_t> cumulative_weights_;
 };
 
 /// `count` different nodes, in the order drawn.
-std::vector<std::string> choose(sim::random_stream& chance, std::vector<std::string> nodes,
+std::vector<std::string> sample_nodes(sim::random_stream& random, std::vector<std::string> nodes,
                                 std::size_t count) {
   count = std::min(count, nodes.size());
   for (std::size_t i = 0; i < count; ++i)
-    std::swap(nodes[i], nodes[chance.between(i, nodes.size() - 1)]);
+    std::swap(nodes[i], nodes[random.between(i, nodes.size() - 1)]);
   nodes.resize(count);
   return nodes;
 }
 
-double amount_of(sim::random_stream& chance, fault_kind kind, const temper& t) {
-  const auto share = static_cast<double>(chance.between(1, 1000)) / 1000;
-  const auto sign = chance.chance(0.5) ? 1.0 : -1.0;
+double random_amount(sim::random_stream& random, fault_kind kind, const intensity_profile& profile) {
+  const auto fraction = static_cast<double>(random.between(1, 1000)) / 1000;
+  const auto sign = random.bernoulli(0.5) ? 1.0 : -1.0;
   switch (kind) {
     case fault_kind::loss:
     case fault_kind::reorder:
@@ -102,49 +102,49 @@ double amount_of(sim::random_stream& chance, fault_kind kind, const temper& t) {
     case fault_kind::fail_writes:
     case fault_kind::fail_syncs:
     case fault_kind::fail_reads:
-    case fault_kind::flip_bits: return share * t.probability_max;
-    case fault_kind::delay: return share * t.delay_ms_max;
-    case fault_kind::delay_tail: return share * t.delay_ms_max / 5;
-    case fault_kind::delay_spikes: return share * t.delay_ms_max * 4;
-    case fault_kind::throttle: return t.throttle_bytes_min * (1 + std::floor(share * 19));
+    case fault_kind::flip_bits: return fraction * profile.probability_max;
+    case fault_kind::delay: return fraction * profile.delay_ms_max;
+    case fault_kind::delay_tail: return fraction * profile.delay_ms_max / 5;
+    case fault_kind::delay_spikes: return fraction * profile.delay_ms_max * 4;
+    case fault_kind::throttle: return profile.throttle_bytes_min * (1 + std::floor(fraction * 19));
     // About half of what a group of small records sends.
-    case fault_kind::hold_large: return 150 + std::floor(share * 250);
-    case fault_kind::full_disk: return std::floor(share * 1e6);
-    case fault_kind::slow_disk: return 1 + share * t.slow_max;
-    case fault_kind::clock_jump: return sign * share * t.jump_ms_max;
-    case fault_kind::clock_drift: return sign * share * t.drift_ppm_max;
+    case fault_kind::hold_large: return 150 + std::floor(fraction * 250);
+    case fault_kind::full_disk: return std::floor(fraction * 1e6);
+    case fault_kind::slow_disk: return 1 + fraction * profile.slowdown_max;
+    case fault_kind::clock_jump: return sign * fraction * profile.jump_ms_max;
+    case fault_kind::clock_drift: return sign * fraction * profile.drift_ppm_max;
     default: return 0;
   }
 }
 
-std::vector<std::string> anybody(sim::random_stream& chance, fault_kind kind,
-                                 const std::vector<std::string>& nodes, intensity how) {
+std::vector<std::string> random_targets(sim::random_stream& random, fault_kind kind,
+                                 const std::vector<std::string>& nodes, intensity level) {
   const auto& traits = traits_of(kind);
-  const auto halves = kind == fault_kind::partition || kind == fault_kind::partition_one_way;
-  if (halves && how != intensity::calm && nodes.size() > 2)
-    return choose(chance, nodes, chance.between(1, nodes.size() - 1));
-  return choose(chance, nodes, traits.nodes_min);
+  const auto is_partition = kind == fault_kind::partition || kind == fault_kind::partition_one_way;
+  if (is_partition && level != intensity::calm && nodes.size() > 2)
+    return sample_nodes(random, nodes, random.between(1, nodes.size() - 1));
+  return sample_nodes(random, nodes, traits.nodes_min);
 }
 
-std::vector<std::string> victims_of(sim::random_stream& chance, fault_kind kind,
-                                    const std::vector<std::string>& nodes, intensity how,
-                                    const temper& t) {
+std::vector<std::string> choose_targets(sim::random_stream& random, fault_kind kind,
+                                    const std::vector<std::string>& nodes, intensity level,
+                                    const intensity_profile& profile) {
   const auto& traits = traits_of(kind);
   if (traits.nodes_max == 0) return {};
-  if (kind == fault_kind::partition_ring) return choose(chance, nodes, nodes.size());
-  const auto cuts = kind == fault_kind::partition || kind == fault_kind::partition_one_way;
-  if (traits.nodes_max > nodes.size() && !cuts && chance.chance(t.all))
-    return choose(chance, nodes, nodes.size());
-  auto victims = anybody(chance, kind, nodes, how);
-  if (!victims.empty() && chance.chance(t.aimed))
-    victims[chance.between(0, victims.size() - 1)] = the_leader;
-  return victims;
+  if (kind == fault_kind::partition_ring) return sample_nodes(random, nodes, nodes.size());
+  const auto is_partition = kind == fault_kind::partition || kind == fault_kind::partition_one_way;
+  if (traits.nodes_max > nodes.size() && !is_partition && random.bernoulli(profile.all_nodes_probability))
+    return sample_nodes(random, nodes, nodes.size());
+  auto targets = random_targets(random, kind, nodes, level);
+  if (!targets.empty() && random.bernoulli(profile.leader_probability))
+    targets[random.between(0, targets.size() - 1)] = current_leader;
+  return targets;
 }
 
 }  // namespace
 
-std::string to_string(intensity how) {
-  switch (how) {
+std::string to_string(intensity level) {
+  switch (level) {
     case intensity::calm: return "calm";
     case intensity::rough: return "rough";
     case intensity::brutal: return "brutal";
@@ -157,48 +157,48 @@ std::string to_string(const fault& f) {
   std::snprintf(text, sizeof text,
                 "at %.3f s for %.3f s: ", std::chrono::duration<double>(f.at).count(),
                 std::chrono::duration<double>(f.lasts).count());
-  auto all = text + to_string(f.kind);
-  for (const auto& name : f.nodes) all += " " + name;
-  if (f.amount == 0) return all;
+  auto result = text + to_string(f.kind);
+  for (const auto& name : f.nodes) result += " " + name;
+  if (f.amount == 0) return result;
   std::snprintf(text, sizeof text, " (%.3f)", f.amount);
-  return all + text;
+  return result + text;
 }
 
 std::string to_string(const fault_plan& plan) {
-  std::string all;
-  for (const auto& f : plan.faults) all += to_string(f) + "\n";
-  return all;
+  std::string result;
+  for (const auto& f : plan.faults) result += to_string(f) + "\n";
+  return result;
 }
 
 fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes,
-                           const plan_recipe& recipe) {
-  fault_plan plan{{}, recipe.length};
-  const kind_chooser kinds{recipe};
+                           const generator_options& generator) {
+  fault_plan plan{{}, generator.length};
+  const kind_sampler kinds{generator};
   if (nodes.empty() || kinds.empty()) return plan;
-  const auto t = temper_of(recipe);
-  sim::random_stream chance{seed};
-  duration at{0};
+  const auto profile = profile_of(generator);
+  sim::random_stream random{seed};
+  duration start{0};
   for (;;) {
-    at += chance.between(t.gap_min, t.gap_max);
-    if (at >= recipe.length) return plan;
-    fault f{at, chance.between(t.lasts_min, t.lasts_max), kinds.choose(chance), {}, 0};
-    f.nodes = victims_of(chance, f.kind, nodes, recipe.how, t);
-    f.amount = amount_of(chance, f.kind, t);
+    start += random.between(profile.gap_min, profile.gap_max);
+    if (start >= generator.length) return plan;
+    fault f{start, random.between(profile.lasts_min, profile.lasts_max), kinds.sample(random), {}, 0};
+    f.nodes = choose_targets(random, f.kind, nodes, generator.level, profile);
+    f.amount = random_amount(random, f.kind, profile);
     if (f.nodes.size() >= traits_of(f.kind).nodes_min) plan.faults.push_back(std::move(f));
   }
 }
 
-fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes, intensity how,
+fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes, intensity level,
                            duration length) {
-  return make_fault_plan(seed, nodes, {.how = how, .length = length});
+  return make_fault_plan(seed, nodes, {.level = level, .length = length});
 }
 
-fault_plan with_generated(fault_plan plan, std::uint64_t seed,
+fault_plan expand_plan(fault_plan plan, std::uint64_t seed,
                           const std::vector<std::string>& nodes) {
   if (!plan.generate) return plan;
-  const auto made = make_fault_plan(seed, nodes, *plan.generate);
-  plan.faults.insert(plan.faults.end(), made.faults.begin(), made.faults.end());
-  plan.length = std::max(plan.length, made.length);
+  const auto generated = make_fault_plan(seed, nodes, *plan.generate);
+  plan.faults.insert(plan.faults.end(), generated.faults.begin(), generated.faults.end());
+  plan.length = std::max(plan.length, generated.length);
   plan.generate.reset();
   return plan;
 }

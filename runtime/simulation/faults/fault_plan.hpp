@@ -14,7 +14,7 @@
 namespace us {
 
 /// In place of a node's name: whoever leads when the fault begins (see simulation::aim).
-inline constexpr const char* the_leader = "leader";
+inline constexpr const char* current_leader = "leader";
 
 struct fault {
   duration at;     ///< from the start of the plan
@@ -33,11 +33,11 @@ enum class intensity : unsigned char {
   rough,   ///< faults of every kind, a few at once
   brutal,  ///< hardly a quiet moment
 };
-std::string to_string(intensity how);
+std::string to_string(intensity level);
 
 /// How to make faults from a seed. What is not given is as the intensity has it.
-struct plan_recipe {
-  intensity how = intensity::rough;
+struct generator_options {
+  intensity level = intensity::rough;
   duration length{0};
   /// Between the beginnings of two faults, and how long one lasts.
   std::optional<duration> gap_min = {}, gap_max = {};
@@ -45,14 +45,14 @@ struct plan_recipe {
   /// How often a kind is chosen, against the others; 0: never.
   std::map<fault_kind, std::uint32_t> weights = {};
 
-  bool operator==(const plan_recipe&) const = default;
+  bool operator==(const generator_options&) const = default;
 };
 
 struct fault_plan {
   std::vector<fault> faults;
   duration length{0};
   /// More faults, made when the plan is played: from the run's seed, for the run's nodes.
-  std::optional<plan_recipe> generate = {};
+  std::optional<generator_options> generate = {};
 
   bool operator==(const fault_plan&) const = default;
 };
@@ -60,11 +60,11 @@ std::string to_string(const fault_plan& plan);
 
 /// The same arguments give the same plan: faults by time, no recipe.
 fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes,
-                           const plan_recipe& recipe);
-fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes, intensity how,
+                           const generator_options& generator);
+fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes, intensity level,
                            duration length);
 /// The plan with what its recipe gives, and no recipe any more.
-fault_plan with_generated(fault_plan plan, std::uint64_t seed,
+fault_plan expand_plan(fault_plan plan, std::uint64_t seed,
                           const std::vector<std::string>& nodes);
 
 }  // namespace us

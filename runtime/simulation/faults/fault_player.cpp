@@ -16,71 +16,71 @@ namespace us::sim {
 namespace {
 
 /// What undoes a fault at its end; empty when it ends by itself.
-using undo = std::function<void()>;
+using undo_action = std::function<void()>;
 
-undo bring_down(node& victim, bool power_loss) {
-  if (!victim.running()) return {};
+undo_action bring_down(node& target, bool power_loss) {
+  if (!target.running()) return {};
   if (power_loss)
-    victim.crash();
+    target.crash();
   else
-    victim.kill();
-  return [&victim] { victim.start(); };
+    target.kill();
+  return [&target] { target.start(); };
 }
 
-undo ask_to_stop(node& victim, bool upgrade) {
-  if (!victim.running()) return {};
-  victim.ask_to_stop();
-  return [&victim, upgrade] {
-    victim.kill();
-    if (upgrade) victim.upgrade();
-    victim.start();
+undo_action stop_gracefully(node& target, bool upgrade) {
+  if (!target.running()) return {};
+  target.request_stop();
+  return [&target, upgrade] {
+    target.kill();
+    if (upgrade) target.upgrade();
+    target.start();
   };
 }
 
-undo replace(world& where, node& victim) {
-  if (!victim.running() || !where.may_lose_disk(victim.name())) return {};
-  victim.crash();
-  victim.disk().erase();
-  return [&victim] { victim.start(); };
+undo_action replace_disk(world& sim, node& target) {
+  if (!target.running() || !sim.may_lose_disk(target.name())) return {};
+  target.crash();
+  target.disk().wipe();
+  return [&target] { target.start(); };
 }
 
 /// Its disk is as it was now.
-undo set_back(world& where, node& victim, bool copied) {
-  return [&where, &victim, copied, then = victim.disk().back_up()] {
-    if (!where.may_lose_disk(victim.name())) return;
-    victim.crash();
-    victim.disk().put_back(then, copied);
-    victim.start();
+undo_action restore_disk(world& sim, node& target, bool copied) {
+  return [&sim, &target, copied, backup = target.disk().back_up()] {
+    if (!sim.may_lose_disk(target.name())) return;
+    target.crash();
+    target.disk().restore(backup, copied);
+    target.start();
   };
 }
 
-undo clone(world& where, node& from, node& to) {
-  if (!to.running() || !where.may_lose_disk(to.name())) return {};
+undo_action clone_disk(world& sim, node& from, node& to) {
+  if (!to.running() || !sim.may_lose_disk(to.name())) return {};
   to.crash();
-  to.disk().put_back(from.disk().back_up(), true);
+  to.disk().restore(from.disk().back_up(), true);
   return [&to] { to.start(); };
 }
 
 /// Of each pair the node with the smaller name dials (runtime/live/links/link_hello.hpp).
-undo move(world& where, node& victim, duration length) {
-  if (!victim.running()) return {};
-  victim.kill();
-  victim.start();
-  for (const auto& other : where.names())
-    if (other < victim.name()) {
-      where.network().cut_for(other, victim.name(), length);
-      where.network().cut_for(victim.name(), other, length);
+undo_action change_address(world& sim, node& target, duration length) {
+  if (!target.running()) return {};
+  target.kill();
+  target.start();
+  for (const auto& other : sim.names())
+    if (other < target.name()) {
+      sim.network().cut_for(other, target.name(), length);
+      sim.network().cut_for(target.name(), other, length);
     }
   return {};
 }
 
-undo begin_on_disk(disk_image& disk, const fault& f) {
+undo_action inject_disk_fault(disk_image& disk, const fault& f) {
   switch (f.kind) {
-    case fault_kind::slow_disk: disk.slow(f.amount); return [&disk] { disk.slow(1); };
+    case fault_kind::slow_disk: disk.set_slowdown(f.amount); return [&disk] { disk.set_slowdown(1); };
     case fault_kind::hang_disk: disk.hang(); return [&disk] { disk.unhang(); };
     case fault_kind::full_disk:
       // A capacity of 0 is none.
-      disk.capacity(std::max<std::uint64_t>(disk.used() + static_cast<std::uint64_t>(f.amount), 1));
+      disk.capacity(std::max<std::uint64_t>(disk.used_bytes() + static_cast<std::uint64_t>(f.amount), 1));
       return [&disk] { disk.capacity(0); };
     case fault_kind::fail_writes:
       disk.fail_writes(f.amount);
@@ -94,60 +94,60 @@ undo begin_on_disk(disk_image& disk, const fault& f) {
   }
 }
 
-undo begin_on(world& where, node& victim, const fault& f) {
+undo_action inject_node_fault(world& sim, node& target, const fault& f) {
   switch (f.kind) {
-    case fault_kind::crash: return bring_down(victim, true);
-    case fault_kind::kill: return bring_down(victim, false);
+    case fault_kind::crash: return bring_down(target, true);
+    case fault_kind::kill: return bring_down(target, false);
     case fault_kind::stop:
-    case fault_kind::upgrade: return ask_to_stop(victim, f.kind == fault_kind::upgrade);
-    case fault_kind::replace: return replace(where, victim);
-    case fault_kind::put_back: return set_back(where, victim, true);
-    case fault_kind::rewind: return set_back(where, victim, false);
-    case fault_kind::moves: return move(where, victim, f.lasts);
+    case fault_kind::upgrade: return stop_gracefully(target, f.kind == fault_kind::upgrade);
+    case fault_kind::replace: return replace_disk(sim, target);
+    case fault_kind::restore_backup: return restore_disk(sim, target, true);
+    case fault_kind::disk_rollback: return restore_disk(sim, target, false);
+    case fault_kind::change_address: return change_address(sim, target, f.lasts);
     case fault_kind::foreign_cluster:
-      where.foreign().come(victim);
-      return [&where] { where.foreign().go(); };
-    case fault_kind::pause: victim.pause(); return [&victim] { victim.resume(); };
-    case fault_kind::work: victim.work(); return [&victim] { victim.resume(); };
+      sim.foreign().start(target);
+      return [&sim] { sim.foreign().stop(); };
+    case fault_kind::pause: target.pause(); return [&target] { target.resume(); };
+    case fault_kind::stall: target.stall(); return [&target] { target.resume(); };
     case fault_kind::clock_jump:
-      victim.clock().jump(std::chrono::milliseconds{static_cast<std::int64_t>(f.amount)});
+      target.clock().jump(std::chrono::milliseconds{static_cast<std::int64_t>(f.amount)});
       return {};
     case fault_kind::clock_drift:
-      victim.clock().drift(static_cast<std::int64_t>(f.amount));
-      return [&victim] { victim.clock().drift(0); };
-    default: return begin_on_disk(victim.disk(), f);
+      target.clock().set_drift(static_cast<std::int64_t>(f.amount));
+      return [&target] { target.clock().set_drift(0); };
+    default: return inject_disk_fault(target.disk(), f);
   }
 }
 
-undo begin_on_nodes(world& where, const fault& f) {
+undo_action inject_on_nodes(world& sim, const fault& f) {
   if (f.kind == fault_kind::clone)
-    return clone(where, where.find(f.nodes[0]), where.find(f.nodes[1]));
-  std::vector<undo> ends;
+    return clone_disk(sim, sim.find(f.nodes[0]), sim.find(f.nodes[1]));
+  std::vector<undo_action> undo_actions;
   for (const auto& name : f.nodes)
-    if (auto end = begin_on(where, where.find(name), f)) ends.push_back(std::move(end));
-  if (ends.empty()) return {};
-  return [ends = std::move(ends)] {
-    for (const auto& end : ends) end();
+    if (auto undo = inject_node_fault(sim, sim.find(name), f)) undo_actions.push_back(std::move(undo));
+  if (undo_actions.empty()) return {};
+  return [undo_actions = std::move(undo_actions)] {
+    for (const auto& undo : undo_actions) undo();
   };
 }
 
-std::vector<std::string> names_of(world& where, bool members) {
+std::vector<std::string> node_names(world& sim, bool members) {
   std::vector<std::string> names;
-  for (const auto& each : where.nodes())
+  for (const auto& each : sim.nodes())
     if (each->is_member() == members) names.push_back(each->name());
   return names;
 }
 
-void cut_outgoing(world& where, const fault& f) {
+void cut_outgoing(world& sim, const fault& f) {
   const std::set<std::string> senders{f.nodes.begin(), f.nodes.end()};
   for (const auto& from : senders)
-    for (const auto& to : where.nodes())
-      if (!senders.contains(to->name())) where.network().cut_for(from, to->name(), f.lasts);
+    for (const auto& to : sim.nodes())
+      if (!senders.contains(to->name())) sim.network().cut_for(from, to->name(), f.lasts);
 }
 
 /// Each hears a majority, and no two the same one (Jepsen's ring). Three nodes: one link is cut, so
 /// that the third is a bridge.
-void cut_to_ring(fabric& network, const fault& f) {
+void cut_to_ring(sim_network& network, const fault& f) {
   const auto count = f.nodes.size();
   const auto reach = (count / 2 + 1) / 2;  // to each side, so that count / 2 others are heard
   for (std::size_t i = 0; i < count; ++i) {
@@ -161,15 +161,15 @@ void cut_to_ring(fabric& network, const fault& f) {
 }
 
 /// Cuts and clogs end by themselves.
-bool cut_links(world& where, const fault& f) {
-  auto& network = where.network();
+bool inject_link_fault(world& sim, const fault& f) {
+  auto& network = sim.network();
   switch (f.kind) {
     case fault_kind::partition: network.isolate_for(f.nodes, f.lasts); return true;
-    case fault_kind::partition_one_way: cut_outgoing(where, f); return true;
+    case fault_kind::partition_one_way: cut_outgoing(sim, f); return true;
     case fault_kind::partition_ring: cut_to_ring(network, f); return true;
     case fault_kind::cut_clients:
-      for (const auto& client : names_of(where, false))
-        for (const auto& member : names_of(where, true)) {
+      for (const auto& client : node_names(sim, false))
+        for (const auto& member : node_names(sim, true)) {
           network.cut_for(client, member, f.lasts);
           network.cut_for(member, client, f.lasts);
         }
@@ -180,8 +180,8 @@ bool cut_links(world& where, const fault& f) {
   }
 }
 
-std::optional<fabric::burst_kind> burst_of(fault_kind kind) {
-  using burst = fabric::burst_kind;
+std::optional<sim_network::burst_kind> burst_of(fault_kind kind) {
+  using burst = sim_network::burst_kind;
   switch (kind) {
     case fault_kind::throttle: return burst::throttle;
     case fault_kind::hold_large: return burst::hold_large;
@@ -196,69 +196,69 @@ std::optional<fabric::burst_kind> burst_of(fault_kind kind) {
   }
 }
 
-undo begin(world& where, const fault& f) {
-  if (cut_links(where, f)) return {};
+undo_action inject_fault(world& sim, const fault& f) {
+  if (inject_link_fault(sim, f)) return {};
   const auto burst = burst_of(f.kind);
-  if (!burst) return begin_on_nodes(where, f);
-  where.network().burst(*burst, f.amount, f.lasts);
+  if (!burst) return inject_on_nodes(sim, f);
+  sim.network().start_burst(*burst, f.amount, f.lasts);
   return {};
 }
 
 /// The fault with nodes that there are: who leads is known only now. Nobody twice.
-fault aimed(world& where, fault f) {
+fault resolve_targets(world& sim, fault f) {
   std::vector<std::string> nodes;
   for (const auto& name : f.nodes) {
-    const auto& real = name == the_leader ? where.leader() : name;
-    if (std::find(nodes.begin(), nodes.end(), real) == nodes.end()) nodes.push_back(real);
+    const auto& resolved = name == current_leader ? sim.leader() : name;
+    if (std::find(nodes.begin(), nodes.end(), resolved) == nodes.end()) nodes.push_back(resolved);
   }
   f.nodes = std::move(nodes);
   return f;
 }
 
 /// A plan that cannot be played fails the run at once, not when its time has come.
-void check(world& where, const fault& f) {
+void validate_fault(world& sim, const fault& f) {
   const auto& traits = traits_of(f.kind);
-  if (f.nodes.size() < traits.nodes_min) where.fail("fault names too few nodes: " + to_string(f));
+  if (f.nodes.size() < traits.nodes_min) sim.fail("fault names too few nodes: " + to_string(f));
   for (const auto& name : f.nodes)
-    if (name != the_leader) (void)where.find(name);
+    if (name != current_leader) (void)sim.find(name);
 }
 
-void schedule(world& where, const fault& f) {
-  where.schedule_call(f.at, [&where, f, generation = where.plan_generation] {
-    if (generation != where.plan_generation) return;
-    const auto now = aimed(where, f);
-    where.note("fault: " + to_string(now));
-    if (now.nodes.size() < traits_of(f.kind).nodes_min) return;  // a link from the leader to itself
-    auto end = begin(where, now);
-    if (!end) return;
-    where.schedule_call(f.lasts, [&where, end = std::move(end), generation] {
-      if (generation == where.plan_generation) end();
+void schedule_fault(world& sim, const fault& f) {
+  sim.schedule_call(f.at, [&sim, f, generation = sim.plan_generation] {
+    if (generation != sim.plan_generation) return;
+    const auto resolved = resolve_targets(sim, f);
+    sim.log_event("fault: " + to_string(resolved));
+    if (resolved.nodes.size() < traits_of(f.kind).nodes_min) return;  // a link from the leader to itself
+    auto undo = inject_fault(sim, resolved);
+    if (!undo) return;
+    sim.schedule_call(f.lasts, [&sim, undo = std::move(undo), generation] {
+      if (generation == sim.plan_generation) undo();
     });
   });
 }
 
 /// The time is part of the plan's seed, so that a second phase brings other faults.
-std::uint64_t plan_seed(const world& where) {
-  return where.seeds().stream("plan/" + std::to_string(where.now().count())).next();
+std::uint64_t plan_seed(const world& sim) {
+  return sim.seeds().stream("plan/" + std::to_string(sim.now().count())).next();
 }
 
 }  // namespace
 
-fault_plan play(world& where, fault_plan plan) {
-  plan = with_generated(std::move(plan), plan_seed(where), names_of(where, true));
-  for (const auto& f : plan.faults) check(where, f);
-  for (const auto& f : plan.faults) schedule(where, f);
+fault_plan play(world& sim, fault_plan plan) {
+  plan = expand_plan(std::move(plan), plan_seed(sim), node_names(sim, true));
+  for (const auto& f : plan.faults) validate_fault(sim, f);
+  for (const auto& f : plan.faults) schedule_fault(sim, f);
   return plan;
 }
 
-void heal_everything(world& where) {
-  ++where.plan_generation;
-  where.note("heal everything");
-  where.network().heal();
-  where.foreign().go();
-  for (auto& each : where.nodes()) {
+void heal_all(world& sim) {
+  ++sim.plan_generation;
+  sim.log_event("heal everything");
+  sim.network().heal();
+  sim.foreign().stop();
+  for (auto& each : sim.nodes()) {
     if (each->foreign()) continue;
-    each->disk().mend();
+    each->disk().heal();
     each->clock().heal();
     each->resume();
     each->start();

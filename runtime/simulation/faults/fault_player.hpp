@@ -8,7 +8,7 @@ namespace us::sim {
 class world;
 
 /// Returns the plan with what its recipe gave. A plan that names unknown nodes fails the run.
-fault_plan play(world& where, fault_plan plan);
-void heal_everything(world& where);
+fault_plan play(world& sim, fault_plan plan);
+void heal_all(world& sim);
 
 }  // namespace us::sim

@@ -13,67 +13,67 @@ endpoint address_of(const std::string& name) {
 
 /// Whether they would link. A member is where the others have it, a stranger is not. Who does not
 /// link knows why, as on real machines.
-bool takes(const node& by, const node& other) {
-  const auto& self = by.context();
-  const auto& greets = other.context();
-  if (!self || !greets) return true;
-  const auto own = self->identity->id();
-  const auto its = greets->identity->id();
-  const bool known = !own.none() && !its.none();
-  if (known ? own == its : !other.foreign()) return true;
-  const auto reason = rules::check_same_cluster(self->cluster, {self->name, own, {}},
-                                   {greets->name, its, to_string(address_of(other.name()))},
-                                   address_of(greets->name));
+bool accepts_handshake(const node& acceptor, const node& dialer) {
+  const auto& acceptor_context = acceptor.context();
+  const auto& dialer_context = dialer.context();
+  if (!acceptor_context || !dialer_context) return true;
+  const auto acceptor_cluster = acceptor_context->identity->id();
+  const auto dialer_cluster = dialer_context->identity->id();
+  const bool both_ids_known = !acceptor_cluster.none() && !dialer_cluster.none();
+  if (both_ids_known ? acceptor_cluster == dialer_cluster : !dialer.foreign()) return true;
+  const auto reason = rules::check_same_cluster(acceptor_context->cluster, {acceptor_context->name, acceptor_cluster, {}},
+                                   {dialer_context->name, dialer_cluster, to_string(address_of(dialer.name()))},
+                                   address_of(dialer_context->name));
   if (reason.empty()) return true;
-  self->identity->record_foreign_node(greets->id, reason, self->ports.clock->now());
-  greets->identity->record_foreign_node(self->id, reason, greets->ports.clock->now());
+  acceptor_context->identity->record_foreign_node(dialer_context->id, reason, acceptor_context->ports.clock->now());
+  dialer_context->identity->record_foreign_node(acceptor_context->id, reason, dialer_context->ports.clock->now());
   return false;
 }
 
 }  // namespace
 
-void foreign_cluster::come(const node& mistaken) {
-  world_.note("strangers have the address of " + mistaken.name());
+void foreign_cluster::start(const node& target) {
+  world_.log_event("strangers have the address of " + target.name());
   for (const auto& name : std::vector{world_.names()}) {
-    if (name == mistaken.name()) continue;
-    auto* there = named(node_id_of(name), mistaken);
-    if (there == nullptr) {
-      there = &world_.add_foreign_node("strange-" + name + "-to-" + mistaken.name(),
-                                   world_.find(name).program(), {name, mistaken.name()});
-      all_.push_back(there);
+    if (name == target.name()) continue;
+    auto* foreign_node = find_node(node_id_of(name), target);
+    if (foreign_node == nullptr) {
+      foreign_node = &world_.add_foreign_node("strange-" + name + "-to-" + target.name(),
+                                   world_.find(name).program(), {name, target.name()});
+      nodes_.push_back(foreign_node);
     }
-    there->start();
+    foreign_node->start();
   }
 }
 
-void foreign_cluster::go() {
-  for (auto* each : all_) each->kill();
+void foreign_cluster::stop() {
+  for (auto* each : nodes_) each->kill();
 }
 
-node* foreign_cluster::named(node_id id, const node& mistaken) const {
-  for (auto* each : all_)
-    if (each->id() == id && each->foreign()->mistaken == mistaken.name()) return each;
+node* foreign_cluster::find_node(node_id id, const node& target) const {
+  for (auto* each : nodes_)
+    if (each->id() == id && each->foreign()->target_node == target.name()) return each;
   return nullptr;
 }
 
 /// The stranger that has the link of the member with this id.
-node* foreign_cluster::accepted(const node& by, node_id id) const {
-  auto* other = named(id, by);
-  return other != nullptr && other->running() && by.running() && takes(by, *other) ? other
+node* foreign_cluster::accepted_node(const node& acceptor, node_id id) const {
+  auto* other = find_node(id, acceptor);
+  return other != nullptr && other->running() && acceptor.running() && accepts_handshake(acceptor, *other) ? other
                                                                                    : nullptr;
 }
 
-node* foreign_cluster::reached(const node& from, node_id to) const {
+node* foreign_cluster::resolve_receiver(const node& from, node_id to) const {
   auto* member = world_.find(to);
   if (member == nullptr) return nullptr;
-  if (all_.empty()) return takes(*member, from) ? member : nullptr;
+  if (nodes_.empty()) return accepts_handshake(*member, from) ? member : nullptr;
   if (!from.foreign()) {
-    if (auto* instead = accepted(from, to)) return instead;
-    return accepted(*member, from.id()) == nullptr && takes(*member, from) ? member : nullptr;
+    if (auto* foreign_node = accepted_node(from, to)) return foreign_node;
+    return accepted_node(*member, from.id()) == nullptr && accepts_handshake(*member, from) ? member : nullptr;
   }
-  if (member->name() == from.foreign()->mistaken)
-    return accepted(*member, from.id()) != nullptr ? member : nullptr;
-  return named(to, world_.find(from.foreign()->mistaken));
+  if (member->name() == from.foreign()->target_node)
+    return accepted_node(*member, from.id()) != nullptr ? member : nullptr;
+  return find_node(to, world_.find(from.foreign()->target_node));
 }
 
 }  // namespace us::sim

@@ -18,21 +18,21 @@ class world;
 
 class foreign_cluster {
  public:
-  explicit foreign_cluster(world& where) : world_(where) {}
+  explicit foreign_cluster(world& sim) : world_(sim) {}
 
   /// They start. Those that came for this node before come again, with their disks.
-  void come(const node& mistaken);
-  void go();
+  void start(const node& target);
+  void stop();
 
   /// Whom frames of this node to `to` reach; null: nobody.
-  node* reached(const node& from, node_id to) const;
+  node* resolve_receiver(const node& from, node_id to) const;
 
  private:
-  node* named(node_id id, const node& mistaken) const;
-  node* accepted(const node& by, node_id id) const;
+  node* find_node(node_id id, const node& target) const;
+  node* accepted_node(const node& acceptor, node_id id) const;
 
   world& world_;
-  std::vector<node*> all_;
+  std::vector<node*> nodes_;
 };
 
 }  // namespace us::sim

@@ -25,34 +25,34 @@ constexpr std::array<unit, 6> units{{{"h", 3'600'000'000'000},
 std::optional<duration> parse_duration(std::string_view text) {
   __extension__ using wide = __int128;
   std::uint64_t whole = 0;
-  const auto [end, wrong] = std::from_chars(text.data(), text.data() + text.size(), whole);
-  if (wrong != std::errc{}) return std::nullopt;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), whole);
+  if (error != std::errc{}) return std::nullopt;
   text.remove_prefix(static_cast<std::size_t>(end - text.data()));
   wide fraction = 0;
   wide scale = 1;
   if (text.starts_with('.')) {
-    const auto behind = std::min(text.find_first_not_of("0123456789", 1), text.size());
-    if (behind < 2 || behind > 13) return std::nullopt;
-    for (const char digit : text.substr(1, behind - 1)) {
+    const auto digits_end = std::min(text.find_first_not_of("0123456789", 1), text.size());
+    if (digits_end < 2 || digits_end > 13) return std::nullopt;
+    for (const char digit : text.substr(1, digits_end - 1)) {
       fraction = fraction * 10 + (digit - '0');
       scale *= 10;
     }
-    text.remove_prefix(behind);
+    text.remove_prefix(digits_end);
   }
-  constexpr std::int64_t most = written_duration_max.count();
-  const auto* of = std::ranges::find(units, text, &unit::name);
-  if (of == units.end() || whole > static_cast<std::uint64_t>(most / of->ns)) return std::nullopt;
-  const auto scaled = (wide{whole} * scale + fraction) * of->ns;
-  if (scaled % scale != 0 || scaled / scale > most) return std::nullopt;
+  constexpr std::int64_t ns_max = parsed_duration_max.count();
+  const auto* suffix = std::ranges::find(units, text, &unit::name);
+  if (suffix == units.end() || whole > static_cast<std::uint64_t>(ns_max / suffix->ns)) return std::nullopt;
+  const auto scaled = (wide{whole} * scale + fraction) * suffix->ns;
+  if (scaled % scale != 0 || scaled / scale > ns_max) return std::nullopt;
   return duration{static_cast<std::int64_t>(scaled / scale)};
 }
 
-std::string write_duration(duration d) {
+std::string format_duration(duration d) {
   const auto ns = d.count();
   // In seconds and below: hours and minutes would make plans hard to compare.
-  const auto* of = std::find_if(units.begin() + 2, units.end() - 1,
+  const auto* suffix = std::find_if(units.begin() + 2, units.end() - 1,
                                 [&](const unit& u) { return ns % u.ns == 0; });
-  return std::to_string(ns / of->ns) + std::string{of->name};
+  return std::to_string(ns / suffix->ns) + std::string{suffix->name};
 }
 
 }  // namespace us

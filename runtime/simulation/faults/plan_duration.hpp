@@ -11,12 +11,12 @@
 namespace us {
 
 /// Longest duration that is read: 10,000 hours.
-constexpr duration written_duration_max = std::chrono::hours{10'000};
+constexpr duration parsed_duration_max = std::chrono::hours{10'000};
 
 /// A number, perhaps with decimals, and ns, us, ms, s, min or h. None: it is something else,
 /// negative, longer than the longest, or has parts of a nanosecond.
 std::optional<duration> parse_duration(std::string_view text);
 /// In the largest of these units that holds it without decimals.
-std::string write_duration(duration d);
+std::string format_duration(duration d);
 
 }  // namespace us

@@ -14,17 +14,17 @@ class shrinker {
       : best_(std::move(plan)), fails_(fails), runs_left_(runs_max) {}
 
   fault_plan run() {
-    auto none = best_;
-    none.faults.clear();
-    if (best_.faults.empty() || accept(std::move(none))) return best_;
-    leave_out();
-    shorten();
+    auto empty_plan = best_;
+    empty_plan.faults.clear();
+    if (best_.faults.empty() || try_candidate(std::move(empty_plan))) return best_;
+    remove_faults();
+    shorten_faults();
     return best_;
   }
 
  private:
   /// Takes the plan over if the run fails with it.
-  bool accept(fault_plan candidate) {
+  bool try_candidate(fault_plan candidate) {
     if (runs_left_ == 0) return false;
     --runs_left_;
     if (!fails_(candidate)) return false;
@@ -32,31 +32,31 @@ class shrinker {
     return true;
   }
 
-  void leave_out() {
+  void remove_faults() {
     auto chunk_size = std::max<std::size_t>(best_.faults.size() / 2, 1);
     for (;;) {
-      bool smaller = false;
-      for (std::size_t at = 0; at < best_.faults.size();) {
+      bool removed = false;
+      for (std::size_t offset = 0; offset < best_.faults.size();) {
         auto candidate = best_;
-        const auto end = std::min(at + chunk_size, candidate.faults.size());
-        candidate.faults.erase(candidate.faults.begin() + static_cast<std::ptrdiff_t>(at),
+        const auto end = std::min(offset + chunk_size, candidate.faults.size());
+        candidate.faults.erase(candidate.faults.begin() + static_cast<std::ptrdiff_t>(offset),
                                candidate.faults.begin() + static_cast<std::ptrdiff_t>(end));
-        if (accept(std::move(candidate)))
-          smaller = true;  // what stands at `at` now has not been tried
+        if (try_candidate(std::move(candidate)))
+          removed = true;  // what stands at `at` now has not been tried
         else
-          at += chunk_size;
+          offset += chunk_size;
       }
-      if (runs_left_ == 0 || (chunk_size == 1 && !smaller)) return;
+      if (runs_left_ == 0 || (chunk_size == 1 && !removed)) return;
       chunk_size = std::max<std::size_t>(chunk_size / 2, 1);
     }
   }
 
-  void shorten() {
+  void shorten_faults() {
     for (std::size_t i = 0; i < best_.faults.size(); ++i)
       while (best_.faults[i].lasts > std::chrono::milliseconds{2}) {
         auto candidate = best_;
         candidate.faults[i].lasts /= 2;
-        if (!accept(std::move(candidate))) break;
+        if (!try_candidate(std::move(candidate))) break;
       }
   }
 

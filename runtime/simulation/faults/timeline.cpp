@@ -6,11 +6,11 @@
 namespace us::sim {
 
 std::string to_string(const timeline_entry& entry) {
-  char front[64];
-  std::snprintf(front, sizeof front, "%12.6f %-8s %-8s",
-                std::chrono::duration<double>(entry.at).count(),
+  char prefix[64];
+  std::snprintf(prefix, sizeof prefix, "%12.6f %-8s %-8s",
+                std::chrono::duration<double>(entry.time).count(),
                 entry.node.empty() ? "-" : entry.node.c_str(), name_of(entry.level));
-  return front + entry.what;
+  return prefix + entry.message;
 }
 
 void timeline::add(timeline_entry entry) {
@@ -18,17 +18,17 @@ void timeline::add(timeline_entry entry) {
   entries_.push_back(std::move(entry));
 }
 
-std::string timeline::text(std::size_t newest) const {
-  std::string all;
-  auto from = entries_.size() - std::min(newest, entries_.size());
-  for (auto i = from; i < entries_.size(); ++i) all += to_string(entries_[i]) + "\n";
-  return all;
+std::string timeline::text(std::size_t last_entries) const {
+  std::string result;
+  auto from = entries_.size() - std::min(last_entries, entries_.size());
+  for (auto i = from; i < entries_.size(); ++i) result += to_string(entries_[i]) + "\n";
+  return result;
 }
 
 std::size_t timeline::count(std::string_view text) const {
   return static_cast<std::size_t>(std::count_if(
       entries_.begin(), entries_.end(),
-      [&](const timeline_entry& entry) { return entry.what.find(text) != std::string::npos; }));
+      [&](const timeline_entry& entry) { return entry.message.find(text) != std::string::npos; }));
 }
 
 }  // namespace us::sim

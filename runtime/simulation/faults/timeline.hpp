@@ -12,10 +12,10 @@
 namespace us::sim {
 
 struct timeline_entry {
-  duration at;       ///< virtual time
+  duration time;       ///< virtual time
   std::string node;  ///< empty: the simulation itself (faults, phases)
   severity level;
-  std::string what;  ///< the log's name and its fields as name=value
+  std::string message;  ///< the log's name and its fields as name=value
 };
 
 /// "   1.234567 b     event   b is leader, epoch 2"
@@ -28,7 +28,7 @@ class timeline {
   void add(timeline_entry entry);
   const std::deque<timeline_entry>& entries() const { return entries_; }
   /// The newest entries, one a line.
-  std::string text(std::size_t newest = 50) const;
+  std::string text(std::size_t last_entries = 50) const;
   /// How many kept entries contain this text.
   std::size_t count(std::string_view text) const;
 

@@ -9,23 +9,23 @@ namespace us::sim {
 
 namespace {
 
-failure outside(const std::string& path) {
+failure outside_error(const std::string& path) {
   return {errc::io_failed, path + ": leaves the data directory"};
 }
 
-failure power_lost() {
+failure power_lost_error() {
   return {errc::io_failed, "the simulated node is down"};
 }
 
 /// Without "./" in front and '/' behind; "" is the data directory itself.
-std::string normal(std::string path) {
+std::string normalize_path(std::string path) {
   while (path.starts_with("./")) path.erase(0, 2);
   while (path.ends_with('/')) path.pop_back();
   return path == "." ? std::string{} : path;
 }
 
 /// A name that leaves the data directory is refused whatever made it.
-bool inside(std::string_view path) {
+bool is_inside_data_directory(std::string_view path) {
   return !path.starts_with('/') &&
          ("/" + std::string{path} + "/").find("/../") == std::string::npos;
 }
@@ -36,31 +36,31 @@ class file_port final : public us::file {
             bool writable)
       : access_(std::move(access)), content_(std::move(content)), writable_(writable) {}
 
-  result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> into) override {
-    auto* disk = access_->operation();
-    if (disk == nullptr) return power_lost();
-    return disk->read(*content_, offset, into);
+  result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> buffer) override {
+    auto* disk = access_->begin_operation();
+    if (disk == nullptr) return power_lost_error();
+    return disk->read(*content_, offset, buffer);
   }
   status write_at(std::uint64_t offset, std::span<const std::byte> bytes) override {
     if (!writable_) return failure{errc::io_failed, "the file was opened for reading"};
     if (bytes.empty()) return done{};
-    auto* disk = access_->operation();
-    if (disk == nullptr) return power_lost();
+    auto* disk = access_->begin_operation();
+    if (disk == nullptr) return power_lost_error();
     return disk->write(*content_, offset, bytes);
   }
   status sync() override {
-    auto* disk = access_->operation();
-    if (disk == nullptr) return power_lost();
+    auto* disk = access_->begin_operation();
+    if (disk == nullptr) return power_lost_error();
     return disk->sync(*content_);
   }
   result<std::uint64_t> size() override {
-    if (access_->operation() == nullptr) return power_lost();
+    if (access_->begin_operation() == nullptr) return power_lost_error();
     return content_->current.size();
   }
   status truncate(std::uint64_t size) override {
     if (!writable_) return failure{errc::io_failed, "the file was opened for reading"};
-    auto* disk = access_->operation();
-    if (disk == nullptr) return power_lost();
+    auto* disk = access_->begin_operation();
+    if (disk == nullptr) return power_lost_error();
     return disk->truncate(*content_, size);
   }
   status reserve(std::uint64_t size) override {
@@ -68,7 +68,7 @@ class file_port final : public us::file {
     if (size <= end) return done{};
     return write_at(end, std::vector<std::byte>(static_cast<std::size_t>(size - end)));
   }
-  std::uint64_t made() const override { return content_->made; }
+  std::uint64_t birth_time() const override { return content_->file_id; }
 
  private:
   std::shared_ptr<disk_access> access_;
@@ -81,61 +81,61 @@ class disk_port final : public us::disk {
   explicit disk_port(std::shared_ptr<disk_access> access) : access_(std::move(access)) {}
 
   result<std::unique_ptr<file>> open(const std::string& path, open_mode mode) override {
-    if (!inside(path)) return outside(path);
-    auto* disk = access_->operation();
-    if (disk == nullptr) return power_lost();
-    const auto name = normal(path);
+    if (!is_inside_data_directory(path)) return outside_error(path);
+    auto* disk = access_->begin_operation();
+    if (disk == nullptr) return power_lost_error();
+    const auto name = normalize_path(path);
     auto content = disk->find(name);
     if (!content) {
       if (disk->is_directory(name)) return failure{errc::io_failed, path + ": is a directory"};
       if (mode != open_mode::create)
         return failure{errc::not_found, path + ": no such file or directory"};
-      auto made = disk->create(name);
-      if (!made) return made.error();
-      content = *made;
+      auto created = disk->create(name);
+      if (!created) return created.error();
+      content = *created;
     }
     return std::unique_ptr<file>{
         std::make_unique<file_port>(access_, std::move(content), mode != open_mode::read)};
   }
   result<std::vector<std::string>> list(const std::string& directory) override {
-    if (!inside(directory)) return outside(directory);
-    auto* disk = access_->operation();
-    if (disk == nullptr) return power_lost();
-    const auto name = normal(directory);
+    if (!is_inside_data_directory(directory)) return outside_error(directory);
+    auto* disk = access_->begin_operation();
+    if (disk == nullptr) return power_lost_error();
+    const auto name = normalize_path(directory);
     if (disk->find(name)) return failure{errc::io_failed, directory + ": is not a directory"};
     return disk->list(name);
   }
   status make_directory(const std::string& directory) override {
-    if (!inside(directory)) return outside(directory);
-    auto* disk = access_->operation();
-    if (disk == nullptr) return power_lost();
-    return disk->make_directory(normal(directory));
+    if (!is_inside_data_directory(directory)) return outside_error(directory);
+    auto* disk = access_->begin_operation();
+    if (disk == nullptr) return power_lost_error();
+    return disk->make_directory(normalize_path(directory));
   }
   status rename(const std::string& from, const std::string& to) override {
-    if (!inside(from) || !inside(to)) return outside(from);
-    auto* disk = access_->operation();
-    if (disk == nullptr) return power_lost();
-    return disk->rename(normal(from), normal(to));
+    if (!is_inside_data_directory(from) || !is_inside_data_directory(to)) return outside_error(from);
+    auto* disk = access_->begin_operation();
+    if (disk == nullptr) return power_lost_error();
+    return disk->rename(normalize_path(from), normalize_path(to));
   }
   status remove(const std::string& path) override {
-    if (!inside(path)) return outside(path);
-    auto* disk = access_->operation();
-    if (disk == nullptr) return power_lost();
-    return disk->remove(normal(path));
+    if (!is_inside_data_directory(path)) return outside_error(path);
+    auto* disk = access_->begin_operation();
+    if (disk == nullptr) return power_lost_error();
+    return disk->remove(normalize_path(path));
   }
   status sync_directory(const std::string& directory) override {
-    if (!inside(directory)) return outside(directory);
-    auto* disk = access_->operation();
-    if (disk == nullptr) return power_lost();
-    const auto name = normal(directory);
+    if (!is_inside_data_directory(directory)) return outside_error(directory);
+    auto* disk = access_->begin_operation();
+    if (disk == nullptr) return power_lost_error();
+    const auto name = normalize_path(directory);
     if (!disk->is_directory(name))
       return failure{errc::not_found, directory + ": no such directory"};
     disk->sync_directory(name);
     return done{};
   }
   std::uint64_t boot() override {
-    auto* disk = access_->operation();
-    return disk == nullptr ? 0 : disk->boot();
+    auto* disk = access_->begin_operation();
+    return disk == nullptr ? 0 : disk->boot_id();
   }
 
  private:
@@ -144,7 +144,7 @@ class disk_port final : public us::disk {
 
 }  // namespace
 
-disk_image* disk_access::operation() {
+disk_image* disk_access::begin_operation() {
   if (image_ == nullptr || operations_left_ == 0) return nullptr;
   if (operations_left_ != UINT64_MAX) --operations_left_;
   return image_;

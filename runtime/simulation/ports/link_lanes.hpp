@@ -19,29 +19,29 @@ class link_lanes {
  public:
   /// A frame of more than `small_max` bytes goes in pieces, so that others pass it; but for those
   /// that go to the same actor and may not overtake.
-  frame_lane& of(const frame& f, std::size_t small_max, duration now) {
-    std::erase_if(on_their_way_, [now](const auto& each) { return each.arrives <= now; });
-    const bool behind = !f.head().overtakes && std::ranges::any_of(on_their_way_, [&](auto& each) {
+  frame_lane& lane_for(const frame& f, std::size_t small_max, duration now) {
+    std::erase_if(in_flight_, [now](const auto& each) { return each.arrival <= now; });
+    const bool must_wait = !f.head().overtakes && std::ranges::any_of(in_flight_, [&](auto& each) {
       return each.to == f.head().to;
     });
-    return f.size() > small_max || behind ? large_ : small_;
+    return f.size() > small_max || must_wait ? large_ : small_;
   }
-  bool is_large(const frame_lane& on) const { return &on == &large_; }
+  bool is_large(const frame_lane& lane) const { return &lane == &large_; }
   /// What was sent before it and is small.
-  const frame_lane& small() const { return small_; }
-  void sent(const frame_lane& on, const frame& f, duration arrives) {
-    if (is_large(on)) on_their_way_.push_back({f.head().to, arrives});
+  const frame_lane& small_lane() const { return small_; }
+  void record_sent(const frame_lane& lane, const frame& f, duration arrival) {
+    if (is_large(lane)) in_flight_.push_back({f.head().to, arrival});
   }
 
  private:
   struct large_frame {
     actor_key to;
-    duration arrives;
+    duration arrival;
   };
 
   frame_lane small_;
   frame_lane large_;
-  std::vector<large_frame> on_their_way_;
+  std::vector<large_frame> in_flight_;
 };
 
 }  // namespace us::sim

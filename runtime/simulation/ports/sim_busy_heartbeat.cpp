@@ -11,31 +11,31 @@ namespace {
 
 class busy_heartbeat_port final : public us::busy_heartbeat {
  public:
-  explicit busy_heartbeat_port(std::shared_ptr<incarnation> who) : who_(std::move(who)) {}
+  explicit busy_heartbeat_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
 
-  void believe(node_id node, std::uint64_t incarnation) override { believed_[node] = incarnation; }
+  void believe(node_id node, std::uint64_t incarnation) override { known_incarnations_[node] = incarnation; }
 
-  time_point at_work(node_id id) const override {
-    const auto believed = believed_.find(id);
-    if (!who_->alive || believed == believed_.end()) return {};
-    auto& where = *who_->where;
-    const auto* other = where.find(id);
-    if (other == nullptr || !other->running() || where.network().is_cut(other->index(), who_->node))
+  time_point last_busy_at(node_id id) const override {
+    const auto known = known_incarnations_.find(id);
+    if (!incarnation_->alive || known == known_incarnations_.end()) return {};
+    auto& sim = *incarnation_->sim;
+    const auto* other = sim.find(id);
+    if (other == nullptr || !other->running() || sim.network().is_cut(other->index(), incarnation_->node_index))
       return {};
-    if (other->context()->incarnation != believed->second) return {};
-    const auto worked = other->worked();
-    return worked ? who_->clock->now() - (where.now() - *worked) : time_point{};
+    if (other->context()->incarnation != known->second) return {};
+    const auto last_busy = other->last_busy_heartbeat();
+    return last_busy ? incarnation_->clock->now() - (sim.now() - *last_busy) : time_point{};
   }
 
  private:
-  std::shared_ptr<incarnation> who_;
-  std::map<node_id, std::uint64_t> believed_;
+  std::shared_ptr<incarnation> incarnation_;
+  std::map<node_id, std::uint64_t> known_incarnations_;
 };
 
 }  // namespace
 
-std::shared_ptr<us::busy_heartbeat> make_busy_heartbeat_port(std::shared_ptr<incarnation> who) {
-  return std::make_shared<busy_heartbeat_port>(std::move(who));
+std::shared_ptr<us::busy_heartbeat> make_busy_heartbeat_port(std::shared_ptr<incarnation> process) {
+  return std::make_shared<busy_heartbeat_port>(std::move(process));
 }
 
 }  // namespace us::sim

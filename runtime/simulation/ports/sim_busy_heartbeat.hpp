@@ -10,6 +10,6 @@ namespace us::sim {
 
 class incarnation;
 
-std::shared_ptr<us::busy_heartbeat> make_busy_heartbeat_port(std::shared_ptr<incarnation> who);
+std::shared_ptr<us::busy_heartbeat> make_busy_heartbeat_port(std::shared_ptr<incarnation> process);
 
 }  // namespace us::sim

@@ -22,9 +22,9 @@ class clock_state {
   std::int64_t wall_ms() const;
 
   /// Runs this many parts in a million fast (or slow, when negative) from now on. (-1e6, 1e6)
-  void drift(std::int64_t ppm);
+  void set_drift(std::int64_t ppm);
   /// Sets the wall clock forward or back. The monotonic clock does not move.
-  void jump(std::chrono::milliseconds by);
+  void jump(std::chrono::milliseconds offset);
   /// No drift, wall clock right.
   void heal();
 
@@ -40,10 +40,10 @@ class clock_state {
   duration anchor_virtual_{0};
   duration anchor_local_{0};
   duration anchor_wall_{0};  ///< since the run's start, as this node's wall clock has it
-  std::int64_t ppm_ = 0;
+  std::int64_t drift_ppm_ = 0;
 };
 
 /// The clock port of one incarnation.
-std::shared_ptr<us::clock> make_clock_port(std::shared_ptr<incarnation> who);
+std::shared_ptr<us::clock> make_clock_port(std::shared_ptr<incarnation> process);
 
 }  // namespace us::sim

@@ -27,16 +27,16 @@ struct stored_file;
 /// What a disk held at a moment, by path; null: a directory.
 using disk_backup = std::map<std::string, std::shared_ptr<const stored_file>>;
 
-struct disk_counts {
+struct disk_stats {
   std::uint64_t writes = 0;
   std::uint64_t syncs = 0;
   std::uint64_t errors = 0;  ///< injected: write, sync, read, full
-  std::uint64_t writes_torn = 0;  ///< at power losses
+  std::uint64_t torn_writes = 0;  ///< at power losses
 };
 
 class disk_image {
  public:
-  explicit disk_image(random_stream chance) : chance_(chance), made_(chance) {}
+  explicit disk_image(random_stream random) : random_(random), file_id_random_(random) {}
 
   // -- faults
   /// Writes beyond this many bytes fail with disk_full. 0: unlimited.
@@ -47,35 +47,35 @@ class disk_image {
   /// One bit of what a read returns is wrong (in memory, not on the disk).
   void flip_bits_on_read(double probability = 1) { flip_bits_ = probability; }
   /// Jobs of the executor take this many times as long.
-  void slow(double factor) { slowness_ = factor; }
+  void set_slowdown(double factor) { slowdown_ = factor; }
   /// No job of the executor ends until unhang() or mend().
   void hang() { hanging_ = true; }
   /// Ends hang() only.
   void unhang();
   /// All faults off.
-  void mend();
+  void heal();
 
   // -- looking at it
-  std::uint64_t used() const { return used_; }
+  std::uint64_t used_bytes() const { return used_bytes_; }
   std::uint64_t capacity() const { return capacity_; }
-  const disk_counts& counts() const { return counts_; }
+  const disk_stats& stats() const { return stats_; }
   /// Another after every power loss.
-  std::uint64_t boot() const { return boot_; }
-  double slowness() const { return slowness_; }
+  std::uint64_t boot_id() const { return boot_id_; }
+  double slowdown() const { return slowdown_; }
   bool hanging() const { return hanging_; }
   /// Flips one bit of a stored file, durable as silent corruption is. False: no such byte.
-  bool damage(const std::string& path, std::uint64_t offset);
+  bool corrupt_byte(const std::string& path, std::uint64_t offset);
 
   // -- for the world
   void lose_unsynced();
   /// A new disk; the faults stay.
-  void erase();
+  void wipe();
   /// What can be read now.
   disk_backup back_up() const;
   /// The disk holds that and nothing else, all of it durable. `copied`: file by file, to files that
   /// are made now; else the disk is as it was, which no file shows.
-  void put_back(const disk_backup& then, bool copied);
-  void when_mended(std::function<void()> f) { when_mended_ = std::move(f); }
+  void restore(const disk_backup& backup, bool copied);
+  void on_unhang(std::function<void()> f) { on_unhang_ = std::move(f); }
 
   // -- for the ports
   using file_ptr = std::shared_ptr<stored_file>;
@@ -89,43 +89,43 @@ class disk_image {
   void sync_directory(const std::string& directory);
   std::vector<std::string> list(const std::string& directory) const;
   status write(stored_file& f, std::uint64_t offset, std::span<const std::byte> bytes);
-  result<std::size_t> read(stored_file& f, std::uint64_t offset, std::span<std::byte> into);
+  result<std::size_t> read(stored_file& f, std::uint64_t offset, std::span<std::byte> buffer);
   status truncate(stored_file& f, std::uint64_t size);
   status sync(stored_file& f);
 
  private:
   /// By path; null: a directory.
   using tree = std::map<std::string, file_ptr>;
-  struct change {
-    enum class kind { add, rename, remove } what;
+  struct directory_change {
+    enum class kind { add, rename, remove } type;
     std::string path;
     std::string to;
     file_ptr content;
   };
 
-  static void apply(tree& where, const change& c);
-  void change_tree(change c);
-  void forget_orphans();
-  std::uint64_t room() const;
-  void note_size(const stored_file& f, std::uint64_t before);
-  void recount();
+  static void apply(tree& entries, const directory_change& c);
+  void record_change(directory_change c);
+  void remove_orphans();
+  std::uint64_t free_bytes() const;
+  void update_usage(const stored_file& f, std::uint64_t old_size);
+  void recompute_usage();
 
-  random_stream chance_;
-  random_stream made_;  ///< numbers of files
+  random_stream random_;
+  random_stream file_id_random_;  ///< numbers of files
   tree durable_;
   tree current_;
-  std::vector<change> changes_;
+  std::vector<directory_change> pending_changes_;
   std::uint64_t capacity_ = 0;
-  std::uint64_t used_ = 0;
+  std::uint64_t used_bytes_ = 0;
   double fail_writes_ = 0;
   double fail_syncs_ = 0;
   double fail_reads_ = 0;
   double flip_bits_ = 0;
-  double slowness_ = 1;
+  double slowdown_ = 1;
   bool hanging_ = false;
-  std::uint64_t boot_ = 1;
-  disk_counts counts_;
-  std::function<void()> when_mended_;
+  std::uint64_t boot_id_ = 1;
+  disk_stats stats_;
+  std::function<void()> on_unhang_;
 };
 
 /// One incarnation's way to its disk. Dead once closed or after die_after() operations: every
@@ -136,9 +136,9 @@ class disk_access {
 
   void close() { image_ = nullptr; }
   /// The power goes after this many more operations.
-  void die_after(std::uint64_t operations) { operations_left_ = operations; }
+  void fail_after(std::uint64_t operations) { operations_left_ = operations; }
   /// The disk for one operation; null when it is gone.
-  disk_image* operation();
+  disk_image* begin_operation();
 
  private:
   disk_image* image_;

@@ -17,70 +17,70 @@ struct service_time {
   duration max;
 };
 // A synced append of the measured disk takes 150 to 200 us, one in fifty far longer.
-constexpr service_time times[count_of_lanes] = {{microseconds{120}, microseconds{280}},
+constexpr service_time service_times[count_of_lanes] = {{microseconds{120}, microseconds{280}},
                                                 {microseconds{120}, microseconds{280}},
                                                 {microseconds{100}, microseconds{1500}},
                                                 {microseconds{100}, microseconds{3000}}};
-constexpr double slow_share = 0.02;
+constexpr double slow_probability = 0.02;
 constexpr int slow_factor = 12;
 
 /// How many disk operations a job gets before the power goes: often within a short one.
-std::uint64_t operations_before_death(random_stream& chance) {
+std::uint64_t operations_before_crash(random_stream& random) {
   constexpr std::uint64_t bounds[] = {1, 2, 4, 16};
-  return chance.between(0, bounds[chance.between(0, 3)]);
+  return random.between(0, bounds[random.between(0, 3)]);
 }
 
 }  // namespace
 
-void executor_port::run(us::lane where, std::function<void()> work, caf::actor receiver,
-                        task then) {
-  if (!who_->alive) return;
-  auto index = static_cast<std::size_t>(where);
+void executor_port::run(us::lane target_lane, std::function<void()> work, caf::actor receiver,
+                        task callback) {
+  if (!incarnation_->alive) return;
+  auto index = static_cast<std::size_t>(target_lane);
   auto& jobs = lanes_[index].jobs;
-  jobs.push_back({std::move(work), std::move(receiver), std::move(then)});
-  if (jobs.size() == 1) begin(index);
+  jobs.push_back({std::move(work), std::move(receiver), std::move(callback)});
+  if (jobs.size() == 1) start_job(index);
 }
 
-void executor_port::run_brief(us::lane where, std::function<void()> work, caf::actor receiver,
-                              task then) {
-  if (!who_->alive) return;
-  const bool idle = lanes_[static_cast<std::size_t>(where)].jobs.empty() && !image_.hanging();
-  if (!idle || chance_.chance(0.5))
-    return run(where, std::move(work), std::move(receiver), std::move(then));
+void executor_port::run_brief(us::lane target_lane, std::function<void()> work, caf::actor receiver,
+                              task callback) {
+  if (!incarnation_->alive) return;
+  const bool idle = lanes_[static_cast<std::size_t>(target_lane)].jobs.empty() && !image_.hanging();
+  if (!idle || random_.bernoulli(0.5))
+    return run(target_lane, std::move(work), std::move(receiver), std::move(callback));
   work();
-  post(receiver, std::move(then));
+  post(receiver, std::move(callback));
 }
 
-void executor_port::begin(std::size_t lane_index) {
-  auto length = chance_.between(times[lane_index].min, times[lane_index].max);
-  if (chance_.chance(slow_share)) length *= slow_factor;
-  auto slowed = static_cast<double>(length.count()) * image_.slowness();
-  who_->where->schedule_disk_job(*who_, lane_index, duration{static_cast<std::int64_t>(slowed)});
+void executor_port::start_job(std::size_t lane_index) {
+  auto length = random_.between(service_times[lane_index].min, service_times[lane_index].max);
+  if (random_.bernoulli(slow_probability)) length *= slow_factor;
+  auto slowed = static_cast<double>(length.count()) * image_.slowdown();
+  incarnation_->sim->schedule_disk_job(*incarnation_, lane_index, duration{static_cast<std::int64_t>(slowed)});
 }
 
-void executor_port::finish(std::size_t lane_index) {
+void executor_port::finish_job(std::size_t lane_index) {
   auto& lane = lanes_[lane_index];
   if (image_.hanging()) {
     lane.parked = true;
     return;
   }
-  auto done = std::move(lane.jobs.front());
+  auto finished = std::move(lane.jobs.front());
   lane.jobs.pop_front();
-  done.work();
-  post(done.receiver, done.then);
-  if (!lane.jobs.empty()) begin(lane_index);
+  finished.work();
+  post(finished.receiver, finished.callback);
+  if (!lane.jobs.empty()) start_job(lane_index);
 }
 
-void executor_port::continue_parked() {
+void executor_port::resume_parked() {
   for (std::size_t i = 0; i < lanes_.size(); ++i)
     if (std::exchange(lanes_[i].parked, false))
-      who_->where->schedule_disk_job(*who_, i, duration{0});
+      incarnation_->sim->schedule_disk_job(*incarnation_, i, duration{0});
 }
 
-void executor_port::cut_off() {
+void executor_port::crash() {
   for (auto& lane : lanes_) {
     if (lane.jobs.empty()) continue;
-    who_->disk->die_after(operations_before_death(chance_));
+    incarnation_->disk->fail_after(operations_before_crash(random_));
     lane.jobs.front().work();
   }
   for (auto& lane : lanes_) lane.jobs.clear();

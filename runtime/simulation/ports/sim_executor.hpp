@@ -19,21 +19,21 @@ class incarnation;
 class executor_port final : public us::executor {
  public:
   /// `chance` and `image` are the node's and outlive every use while the incarnation is alive.
-  executor_port(std::shared_ptr<incarnation> who, random_stream& chance, disk_image& image)
-      : who_(std::move(who)), chance_(chance), image_(image) {}
+  executor_port(std::shared_ptr<incarnation> process, random_stream& random, disk_image& image)
+      : incarnation_(std::move(process)), random_(random), image_(image) {}
 
-  void run(us::lane where, std::function<void()> job, caf::actor receiver, task then) override;
+  void run(us::lane target_lane, std::function<void()> job, caf::actor receiver, task callback) override;
   /// At once half of the times that the lane is idle and the disk answers, else as run().
-  void run_brief(us::lane where, std::function<void()> job, caf::actor receiver,
-                 task then) override;
+  void run_brief(us::lane target_lane, std::function<void()> job, caf::actor receiver,
+                 task callback) override;
 
   // -- for the world
   /// The first job of the lane ends now.
-  void finish(std::size_t lane_index);
+  void finish_job(std::size_t lane_index);
   /// The disk answers again: jobs that had their time end now.
-  void continue_parked();
+  void resume_parked();
   /// Crash: runs a part of the jobs that were being done; drops all.
-  void cut_off();
+  void crash();
   /// Ends all jobs at once: an orderly exit.
   void drain();
 
@@ -41,17 +41,17 @@ class executor_port final : public us::executor {
   struct job {
     std::function<void()> work;
     caf::actor receiver;
-    task then;
+    task callback;
   };
   struct queue {
     std::deque<job> jobs;
     bool parked = false;
   };
 
-  void begin(std::size_t lane_index);
+  void start_job(std::size_t lane_index);
 
-  std::shared_ptr<incarnation> who_;
-  random_stream& chance_;
+  std::shared_ptr<incarnation> incarnation_;
+  random_stream& random_;
   disk_image& image_;
   std::array<queue, count_of_lanes> lanes_;
 };

@@ -30,18 +30,18 @@ void sparse_bytes::resize(std::uint64_t size) {
   size_ = size;
 }
 
-std::size_t sparse_bytes::read(std::uint64_t offset, std::span<std::byte> into) const {
+std::size_t sparse_bytes::read(std::uint64_t offset, std::span<std::byte> buffer) const {
   if (offset >= size_) return 0;
-  const auto count = static_cast<std::size_t>(std::min<std::uint64_t>(into.size(), size_ - offset));
+  const auto count = static_cast<std::size_t>(std::min<std::uint64_t>(buffer.size(), size_ - offset));
   for (std::size_t done = 0; done < count;) {
-    const auto at = offset + done;
-    const auto in_page = static_cast<std::size_t>(at % page_bytes);
+    const auto position = offset + done;
+    const auto in_page = static_cast<std::size_t>(position % page_bytes);
     const auto chunk_size = std::min(count - done, page_bytes - in_page);
-    const auto& from = pages_[static_cast<std::size_t>(at / page_bytes)];
+    const auto& from = pages_[static_cast<std::size_t>(position / page_bytes)];
     if (from)
-      std::memcpy(into.data() + done, from->data() + in_page, chunk_size);
+      std::memcpy(buffer.data() + done, from->data() + in_page, chunk_size);
     else
-      std::memset(into.data() + done, 0, chunk_size);
+      std::memset(buffer.data() + done, 0, chunk_size);
     done += chunk_size;
   }
   return count;
@@ -50,10 +50,10 @@ std::size_t sparse_bytes::read(std::uint64_t offset, std::span<std::byte> into) 
 void sparse_bytes::write(std::uint64_t offset, std::span<const std::byte> bytes) {
   if (offset + bytes.size() > size_) resize(offset + bytes.size());
   for (std::size_t done = 0; done < bytes.size();) {
-    const auto at = offset + done;
-    const auto in_page = static_cast<std::size_t>(at % page_bytes);
+    const auto position = offset + done;
+    const auto in_page = static_cast<std::size_t>(position % page_bytes);
     const auto chunk_size = std::min(bytes.size() - done, page_bytes - in_page);
-    auto& to = pages_[static_cast<std::size_t>(at / page_bytes)];
+    auto& to = pages_[static_cast<std::size_t>(position / page_bytes)];
     const auto chunk = bytes.subspan(done, chunk_size);
     if (!to && !all_zero(chunk)) to = std::make_unique<page>();
     if (to) std::memcpy(to->data() + in_page, chunk.data(), chunk_size);
@@ -66,8 +66,8 @@ void sparse_bytes::zero(std::uint64_t offset, std::uint64_t count) {
   while (count > 0) {
     const auto in_page = static_cast<std::size_t>(offset % page_bytes);
     const auto chunk_size = std::min<std::uint64_t>(count, page_bytes - in_page);
-    if (auto& at = pages_[static_cast<std::size_t>(offset / page_bytes)])
-      std::memset(at->data() + in_page, 0, static_cast<std::size_t>(chunk_size));
+    if (auto& target_page = pages_[static_cast<std::size_t>(offset / page_bytes)])
+      std::memset(target_page->data() + in_page, 0, static_cast<std::size_t>(chunk_size));
     offset += chunk_size;
     count -= chunk_size;
   }
@@ -81,10 +81,10 @@ sparse_bytes sparse_bytes::copy() const {
   return other;
 }
 
-void sparse_bytes::flip(std::uint64_t offset, unsigned bit) {
-  auto& at = pages_[static_cast<std::size_t>(offset / page_bytes)];
-  if (!at) at = std::make_unique<page>();
-  (*at)[offset % page_bytes] ^= std::byte{1} << bit;
+void sparse_bytes::flip_bit(std::uint64_t offset, unsigned bit) {
+  auto& target_page = pages_[static_cast<std::size_t>(offset / page_bytes)];
+  if (!target_page) target_page = std::make_unique<page>();
+  (*target_page)[offset % page_bytes] ^= std::byte{1} << bit;
 }
 
 void stored_file::write(std::uint64_t offset, std::span<const std::byte> bytes) {
@@ -99,7 +99,7 @@ void stored_file::write(std::uint64_t offset, std::span<const std::byte> bytes) 
 
 void stored_file::truncate(std::uint64_t size) {
   current.resize(size);
-  pending.push_back({.offset = size, .is_size = true});
+  pending.push_back({.offset = size, .is_resize = true});
 }
 
 void stored_file::sync() {
@@ -108,7 +108,7 @@ void stored_file::sync() {
 }
 
 void stored_file::make_durable(const change& c) {
-  if (c.is_size)
+  if (c.is_resize)
     durable.resize(c.offset);
   else if (c.zeros > 0)
     durable.zero(c.offset, c.zeros);
@@ -116,33 +116,33 @@ void stored_file::make_durable(const change& c) {
     durable.write(c.offset, c.bytes);
 }
 
-std::uint64_t stored_file::decide_pending(random_stream& chance) {
+std::uint64_t stored_file::resolve_pending(random_stream& random) {
   std::uint64_t torn = 0;
   for (const auto& each : pending) {
-    const auto fate = chance.between(0, 2);  // 0: lost
-    if (fate == 1) make_durable(each);
-    if (fate != 2 || each.is_size) continue;
+    const auto result = random.between(0, 2);  // 0: lost
+    if (result == 1) make_durable(each);
+    if (result != 2 || each.is_resize) continue;
     ++torn;
-    tear(each, chance);
+    write_torn(each, random);
   }
   pending.clear();
   return torn;
 }
 
-std::uint64_t stored_file::lose_unsynced(random_stream& chance) {
-  const auto torn = decide_pending(chance);
+std::uint64_t stored_file::lose_unsynced(random_stream& random) {
+  const auto torn = resolve_pending(random);
   current = durable.copy();
   return torn;
 }
 
-void stored_file::tear(const change& c, random_stream& chance) {
+void stored_file::write_torn(const change& c, random_stream& random) {
   const std::span<const std::byte> bytes{c.bytes};
   const auto size = c.zeros > 0 ? c.zeros : bytes.size();
   for (std::uint64_t done = 0; done < size;) {
     // Sectors as they lie on the disk, not as they lie in the write.
     const auto in_sector = (c.offset + done) % sector_bytes;
     const auto chunk_size = std::min(size - done, sector_bytes - in_sector);
-    if (!chance.chance(0.5)) {
+    if (!random.bernoulli(0.5)) {
       done += chunk_size;
       continue;
     }

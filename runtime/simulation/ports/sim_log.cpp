@@ -11,14 +11,14 @@ namespace {
 
 class log_port final : public log_sink {
  public:
-  explicit log_port(std::shared_ptr<incarnation> who) : who_(std::move(who)) {}
+  explicit log_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
 
-  void write(severity level, std::string_view what,
+  void write(severity level, std::string_view message,
              std::initializer_list<log_field> fields) override {
-    if (!who_->alive) return;
-    auto& world = *who_->where;
-    if (level == severity::debug && !world.options().debug) return;
-    std::string text{what};
+    if (!incarnation_->alive) return;
+    auto& world = *incarnation_->sim;
+    if (level == severity::debug && !world.options().debug_logs) return;
+    std::string text{message};
     for (const auto& field : fields) {
       text += ' ';
       text += field.name;
@@ -26,19 +26,19 @@ class log_port final : public log_sink {
       text += field.value;
     }
     // Its supervisor would replace the actor and hide the bug.
-    if (what == "actor_failed" && text.find(": ensure(") != std::string::npos)
-      world.violated(who_->name + ": " + text);
-    world.log(*who_, level, std::move(text));
+    if (message == "actor_failed" && text.find(": ensure(") != std::string::npos)
+      world.report_violation(incarnation_->name + ": " + text);
+    world.log(*incarnation_, level, std::move(text));
   }
 
  private:
-  std::shared_ptr<incarnation> who_;
+  std::shared_ptr<incarnation> incarnation_;
 };
 
 }  // namespace
 
-std::shared_ptr<log_sink> make_log_port(std::shared_ptr<incarnation> who) {
-  return std::make_shared<log_port>(std::move(who));
+std::shared_ptr<log_sink> make_log_port(std::shared_ptr<incarnation> process) {
+  return std::make_shared<log_port>(std::move(process));
 }
 
 }  // namespace us::sim

@@ -10,6 +10,6 @@ namespace us::sim {
 
 class incarnation;
 
-std::shared_ptr<log_sink> make_log_port(std::shared_ptr<incarnation> who);
+std::shared_ptr<log_sink> make_log_port(std::shared_ptr<incarnation> process);
 
 }  // namespace us::sim

@@ -16,21 +16,21 @@ namespace {
 constexpr std::uint64_t inflight_bytes_max = 64u << 20;
 constexpr std::size_t small_bytes_max = 64u << 10;  // links carry a longer frame in pieces
 
-bool contains(const fabric::names& some, const std::string& name) {
-  return std::find(some.begin(), some.end(), name) != some.end();
+bool contains(const sim_network::node_names& group, const std::string& name) {
+  return std::find(group.begin(), group.end(), name) != group.end();
 }
 
-std::string joined(const fabric::names& some) {
+std::string join_names(const sim_network::node_names& group) {
   std::string text;
-  for (const auto& name : some) text += (text.empty() ? "" : ",") + name;
+  for (const auto& name : group) text += (text.empty() ? "" : ",") + name;
   return text;
 }
 
 /// Flips one to eight bits, all different: two flips of one would leave the frame whole.
-void damage(std::span<std::byte> bytes, random_stream& chance) {
+void flip_random_bits(std::span<std::byte> bytes, random_stream& random) {
   std::vector<std::uint64_t> flipped;
-  for (auto flips = chance.between(1, 8); flips > 0; --flips) {
-    const auto bit = chance.between(0, bytes.size() * 8 - 1);
+  for (auto flips = random.between(1, 8); flips > 0; --flips) {
+    const auto bit = random.between(0, bytes.size() * 8 - 1);
     if (std::find(flipped.begin(), flipped.end(), bit) != flipped.end()) continue;
     flipped.push_back(bit);
     bytes[bit / 8] ^= std::byte{1} << (bit % 8);
@@ -39,176 +39,176 @@ void damage(std::span<std::byte> bytes, random_stream& chance) {
 
 class network_port final : public us::network {
  public:
-  explicit network_port(std::shared_ptr<incarnation> who) : who_(std::move(who)) {}
+  explicit network_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
 
   errc send(node_id to, const frame& f) override {
-    if (!who_->alive) return errc::unreachable;
-    return who_->where->network().send(who_->node, to, f);
+    if (!incarnation_->alive) return errc::unreachable;
+    return incarnation_->sim->network().send(incarnation_->node_index, to, f);
   }
 
  private:
-  std::shared_ptr<incarnation> who_;
+  std::shared_ptr<incarnation> incarnation_;
 };
 
 }  // namespace
 
-struct fabric::link {
-  explicit link(random_stream stream) : chance(stream) {}
+struct sim_network::link {
+  explicit link(random_stream stream) : random(stream) {}
 
-  random_stream chance;
+  random_stream random;
   link_rules rules;
-  link_counts counts;
+  link_stats stats;
   link_lanes lanes;
   duration cut_until{0};
   duration clogged_until{0};
   std::uint64_t inflight_bytes = 0;
 };
 
-link_counts& link_counts::operator+=(const link_counts& other) {
+link_stats& link_stats::operator+=(const link_stats& other) {
   sent += other.sent;
   delivered += other.delivered;
   lost += other.lost;
   cut += other.cut;
   duplicated += other.duplicated;
   corrupted += other.corrupted;
-  caught += other.caught;
+  corruption_detected += other.corruption_detected;
   receiver_down += other.receiver_down;
   no_receiver += other.no_receiver;
   rejected += other.rejected;
   return *this;
 }
 
-fabric::fabric(world& where) : world_(where) {}
-fabric::~fabric() = default;
+sim_network::sim_network(world& sim) : world_(sim) {}
+sim_network::~sim_network() = default;
 
-void fabric::grow(std::size_t nodes) {
-  std::vector<std::unique_ptr<link>> larger(nodes * nodes);
+void sim_network::grow(std::size_t nodes) {
+  std::vector<std::unique_ptr<link>> new_links(nodes * nodes);
   for (std::size_t from = 0; from < nodes; ++from) {
     for (std::size_t to = 0; to < nodes; ++to) {
-      auto& place = larger[from * nodes + to];
-      if (from < count_ && to < count_) {
-        place = std::move(links_[from * count_ + to]);
+      auto& slot = new_links[from * nodes + to];
+      if (from < node_count_ && to < node_count_) {
+        slot = std::move(links_[from * node_count_ + to]);
         continue;
       }
       // Named by the nodes, so that a further node shifts no other link's chance.
-      place = std::make_unique<link>(world_.seeds().stream("link/" + world_.nodes()[from]->name() +
+      slot = std::make_unique<link>(world_.seeds().stream("link/" + world_.nodes()[from]->name() +
                                                            "/" + world_.nodes()[to]->name()));
-      place->rules = defaults_;
+      slot->rules = defaults_;
     }
   }
-  links_ = std::move(larger);
-  count_ = nodes;
+  links_ = std::move(new_links);
+  node_count_ = nodes;
 }
 
-fabric::link& fabric::at(std::size_t from, std::size_t to) const {
-  return *links_[from * count_ + to];
+sim_network::link& sim_network::link_at(std::size_t from, std::size_t to) const {
+  return *links_[from * node_count_ + to];
 }
 
-fabric::link& fabric::at(std::string_view from, std::string_view to) const {
-  return at(world_.find(from).index(), world_.find(to).index());
+sim_network::link& sim_network::link_at(std::string_view from, std::string_view to) const {
+  return link_at(world_.find(from).index(), world_.find(to).index());
 }
 
 // -- what is asked for
 
 template <class F>
-void fabric::each_rule(F f) {
+void sim_network::for_each_rule(F f) {
   f(defaults_);
   for (auto& each : links_) f(each->rules);
 }
 
-void fabric::loss(double probability) {
-  each_rule([&](link_rules& rules) { rules.loss = probability; });
+void sim_network::set_loss(double probability) {
+  for_each_rule([&](link_rules& rules) { rules.loss = probability; });
 }
 
-void fabric::delay(duration min, duration max) {
-  each_rule([&](link_rules& rules) {
+void sim_network::set_delay(duration min, duration max) {
+  for_each_rule([&](link_rules& rules) {
     rules.delay_min = min;
     rules.delay_max = std::max(min, max);
   });
 }
 
-void fabric::duplicate(double probability) {
-  each_rule([&](link_rules& rules) { rules.duplicate = probability; });
+void sim_network::set_duplication(double probability) {
+  for_each_rule([&](link_rules& rules) { rules.duplicate = probability; });
 }
 
-void fabric::reorder(double probability) {
-  each_rule([&](link_rules& rules) { rules.reorder = probability; });
+void sim_network::set_reordering(double probability) {
+  for_each_rule([&](link_rules& rules) { rules.reorder = probability; });
 }
 
-void fabric::corrupt(double probability) {
-  each_rule([&](link_rules& rules) { rules.corrupt = probability; });
+void sim_network::set_corruption(double probability) {
+  for_each_rule([&](link_rules& rules) { rules.corrupt = probability; });
 }
 
-link_rules& fabric::between(std::string_view from, std::string_view to) {
-  return at(from, to).rules;
+link_rules& sim_network::rules_for(std::string_view from, std::string_view to) {
+  return link_at(from, to).rules;
 }
 
-const link_counts& fabric::counts(std::string_view from, std::string_view to) const {
-  return at(from, to).counts;
+const link_stats& sim_network::stats(std::string_view from, std::string_view to) const {
+  return link_at(from, to).stats;
 }
 
-link_counts fabric::counts() const {
-  link_counts sum;
-  for (const auto& each : links_) sum += each->counts;
+link_stats sim_network::stats() const {
+  link_stats sum;
+  for (const auto& each : links_) sum += each->stats;
   return sum;
 }
 
 // -- partitions
 
 template <class F>
-void fabric::each_crossing(const names& some, F f) {
-  for (const auto& name : some) (void)world_.find(name);  // a misspelt name fails the run
-  for (std::size_t from = 0; from < count_; ++from)
-    for (std::size_t to = 0; to < count_; ++to)
-      if (contains(some, world_.nodes()[from]->name()) !=
-          contains(some, world_.nodes()[to]->name()))
-        f(at(from, to));
+void sim_network::for_each_crossing_link(const node_names& group, F f) {
+  for (const auto& name : group) (void)world_.find(name);  // a misspelt name fails the run
+  for (std::size_t from = 0; from < node_count_; ++from)
+    for (std::size_t to = 0; to < node_count_; ++to)
+      if (contains(group, world_.nodes()[from]->name()) !=
+          contains(group, world_.nodes()[to]->name()))
+        f(link_at(from, to));
 }
 
-void fabric::split(const names& one, const names& other) {
-  for (const auto& x : one) {
-    for (const auto& y : other) {
-      at(x, y).rules.cut = true;
-      at(y, x).rules.cut = true;
+void sim_network::split(const node_names& side_a, const node_names& side_b) {
+  for (const auto& x : side_a) {
+    for (const auto& y : side_b) {
+      link_at(x, y).rules.cut = true;
+      link_at(y, x).rules.cut = true;
     }
   }
-  world_.note("split " + joined(one) + " | " + joined(other));
+  world_.log_event("split " + join_names(side_a) + " | " + join_names(side_b));
 }
 
-void fabric::isolate(const names& some) {
-  each_crossing(some, [](link& l) { l.rules.cut = true; });
-  world_.note("isolate " + joined(some));
+void sim_network::isolate(const node_names& group) {
+  for_each_crossing_link(group, [](link& l) { l.rules.cut = true; });
+  world_.log_event("isolate " + join_names(group));
 }
 
-void fabric::isolate_for(const names& some, duration length) {
+void sim_network::isolate_for(const node_names& group, duration length) {
   const auto until = world_.now() + length;
-  each_crossing(some, [&](link& l) { l.cut_until = std::max(l.cut_until, until); });
+  for_each_crossing_link(group, [&](link& l) { l.cut_until = std::max(l.cut_until, until); });
 }
 
-void fabric::cut(std::string_view from, std::string_view to) {
-  at(from, to).rules.cut = true;
-  world_.note("cut " + std::string{from} + " -> " + std::string{to});
+void sim_network::cut(std::string_view from, std::string_view to) {
+  link_at(from, to).rules.cut = true;
+  world_.log_event("cut " + std::string{from} + " -> " + std::string{to});
 }
 
-void fabric::cut_for(std::string_view from, std::string_view to, duration length) {
-  auto& l = at(from, to);
+void sim_network::cut_for(std::string_view from, std::string_view to, duration length) {
+  auto& l = link_at(from, to);
   l.cut_until = std::max(l.cut_until, world_.now() + length);
 }
 
-void fabric::mend(std::string_view from, std::string_view to) {
-  auto& l = at(from, to);
+void sim_network::heal_link(std::string_view from, std::string_view to) {
+  auto& l = link_at(from, to);
   l.rules.cut = false;
   l.cut_until = duration{0};
-  world_.note("mend " + std::string{from} + " -> " + std::string{to});
+  world_.log_event("mend " + std::string{from} + " -> " + std::string{to});
 }
 
-void fabric::clog(std::string_view from, std::string_view to, duration length) {
-  auto& l = at(from, to);
+void sim_network::clog(std::string_view from, std::string_view to, duration length) {
+  auto& l = link_at(from, to);
   l.clogged_until = std::max(l.clogged_until, world_.now() + length);
 }
 
-void fabric::heal() {
-  each_rule([](link_rules& rules) {
+void sim_network::heal() {
+  for_each_rule([](link_rules& rules) {
     rules.cut = false;
     rules.loss = rules.duplicate = rules.reorder = rules.corrupt = 0;
   });
@@ -218,173 +218,173 @@ void fabric::heal() {
     each->lanes = {};
   }
   bursts_ = {};
-  world_.note("heal the network");
+  world_.log_event("heal the network");
 }
 
-void fabric::burst(burst_kind kind, double amount, duration length) {
+void sim_network::start_burst(burst_kind kind, double amount, duration length) {
   bursts_[static_cast<std::size_t>(kind)] = {amount, world_.now() + length};
 }
 
-double fabric::burst_now(burst_kind kind) const {
+double sim_network::burst_amount(burst_kind kind) const {
   const auto& burst = bursts_[static_cast<std::size_t>(kind)];
   return burst.until > world_.now() ? burst.amount : 0;
 }
 
-double fabric::with_burst(burst_kind kind, double amount) const {
-  return std::max(amount, burst_now(kind));
+double sim_network::with_burst(burst_kind kind, double amount) const {
+  return std::max(amount, burst_amount(kind));
 }
 
-bool fabric::is_cut(std::size_t from, std::size_t to) const {
-  return is_cut(at(from, to));
+bool sim_network::is_cut(std::size_t from, std::size_t to) const {
+  return is_cut(link_at(from, to));
 }
 
-bool fabric::is_cut(const link& l) const {
+bool sim_network::is_cut(const link& l) const {
   return l.rules.cut || l.cut_until > world_.now();
 }
 
 // -- frames on their way
 
-errc fabric::send(std::size_t from, node_id to, const frame& f) {
-  auto* receiver = world_.foreign().reached(*world_.nodes()[from], to);
+errc sim_network::send(std::size_t from, node_id to, const frame& f) {
+  auto* receiver = world_.foreign().resolve_receiver(*world_.nodes()[from], to);
   if (receiver == nullptr) return errc::unreachable;
-  auto& l = at(from, receiver->index());
-  ++l.counts.sent;
+  auto& l = link_at(from, receiver->index());
+  ++l.stats.sent;
   if (!receiver->running()) {
-    ++l.counts.rejected;
+    ++l.stats.rejected;
     return errc::unreachable;
   }
   if (l.inflight_bytes + f.size() > inflight_bytes_max) {
-    ++l.counts.rejected;
+    ++l.stats.rejected;
     return errc::overloaded;
   }
   if (is_cut(l)) {
-    ++l.counts.cut;
-    show(from, receiver->index(), f, {}, frame_seen::fate::cut);
+    ++l.stats.cut;
+    notify_observer(from, receiver->index(), f, {}, frame_event::outcome::cut);
     return errc::none;
   }
-  if (l.chance.chance(with_burst(burst_kind::loss, l.rules.loss))) {
-    ++l.counts.lost;
-    show(from, receiver->index(), f, {}, frame_seen::fate::lost);
+  if (l.random.bernoulli(with_burst(burst_kind::loss, l.rules.loss))) {
+    ++l.stats.lost;
+    notify_observer(from, receiver->index(), f, {}, frame_event::outcome::lost);
     return errc::none;
   }
-  const auto in_order = !l.chance.chance(with_burst(burst_kind::reorder, l.rules.reorder));
-  launch(l, from, receiver->index(), f, in_order);
-  if (l.chance.chance(with_burst(burst_kind::duplicate, l.rules.duplicate))) {
-    ++l.counts.duplicated;
-    launch(l, from, receiver->index(), f, false);
+  const auto in_order = !l.random.bernoulli(with_burst(burst_kind::reorder, l.rules.reorder));
+  schedule_delivery(l, from, receiver->index(), f, in_order);
+  if (l.random.bernoulli(with_burst(burst_kind::duplicate, l.rules.duplicate))) {
+    ++l.stats.duplicated;
+    schedule_delivery(l, from, receiver->index(), f, false);
   }
   return errc::none;
 }
 
-void fabric::launch(link& l, std::size_t from, std::size_t to, const frame& f, bool in_order) {
-  const auto travel = travel_time(l, f, in_order);
-  const auto damaged = l.chance.chance(with_burst(burst_kind::corrupt, l.rules.corrupt));
+void sim_network::schedule_delivery(link& l, std::size_t from, std::size_t to, const frame& f, bool in_order) {
+  const auto latency = travel_time(l, f, in_order);
+  const auto damaged = l.random.bernoulli(with_burst(burst_kind::corrupt, l.rules.corrupt));
   l.inflight_bytes += f.size();
-  show(from, to, f, travel, damaged ? frame_seen::fate::damaged : frame_seen::fate::arrives);
-  world_.schedule_frame(static_cast<std::uint32_t>(from), static_cast<std::uint32_t>(to), travel, f,
+  notify_observer(from, to, f, latency, damaged ? frame_event::outcome::damaged : frame_event::outcome::delivered);
+  world_.schedule_frame(static_cast<std::uint32_t>(from), static_cast<std::uint32_t>(to), latency, f,
                         damaged);
 }
 
-void fabric::show(std::size_t from, std::size_t to, const frame& f, duration travel,
-                  frame_seen::fate what) const {
-  if (!watch_) return;
-  watch_({from, to, f.type(), f.size(), world_.now(), world_.now() + travel, what});
+void sim_network::notify_observer(std::size_t from, std::size_t to, const frame& f, duration latency,
+                  frame_event::outcome result) const {
+  if (!observer_) return;
+  observer_({from, to, f.type(), f.size(), world_.now(), world_.now() + latency, result});
 }
 
-duration fabric::waiting_to_leave(const link& l, frame_lane& on, std::size_t bytes) const {
+duration sim_network::queueing_delay(const link& l, frame_lane& lane, std::size_t bytes) const {
   const auto now = world_.now();
-  const auto after = [&](double rate) {
+  const auto departure_at_rate = [&](double rate) {
     const auto seconds = static_cast<double>(bytes) / rate;
-    return std::max({now, l.lanes.small().busy_until, on.busy_until}) +
+    return std::max({now, l.lanes.small_lane().busy_until, lane.busy_until}) +
            duration{static_cast<std::int64_t>(seconds * 1e9)};
   };
-  auto leaves = now;
-  if (l.rules.bytes_per_second > 0) leaves = after(static_cast<double>(l.rules.bytes_per_second));
-  if (const auto rate = burst_now(burst_kind::throttle); rate > 0) {
-    const auto ends = bursts_[static_cast<std::size_t>(burst_kind::throttle)].until;
-    leaves = std::max(leaves, std::min(after(rate), ends));
+  auto departure = now;
+  if (l.rules.bytes_per_second > 0) departure = departure_at_rate(static_cast<double>(l.rules.bytes_per_second));
+  if (const auto rate = burst_amount(burst_kind::throttle); rate > 0) {
+    const auto burst_end = bursts_[static_cast<std::size_t>(burst_kind::throttle)].until;
+    departure = std::max(departure, std::min(departure_at_rate(rate), burst_end));
   }
-  if (leaves > now) on.busy_until = leaves;
-  return leaves - now;
+  if (departure > now) lane.busy_until = departure;
+  return departure - now;
 }
 
-duration fabric::under_way(link& l) const {
-  const auto of_ms = [](double ms) { return duration{static_cast<std::int64_t>(ms * 1e6)}; };
-  const auto max = std::max(l.rules.delay_max, of_ms(burst_now(burst_kind::delay_ms)));
-  auto delay = l.chance.between(l.rules.delay_min, max);
-  if (const auto median = of_ms(burst_now(burst_kind::delay_tail_ms)); median > duration{0}) {
+duration sim_network::propagation_delay(link& l) const {
+  const auto from_ms = [](double ms) { return duration{static_cast<std::int64_t>(ms * 1e6)}; };
+  const auto max = std::max(l.rules.delay_max, from_ms(burst_amount(burst_kind::delay_ms)));
+  auto delay = l.random.between(l.rules.delay_min, max);
+  if (const auto median = from_ms(burst_amount(burst_kind::delay_tail_ms)); median > duration{0}) {
     // Halvings by coin, evenly between two of them: no logarithm, whose last bit may differ
     // between machines.
-    const auto halvings = std::countl_zero(l.chance.next() | 1);
-    delay += median * halvings + l.chance.between(duration{0}, median);
+    const auto halvings = std::countl_zero(l.random.next() | 1);
+    delay += median * halvings + l.random.between(duration{0}, median);
   }
-  if (const auto spike = of_ms(burst_now(burst_kind::delay_spikes_ms)); spike > duration{0})
-    if (l.chance.chance(0.02)) delay += spike;
+  if (const auto spike = from_ms(burst_amount(burst_kind::delay_spikes_ms)); spike > duration{0})
+    if (l.random.bernoulli(0.02)) delay += spike;
   return delay;
 }
 
-duration fabric::travel_time(link& l, const frame& f, bool in_order) {
+duration sim_network::travel_time(link& l, const frame& f, bool in_order) {
   const auto now = world_.now();
-  const auto held = burst_now(burst_kind::hold_large);
-  auto& on = l.lanes.of(f, held > 0 ? static_cast<std::size_t>(held) : small_bytes_max, now);
-  const auto leaves = now + waiting_to_leave(l, on, f.size());
+  const auto hold_threshold = burst_amount(burst_kind::hold_large);
+  auto& lane = l.lanes.lane_for(f, hold_threshold > 0 ? static_cast<std::size_t>(hold_threshold) : small_bytes_max, now);
+  const auto departure = now + queueing_delay(l, lane, f.size());
   // What leaves its order falls behind frames sent up to a few delays later.
-  const auto factor = in_order ? 1 : static_cast<int>(l.chance.between(1, 4));
-  const auto delay = under_way(l) * factor;
-  auto arrives = std::max(leaves + delay, l.clogged_until);
-  if (l.lanes.is_large(on)) {
+  const auto factor = in_order ? 1 : static_cast<int>(l.random.between(1, 4));
+  const auto delay = propagation_delay(l) * factor;
+  auto arrival = std::max(departure + delay, l.clogged_until);
+  if (l.lanes.is_large(lane)) {
     const auto& hold = bursts_[static_cast<std::size_t>(burst_kind::hold_large)];
-    arrives = std::max({arrives, hold.until, l.lanes.small().last_arrival});
+    arrival = std::max({arrival, hold.until, l.lanes.small_lane().last_arrival});
   }
-  if (in_order) arrives = on.last_arrival = std::max(arrives, on.last_arrival);
-  l.lanes.sent(on, f, arrives);
-  return arrives - now;
+  if (in_order) arrival = lane.last_arrival = std::max(arrival, lane.last_arrival);
+  l.lanes.record_sent(lane, f, arrival);
+  return arrival - now;
 }
 
-void fabric::arrive(std::size_t from, std::size_t to, frame f, bool damaged) {
-  auto& l = at(from, to);
+void sim_network::on_arrival(std::size_t from, std::size_t to, frame f, bool damaged) {
+  auto& l = link_at(from, to);
   auto& receiver = *world_.nodes()[to];
   l.inflight_bytes -= f.size();
   if (!receiver.running()) {
-    ++l.counts.receiver_down;
+    ++l.stats.receiver_down;
   } else if (is_cut(l)) {
-    ++l.counts.cut;
+    ++l.stats.cut;
   } else if (damaged) {
     deliver_damaged(l, receiver, f);
   } else {
-    hand_over(l, receiver, std::move(f));
+    deliver_frame(l, receiver, std::move(f));
   }
 }
 
-void fabric::deliver_damaged(link& l, node& receiver, const frame& f) {
+void sim_network::deliver_damaged(link& l, node& receiver, const frame& f) {
   std::vector<char> stream;
   append_frame(stream, f);
   const auto bytes = std::as_writable_bytes(std::span{stream});
-  damage(bytes, l.chance);
-  ++l.counts.corrupted;
+  flip_random_bits(bytes, l.random);
+  ++l.stats.corrupted;
   wire_reader reader;
   auto arrived = false;
-  auto each = [&](const frame&) { arrived = true; };
-  (void)reader.consume(bytes, each, [](frame_error) {});
+  auto on_frame = [&](const frame&) { arrived = true; };
+  (void)reader.consume(bytes, on_frame, [](frame_error) {});
   if (arrived) world_.fail("a damaged frame passed the checksum of " + receiver.name());
-  ++l.counts.caught;
+  ++l.stats.corruption_detected;
   report_dropped(*receiver.context(), f, "corrupted");
 }
 
-void fabric::hand_over(link& l, node& receiver, frame f) {
-  ++l.counts.delivered;
+void sim_network::deliver_frame(link& l, node& receiver, frame f) {
+  ++l.stats.delivered;
   const auto deliver = [&] {
-    const auto& who = *receiver.current();
-    if (const auto to = who.context->directory->receiver(f.head().to))
-      return world_.hand(who, to, std::move(f));
-    ++l.counts.no_receiver;
-    report_dropped(*who.context, f, "no_receiver");
+    const auto& process = *receiver.current_incarnation();
+    if (const auto to = process.context->directory->receiver(f.head().to))
+      return world_.deliver(process, to, std::move(f));
+    ++l.stats.no_receiver;
+    report_dropped(*process.context, f, "no_receiver");
   };
   receiver.run_iteration(std::cref(deliver));  // a copy would take memory for each frame
 }
 
-std::shared_ptr<us::network> make_network_port(std::shared_ptr<incarnation> who) {
-  return std::make_shared<network_port>(std::move(who));
+std::shared_ptr<us::network> make_network_port(std::shared_ptr<incarnation> process) {
+  return std::make_shared<network_port>(std::move(process));
 }
 
 }  // namespace us::sim

@@ -22,140 +22,140 @@ const std::vector<ip_prefix>& simulated_addresses() {
 /// Of one incarnation of one node.
 class sim_vip_manager final : public vip_manager {
  public:
-  sim_vip_manager(address_board& board, const node_ptr& node)
-      : board_(board), node_(node->name), incarnation_(node->incarnation), ports_(node->ports) {}
+  sim_vip_manager(vip_tracker& tracker, const node_ptr& node)
+      : tracker_(tracker), node_(node->name), incarnation_(node->incarnation), ports_(node->ports) {}
 
   void watch(caf::actor watcher, watch_function f) override {
     watcher_ = std::move(watcher);
-    watching_ = std::move(f);
+    on_event_ = std::move(f);
   }
 
-  void happens(const address_event& event) {
-    if (watcher_) post(watcher_, task{[f = watching_, event] { f(event); }});
+  void inject_event(const address_event& event) {
+    if (watcher_) post(watcher_, task{[f = on_event_, event] { f(event); }});
   }
 
-  void assume(time_point until, caf::actor receiver, status_callback then) override {
+  void assume(time_point until, caf::actor receiver, status_callback callback) override {
     if (until <= ports_.clock->now())
-      return reply(std::move(receiver), std::move(then), failure{errc::io_failed, "too late"});
-    board_.newest_[node_] = board_.holds_.size();
-    board_.holds_.push_back({node_, board_.now(), virtual_time(until), false});
-    reply(std::move(receiver), std::move(then), done{});
+      return reply(std::move(receiver), std::move(callback), failure{errc::io_failed, "too late"});
+    tracker_.latest_hold_[node_] = tracker_.holds_.size();
+    tracker_.holds_.push_back({node_, tracker_.now(), virtual_time(until), false});
+    reply(std::move(receiver), std::move(callback), done{});
   }
 
   void hold_until(time_point until) override {
-    auto* hold = current();
+    auto* hold = current_hold();
     if (hold != nullptr && !hold->releasing) hold->to = std::max(hold->to, virtual_time(until));
   }
 
-  void release(caf::actor receiver, status_callback then) override {
+  void release(caf::actor receiver, status_callback callback) override {
     // A process that dies has no time to.
-    if (!alive()) return;
-    const auto takes = some_time();
-    if (auto* hold = current()) {
-      hold->to = std::min(hold->to, board_.now() + takes);
+    if (!is_alive()) return;
+    const auto delay = random_delay();
+    if (auto* hold = current_hold()) {
+      hold->to = std::min(hold->to, tracker_.now() + delay);
       hold->releasing = true;
     }
     if (!receiver) return;
     // It is off the interface when the answer comes, never later.
-    ports_.clock->after(takes * 2, std::move(receiver),
-                        task{[then = std::move(then)] { then(done{}); }});
+    ports_.clock->after(delay * 2, std::move(receiver),
+                        task{[callback = std::move(callback)] { callback(done{}); }});
   }
 
   void announce() override {}
 
-  void probe(duration wait, caf::actor receiver, probe_callback then) override {
-    ports_.clock->after(wait, std::move(receiver), task{[this, then = std::move(then)] {
+  void probe(duration wait, caf::actor receiver, probe_callback callback) override {
+    ports_.clock->after(wait, std::move(receiver), task{[this, callback = std::move(callback)] {
                           std::vector<hardware_address> found;
-                          if (board_.conflicting_host) found.push_back(*board_.conflicting_host);
-                          then(found);
+                          if (tracker_.conflicting_host) found.push_back(*tracker_.conflicting_host);
+                          callback(found);
                         }});
   }
 
   const std::vector<ip_prefix>& addresses() const override { return simulated_addresses(); }
   hardware_address hardware() const override {
     const auto id = node_id_of(node_).value;
-    hardware_address made{2};
-    for (std::size_t i = 1; i < made.size(); ++i)
-      made[i] = static_cast<unsigned char>(id >> (8 * i));
-    return made;
+    hardware_address address{2};
+    for (std::size_t i = 1; i < address.size(); ++i)
+      address[i] = static_cast<unsigned char>(id >> (8 * i));
+    return address;
   }
-  bool link_up() const override { return true; }
+  bool is_link_up() const override { return true; }
 
  private:
-  bool alive() const {
-    const auto running = board_.sim_->node(node_).context();
+  bool is_alive() const {
+    const auto running = tracker_.sim_->node(node_).context();
     return running && running->incarnation == incarnation_;
   }
-  address_board::hold* current() {
-    const auto at = board_.newest_.find(node_);
-    if (at == board_.newest_.end()) return nullptr;
-    auto& hold = board_.holds_[at->second];
-    return hold.to > board_.now() ? &hold : nullptr;
+  vip_tracker::hold_interval* current_hold() {
+    const auto it = tracker_.latest_hold_.find(node_);
+    if (it == tracker_.latest_hold_.end()) return nullptr;
+    auto& hold = tracker_.holds_[it->second];
+    return hold.to > tracker_.now() ? &hold : nullptr;
   }
   /// As the node's clock runs now.
   duration virtual_time(time_point local) const {
-    const auto left = std::max(local - ports_.clock->now(), duration{0});
-    return board_.now() + board_.sim_->node(node_).clock().virtual_delay(left);
+    const auto remaining = std::max(local - ports_.clock->now(), duration{0});
+    return tracker_.now() + tracker_.sim_->node(node_).clock().virtual_delay(remaining);
   }
-  duration some_time() { return microseconds{ports_.random->between(50, 1000)}; }
-  void reply(caf::actor receiver, status_callback then, status how) {
+  duration random_delay() { return microseconds{ports_.random->between(50, 1000)}; }
+  void reply(caf::actor receiver, status_callback callback, status result) {
     if (!receiver) return;
-    ports_.clock->after(some_time(), std::move(receiver),
-                        task{[then = std::move(then), how] { then(how); }});
+    ports_.clock->after(random_delay(), std::move(receiver),
+                        task{[callback = std::move(callback), result] { callback(result); }});
   }
 
-  address_board& board_;
+  vip_tracker& tracker_;
   std::string node_;
   std::uint64_t incarnation_;
   ports ports_;
   caf::actor watcher_;
-  watch_function watching_;
+  watch_function on_event_;
 };
 
-std::shared_ptr<vip_manager> address_board::make_manager(const node_ptr& node) {
-  if (const auto at = newest_.find(node->name); at != newest_.end()) {
-    auto& hold = holds_[at->second];
+std::shared_ptr<vip_manager> vip_tracker::make_manager(const node_ptr& node) {
+  if (const auto it = latest_hold_.find(node->name); it != latest_hold_.end()) {
+    auto& hold = holds_[it->second];
     hold.to = std::min(hold.to, now());
   }
-  auto made = std::make_shared<sim_vip_manager>(*this, node);
-  managers_[node->name] = made;
-  return made;
+  auto manager = std::make_shared<sim_vip_manager>(*this, node);
+  managers_[node->name] = manager;
+  return manager;
 }
 
-void address_board::happens(const std::string& node, const address_event& event) {
-  if (const auto manager = managers_[node].lock()) manager->happens(event);
+void vip_tracker::inject_event(const std::string& node, const address_event& event) {
+  if (const auto manager = managers_[node].lock()) manager->inject_event(event);
 }
 
-std::vector<std::string> address_board::holders() const {
+std::vector<std::string> vip_tracker::holders() const {
   std::vector<std::string> found;
-  for (const auto& [node, at] : newest_)
-    if (holds_[at].from <= now() && now() < holds_[at].to) found.push_back(node);
+  for (const auto& [node, index] : latest_hold_)
+    if (holds_[index].from <= now() && now() < holds_[index].to) found.push_back(node);
   return found;
 }
 
-std::optional<std::string> address_board::more_than_one() const {
+std::optional<std::string> vip_tracker::check_single_holder() const {
   const auto found = holders();
   if (found.size() < 2) return std::nullopt;
   return found[0] + " and " + found[1] + " hold the address at once";
 }
 
-std::vector<address_board::overlap> address_board::overlaps() const {
+std::vector<vip_tracker::overlap> vip_tracker::overlaps() const {
   std::map<std::pair<std::string, std::string>, duration> sums;
-  for (const auto& one : holds_)
-    for (const auto& other : holds_) {
-      if (one.node >= other.node) continue;
-      const auto length = std::min({one.to, other.to, now()}) - std::max(one.from, other.from);
-      if (length > duration{0}) sums[{one.node, other.node}] += length;
+  for (const auto& first : holds_)
+    for (const auto& second : holds_) {
+      if (first.node >= second.node) continue;
+      const auto length = std::min({first.to, second.to, now()}) - std::max(first.from, second.from);
+      if (length > duration{0}) sums[{first.node, second.node}] += length;
     }
   std::vector<overlap> found;
   for (const auto& [pair, length] : sums) found.push_back({pair.first, pair.second, length});
   return found;
 }
 
-duration address_board::longest_gap(duration from, duration to) const {
+duration vip_tracker::longest_gap(duration from, duration to) const {
   auto sorted = holds_;
   std::sort(sorted.begin(), sorted.end(),
-            [](const hold& x, const hold& y) { return x.from < y.from; });
+            [](const hold_interval& x, const hold_interval& y) { return x.from < y.from; });
   duration longest{0};
   auto covered = from;
   for (const auto& each : sorted) {

@@ -20,9 +20,9 @@ namespace us {
 
 class sim_vip_manager;
 
-class address_board {
+class vip_tracker {
  public:
-  struct hold {
+  struct hold_interval {
     std::string node;
     duration from{};
     duration to{};           ///< may still grow by renewal, or shrink by release
@@ -30,8 +30,8 @@ class address_board {
   };
   /// Two nodes that held the addresses at the same time.
   struct overlap {
-    std::string one;
-    std::string other;
+    std::string first;
+    std::string second;
     duration length{};
   };
 
@@ -41,12 +41,12 @@ class address_board {
   /// The owner for a node's incarnation; what a former one held is released by that.
   std::shared_ptr<vip_manager> make_manager(const node_ptr& node);
   /// Something happens at a node's interface: its watcher is told.
-  void happens(const std::string& node, const address_event& event);
+  void inject_event(const std::string& node, const address_event& event);
 
   /// Nodes that hold them now, sorted.
   std::vector<std::string> holders() const;
   /// "a and b hold the address", when more than one does: for simulation::check.
-  std::optional<std::string> more_than_one() const;
+  std::optional<std::string> check_single_holder() const;
   /// How long each pair of nodes held them at once, summed over the run so far.
   std::vector<overlap> overlaps() const;
   /// The longest time without a holder between `from` and `to`.
@@ -59,8 +59,8 @@ class address_board {
   duration now() const { return sim_->now(); }
 
   simulation* sim_ = nullptr;
-  std::vector<hold> holds_;
-  std::map<std::string, std::size_t> newest_;  ///< by node, in holds_
+  std::vector<hold_interval> holds_;
+  std::map<std::string, std::size_t> latest_hold_;  ///< by node, in holds_
   std::map<std::string, std::weak_ptr<sim_vip_manager>> managers_;
 };
 

@@ -3,7 +3,7 @@
 
 #include "shop.capnp.h"
 
-us::service mistaken() {
+us::service target_node() {
   using shop::Order;
   using shop::Sold;
   const auto item = [](Order::Reader order) { return order.getItem(); };

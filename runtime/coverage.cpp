@@ -1,4 +1,4 @@
-#include "runtime/probe.hpp"
+#include "runtime/coverage.hpp"
 
 #include <string_view>
 
@@ -6,7 +6,7 @@ namespace us {
 
 namespace {
 
-constexpr std::array<std::string_view, rare_count> names{
+constexpr std::array<std::string_view, coverage_point_count> coverage_point_names{
     "conflict_cut",
     "append_repeated",
     "append_of_old_epoch",
@@ -91,12 +91,12 @@ constexpr std::array<std::string_view, rare_count> names{
     "owner_changed_during_write",
     "disk_failed",
 };
-static_assert(!names.back().empty());
+static_assert(!coverage_point_names.back().empty());
 
 }  // namespace
 
-std::string to_string(rare what) {
-  return std::string{names[static_cast<std::size_t>(what)]};
+std::string to_string(coverage_point point) {
+  return std::string{coverage_point_names[static_cast<std::size_t>(point)]};
 }
 
 }  // namespace us

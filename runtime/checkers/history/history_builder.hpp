@@ -31,24 +31,24 @@ struct history_event {
   std::uint64_t version = 0;
 };
 
-class history_pairing {
+class history_builder {
  public:
-  explicit history_pairing(object_model model) : model_(model) {}
+  explicit history_builder(object_model model) : model_(model) {}
 
   /// What is wrong with the event, or nothing.
-  std::optional<std::string> add(const history_event& e);
+  std::optional<std::string> add(const history_event& event);
 
   /// Operations without completion are open.
-  history take() { return std::move(history_); }
+  history build() { return std::move(history_); }
 
  private:
-  std::optional<std::string> check(const history_event& e);
-  std::optional<std::string> invoke(const history_event& e);
-  std::optional<std::string> complete(const history_event& e);
+  std::optional<std::string> validate(const history_event& event);
+  std::optional<std::string> invoke(const history_event& event);
+  std::optional<std::string> complete(const history_event& event);
 
   object_model model_;
   history history_;
-  std::map<std::int64_t, history::index> busy_;
+  std::map<std::int64_t, history::index> pending_;
   std::optional<std::int64_t> latest_ns_;
 };
 

@@ -12,21 +12,21 @@
 
 namespace us::checkers {
 
-class search_memory {
+class visited_set {
  public:
-  explicit search_memory(std::size_t operations);
+  explicit visited_set(std::size_t operations);
 
   /// Puts an operation into the set, or takes it out.
-  void flip(std::uint32_t operation);
+  void toggle(std::uint32_t operation);
   /// False: the present set with this state was remembered before.
-  bool remember(std::uint32_t state);
+  bool insert(std::uint32_t state);
 
   std::size_t bytes() const;
 
  private:
   static constexpr std::size_t block_rows = 4096;
-  std::uint64_t* row(std::size_t number) const;
-  bool same(std::size_t number, std::uint64_t hash, std::uint32_t state) const;
+  std::uint64_t* row(std::size_t row_index) const;
+  bool row_equals(std::size_t row_index, std::uint64_t hash, std::uint32_t state) const;
   void grow();
 
   std::size_t words_;  ///< of a set

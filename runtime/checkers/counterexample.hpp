@@ -12,7 +12,7 @@
 namespace us::checkers {
 
 /// `blocked`: the operation at whose end the search of the whole history had no candidate left.
-search_result find_reason(const history& h, const std::vector<std::size_t>& subset,
+search_result find_counterexample(const history& hist, const std::vector<std::size_t>& subset,
                           object_model model, std::size_t blocked);
 
 }  // namespace us::checkers

@@ -1,5 +1,5 @@
 # For users: a service of their own under every way to keep it available.
-understudy_schemas(TARGET us_compare_schemas FILES clients/marked.capnp real/peers/etcd.capnp)
+understudy_schemas(TARGET us_compare_schemas FILES clients/tracked.capnp real/peers/etcd.capnp)
 
 # Fault plans and the parts of the page are files of their own, and lie within the library: programs need no folder beside them.
 file(GLOB data_files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS faults/*.toml report/*.html report/*.css report/*.js)

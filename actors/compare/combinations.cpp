@@ -8,15 +8,15 @@ namespace us::compare {
 namespace {
 
 /// A way to keep records: with when a write is answered.
-struct replicated {
+struct replication_option {
   const char* name;
-  const char* what;
+  const char* description;
   replication_pattern replication;
   acknowledgement acknowledge;
   bool clients_coordinate = false;
 };
 
-constexpr std::array<replicated, 8> replications{{
+constexpr std::array<replication_option, 8> replication_options{{
     {"stateless", "nothing is kept", replication_pattern::none, acknowledgement::quorum},
     {"leader-follower async", "a write is answered once the leader's own disk has it",
      replication_pattern::leader_follower, acknowledgement::async},
@@ -37,36 +37,36 @@ constexpr std::array<replicated, 8> replications{{
      replication_pattern::leaderless, acknowledgement::quorum, true},
 }};
 
-struct reached {
+struct failover_option {
   const char* name;
-  const char* what;
+  const char* description;
   failover_pattern failover;
 };
 
-constexpr reached any_node{"active-active", "clients ask any node",
+constexpr failover_option active_active_option{"active-active", "clients ask any node",
                            failover_pattern::active_active};
-constexpr reached one_address{"active-passive",
+constexpr failover_option active_passive_option{"active-passive",
                               "clients ask one address, which moves when its node fails",
                               failover_pattern::active_passive};
 
 /// As the configuration has it. Who asks one address reaches the owner that executes: its client
 /// library is there already.
-bool allowed(const replicated& how, const reached& way) {
-  const auto& unsupported = traits_of(how.replication).rejected_keys;
-  return !(how.clients_coordinate && way.failover == failover_pattern::active_passive) &&
+bool is_supported(const replication_option& replication, const failover_option& failover) {
+  const auto& unsupported = traits_of(replication.replication).rejected_keys;
+  return !(replication.clients_coordinate && failover.failover == failover_pattern::active_passive) &&
          std::ranges::none_of(unsupported, [&](const auto& each) {
-           return each.key == "failover" && each.value == way.name;
+           return each.key == "failover" && each.value == failover.name;
          });
 }
 
 std::vector<combination> all_combinations() {
   std::vector<combination> found;
-  for (const auto& way : {any_node, one_address})
-    for (const auto& each : replications)
-      if (allowed(each, way))
-        found.push_back({{each.name, each.what},
-                         {way.name, way.what},
-                         way.failover,
+  for (const auto& failover : {active_active_option, active_passive_option})
+    for (const auto& each : replication_options)
+      if (is_supported(each, failover))
+        found.push_back({{each.name, each.description},
+                         {failover.name, failover.description},
+                         failover.failover,
                          each.replication,
                          each.acknowledge,
                          each.clients_coordinate});

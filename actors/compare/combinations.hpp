@@ -10,23 +10,23 @@
 namespace us::compare {
 
 /// One of the two things to choose, and what it means to people who do not know the word.
-struct choice {
+struct labeled_choice {
   std::string name;
-  std::string what;
+  std::string description;
 };
 
 struct combination {
-  choice records;  ///< "leader-follower quorum"
-  choice clients;  ///< "active-passive"
+  labeled_choice replication_label;  ///< "leader-follower quorum"
+  labeled_choice failover_label;  ///< "active-passive"
   failover_pattern failover;
   replication_pattern replication;
   acknowledgement acknowledge;
   bool clients_coordinate = false;  ///< coordinator = "client"
 
-  std::string name() const { return records.name + ", " + clients.name; }
-  bool keeps_records() const { return replication != replication_pattern::none; }
+  std::string name() const { return replication_label.name + ", " + failover_label.name; }
+  bool is_stateful() const { return replication != replication_pattern::none; }
   /// Clients reach only the node that holds the service's address.
-  bool one_address() const { return failover == failover_pattern::active_passive; }
+  bool uses_vip() const { return failover == failover_pattern::active_passive; }
 };
 
 const std::vector<combination>& combinations();

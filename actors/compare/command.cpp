@@ -3,8 +3,8 @@
 #include "actors/compare/experiment_file.hpp"
 #include "actors/compare/real/run.hpp"
 #include "actors/compare/report/agreement.hpp"
-#include "actors/compare/report/page.hpp"
-#include "actors/compare/report/text.hpp"
+#include "actors/compare/report/html_report.hpp"
+#include "actors/compare/report/text_report.hpp"
 #include "runtime/simulation/faults/plan_duration.hpp"
 #include "runtime/simulation/simulation_failure.hpp"
 
@@ -23,21 +23,21 @@ namespace us::compare {
 
 namespace {
 
-constexpr int exit_compared = 0;
-constexpr int exit_broken = 1;
+constexpr int exit_ok = 0;
+constexpr int exit_failed = 1;
 constexpr int exit_usage = 2;
 
-constexpr const char* made_simulated =
+constexpr const char* simulated_setup_text =
     "Simulated, in virtual time: between nodes a message takes 0.1 to 0.4 ms, between a client and "
     "a node 0.1 ms, and disks take what the simulation assumes. Compare the rows with each other, "
     "not with a machine. ";
-const std::string made_for_real =
+const std::string real_setup_text =
     "Real processes on one machine, which share its processors and its disk. Where a node loses "
     "power, its cable is pulled and its processes are killed: what they had written and not synced "
     "stays, which it would not. Each request has a connection of its own: over HTTP to this "
     "framework and to etcd (its JSON gateway), over its own protocol to Redis.\n";
 
-struct options {
+struct command_options {
   std::string config;
   std::string plan;
   std::vector<std::string> faults;
@@ -47,21 +47,21 @@ struct options {
   std::optional<std::uint64_t> seeds;
   std::optional<unsigned> within_ms;
   std::optional<unsigned> timeout_ms;
-  std::optional<unsigned> silence_ms;
+  std::optional<unsigned> switch_after_ms;
   std::optional<unsigned> jobs;
   std::string html;
   bool real = false;
 };
 
 /// What the clients of a comparison do, on its page.
-std::string told(const clients_options& how) {
-  return "Clients ask every " + format_duration(how.interval) +
-         ", leave a node that has been silent for " + format_duration(how.silence) +
-         ", and give a request up after " + format_duration(how.timeout) + ".\n";
+std::string describe_clients(const client_options& options) {
+  return "Clients ask every " + format_duration(options.interval) +
+         ", leave a node that has been silent for " + format_duration(options.switch_after) +
+         ", and give a request up after " + format_duration(options.timeout) + ".\n";
 }
 
 /// Leaves out the plans that `why_not` gives a reason against, and tells it.
-void leave_out(std::vector<named_plan>& plans,
+void skip_plans(std::vector<named_plan>& plans,
                const std::function<std::string(const fault_plan&)>& skip_reason) {
   std::erase_if(plans, [&](const named_plan& each) {
     const auto reason = skip_reason(each.plan);
@@ -71,88 +71,88 @@ void leave_out(std::vector<named_plan>& plans,
 }
 
 /// What the command line and its files say; throws std::invalid_argument with one line for people.
-experiment chosen(const options& how, experiment what) {
-  if (!how.config.empty()) {
-    auto loaded = load_experiment(how.config, what);
+experiment resolve_experiment(const command_options& args, experiment spec) {
+  if (!args.config.empty()) {
+    auto loaded = load_experiment(args.config, spec);
     if (!loaded) throw std::invalid_argument{loaded.error().text};
-    what = std::move(*loaded);
+    spec = std::move(*loaded);
   }
-  if (!how.plan.empty()) {
-    auto plan = load_named_plan(how.plan);
+  if (!args.plan.empty()) {
+    auto plan = load_named_plan(args.plan);
     if (!plan) throw std::invalid_argument{plan.error().text};
-    what.faults = {std::move(*plan)};
+    spec.fault_plans = {std::move(*plan)};
   }
-  if (!how.faults.empty()) {
-    what.faults = named_plans();
-    std::erase_if(what.faults, [&](const named_plan& each) {
-      return std::ranges::find(how.faults, each.name) == how.faults.end();
+  if (!args.faults.empty()) {
+    spec.fault_plans = named_plans();
+    std::erase_if(spec.fault_plans, [&](const named_plan& each) {
+      return std::ranges::find(args.faults, each.name) == args.faults.end();
     });
   }
-  if (!how.only.empty()) what.only = how.only;
-  what.nodes = how.nodes.value_or(what.nodes);
-  what.seed = how.seed.value_or(what.seed);
-  what.seeds = how.seeds.value_or(what.seeds);
-  what.jobs = how.jobs.value_or(what.jobs);
-  if (how.within_ms) what.bound = std::chrono::milliseconds{*how.within_ms};
-  if (how.timeout_ms) what.clients.timeout = std::chrono::milliseconds{*how.timeout_ms};
-  if (how.silence_ms) what.clients.silence = std::chrono::milliseconds{*how.silence_ms};
+  if (!args.only.empty()) spec.name_filters = args.only;
+  spec.nodes = args.nodes.value_or(spec.nodes);
+  spec.seed = args.seed.value_or(spec.seed);
+  spec.seeds = args.seeds.value_or(spec.seeds);
+  spec.jobs = args.jobs.value_or(spec.jobs);
+  if (args.within_ms) spec.latency_target = std::chrono::milliseconds{*args.within_ms};
+  if (args.timeout_ms) spec.clients.timeout = std::chrono::milliseconds{*args.timeout_ms};
+  if (args.switch_after_ms) spec.clients.switch_after = std::chrono::milliseconds{*args.switch_after_ms};
   // The plans that come with the lab are for three nodes; a single plan is meant as it is.
-  if (what.faults.size() > 1)
-    leave_out(what.faults,
-              [&](const fault_plan& plan) { return validate_plan(plan, what.nodes); });
-  return what;
+  if (spec.fault_plans.size() > 1)
+    skip_plans(spec.fault_plans,
+              [&](const fault_plan& plan) { return validate_plan(plan, spec.nodes); });
+  return spec;
 }
 
 /// On a terminal one line that is written over; else one a tenth of the way.
-void print_progress(std::size_t done, std::size_t all) {
+void print_progress(std::size_t done, std::size_t total) {
   const bool terminal = isatty(STDERR_FILENO) == 1;
-  if (!terminal && done * 10 / all == (done - 1) * 10 / all) return;
-  std::fprintf(stderr, "%s%zu of %zu runs%s", terminal ? "\r" : "", done, all,
-               terminal && done < all ? "" : "\n");
+  if (!terminal && done * 10 / total == (done - 1) * 10 / total) return;
+  std::fprintf(stderr, "%s%zu of %zu runs%s", terminal ? "\r" : "", done, total,
+               terminal && done < total ? "" : "\n");
 }
 
 /// The same with processes, as far as that is possible.
-comparison compare_for_real(experiment what) {
-  leave_out(what.faults, [](const fault_plan& plan) { return real_skip_reason(plan); });
+comparison run_real_comparison(experiment spec) {
+  skip_plans(spec.fault_plans, [](const fault_plan& plan) { return real_skip_reason(plan); });
   for (const auto& each : real_combinations())
     if (const auto reason = real_skip_reason(each); !reason.empty())
       std::cerr << each.name() << " is left out: " << reason << "\n";
-  if (what.faults.empty()) throw std::invalid_argument{"no plan is left for --real"};
-  what.real = true;
-  return run(what);
+  if (spec.fault_plans.empty()) throw std::invalid_argument{"no plan is left for --real"};
+  spec.real_processes = true;
+  return run(spec);
 }
 
-void compare(const options& how, const experiment& otherwise) {
-  auto what = chosen(how, otherwise);
+void run_and_report(const command_options& args, const experiment& defaults) {
+  auto spec = resolve_experiment(args, defaults);
   // An older page stays until there is a new one.
-  if (!how.html.empty() && !std::ofstream{how.html, std::ios::app})
-    throw std::invalid_argument{how.html + ": cannot be written"};
-  if (!what.progress) what.progress = print_progress;
-  const auto simulated = run(what);
+  if (!args.html.empty() && !std::ofstream{args.html, std::ios::app})
+    throw std::invalid_argument{args.html + ": cannot be written"};
+  if (!spec.progress) spec.progress = print_progress;
+  const auto simulated = run(spec);
   std::cout << to_text(simulated) << std::flush;
-  const auto clients = told(what.clients);
-  std::vector<report_section> parts{{"simulated", made_simulated + clients, &simulated}};
+  const auto clients = describe_clients(spec.clients);
+  std::vector<report_section> parts{{"simulated", simulated_setup_text + clients, &simulated}};
   comparison real;
-  if (how.real) {
-    real = compare_for_real(what);
-    auto agreement = describe(pairs_of(simulated, real));
-    for (const auto& each : real.left_out) agreement += each + "\n";
+  if (args.real) {
+    real = run_real_comparison(spec);
+    auto agreement = describe_agreement(pair_results(simulated, real));
+    for (const auto& each : real.skipped) agreement += each + "\n";
     std::cout << "\nWith processes on this machine:\n" << to_text(real) << "\n" << agreement;
-    parts.push_back({"processes on one machine", made_for_real + clients + agreement, &real});
+    parts.push_back({"processes on one machine", real_setup_text + clients + agreement, &real});
   }
-  if (how.html.empty()) return;
-  std::ofstream page{how.html, std::ios::binary};
-  page << to_page(parts);
+  if (args.html.empty()) return;
+  std::ofstream page{args.html, std::ios::binary};
+  page << to_html(parts);
   page.close();
-  if (!page) throw std::invalid_argument{how.html + ": cannot be written"};
+  if (!page) throw std::invalid_argument{args.html + ": cannot be written"};
 }
 
 /// The exit code; what went wrong is told.
 int exit_code_of(const std::function<void()>& work) {
-  int code = exit_broken;
+  int code = exit_failed;
   try {
     work();
-    return exit_compared;
+    return exit_ok;
   } catch (const std::invalid_argument& e) {
     code = exit_usage;
     std::cerr << e.what() << std::endl;
@@ -177,7 +177,7 @@ std::string footer() {
       "compare the rows\nwith each other, not with a machine. The same seed gives the same table."
       "\n\nFault plans, each on a new cluster, ten seconds long:\n";
   for (const auto& each : named_plans())
-    text += "  " + each.name + std::string(17 - each.name.size(), ' ') + each.what + "\n";
+    text += "  " + each.name + std::string(17 - each.name.size(), ' ') + each.description + "\n";
   return text +
          "\nExit: 0 compared, 1 a replica broke an invariant, 2 the command line or a file cannot "
          "be used.";
@@ -185,52 +185,52 @@ std::string footer() {
 
 }  // namespace
 
-void add_options(CLI::App& command, int& exit_code, const experiment& what) {
-  const auto how = std::make_shared<options>();
-  command.add_option("--config", how->config, "Nodes, clients and faults, as TOML (docs/lab.md)");
-  auto* plan = command.add_option("--plan", how->plan,
+void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
+  const auto args = std::make_shared<command_options>();
+  command.add_option("--config", args->config, "Nodes, clients and faults, as TOML (docs/lab.md)");
+  auto* plan = command.add_option("--plan", args->plan,
                                   "Only a fault plan of your own, as TOML (docs/faults.md)");
-  command.add_option("--faults", how->faults, "Some of the plans below, by name; else all")
+  command.add_option("--faults", args->faults, "Some of the plans below, by name; else all")
       ->delimiter(',')
       ->check(CLI::IsMember(plan_names()))
       ->excludes(plan);
-  command.add_option("--only", how->only, "Some of the rows, each by a part of its name");
-  command.add_option("--nodes", how->nodes, "How many, named a, b, ... (3)")
+  command.add_option("--only", args->only, "Some of the rows, each by a part of its name");
+  command.add_option("--nodes", args->nodes, "How many, named a, b, ... (3)")
       ->check(CLI::Range(1, 26));
-  command.add_option("--seed", how->seed, "Of the first run of each (1)");
-  command.add_option("--seeds", how->seeds, "Runs of each (1)")->check(CLI::Range(1, 10'000));
-  command.add_option("--within", how->within_ms, "An answer in time takes no longer, in ms (100)")
+  command.add_option("--seed", args->seed, "Of the first run of each (1)");
+  command.add_option("--seeds", args->seeds, "Runs of each (1)")->check(CLI::Range(1, 10'000));
+  command.add_option("--within", args->within_ms, "An answer in time takes no longer, in ms (100)")
       ->check(CLI::Range(1, 60'000));
   command
-      .add_option("--patience", how->timeout_ms,
+      .add_option("--patience", args->timeout_ms,
                   "How long a client waits before it gives a request up, in ms (1000)")
       ->check(CLI::Range(1, 60'000));
   command
-      .add_option("--silence", how->silence_ms,
+      .add_option("--silence", args->switch_after_ms,
                   "How long a client hears nothing from a node before it asks the next one, in ms "
                   "(250)")
       ->check(CLI::Range(1, 60'000));
-  command.add_option("--jobs", how->jobs, "Runs at a time; else as many as there are processors")
+  command.add_option("--jobs", args->jobs, "Runs at a time; else as many as there are processors")
       ->check(CLI::Range(1u, 4096u));
-  command.add_flag("--real", how->real,
+  command.add_flag("--real", args->real,
                    "Then the same with a process for each node on this machine: 20 s for each row "
                    "and plan. Cutting cables and moving an address need root");
-  command.add_option("--html", how->html,
+  command.add_option("--html", args->html,
                      "Write a page, too: timelines with the faults, and what was lost");
   command.footer(footer());
   command.callback(
-      [how, &exit_code, what] { exit_code = exit_code_of([&] { compare(*how, what); }); });
+      [args, &exit_code, spec] { exit_code = exit_code_of([&] { run_and_report(*args, spec); }); });
 }
 
-int main(int argc, char** argv, const experiment& what) {
-  if (const auto code = run_as_node(argc, argv, what)) return *code;
-  CLI::App line{"What does each way to keep this service available give under faults, and cost?"};
-  int exit_code = exit_compared;
-  add_options(line, exit_code, what);
+int main(int argc, char** argv, const experiment& spec) {
+  if (const auto code = run_as_node(argc, argv, spec)) return *code;
+  CLI::App app{"What does each way to keep this service available give under faults, and cost?"};
+  int exit_code = exit_ok;
+  add_options(app, exit_code, spec);
   try {
-    line.parse(argc, argv);
+    app.parse(argc, argv);
   } catch (const CLI::ParseError& e) {
-    return line.exit(e) == 0 ? exit_compared : exit_usage;
+    return app.exit(e) == 0 ? exit_ok : exit_usage;
   }
   return exit_code;
 }

@@ -1,7 +1,7 @@
 #include "actors/compare/compare.hpp"
 
 #include "actors/compare/combinations.hpp"
-#include "actors/compare/real/peers/peers.hpp"
+#include "actors/compare/real/peers/baselines.hpp"
 #include "actors/compare/real/run.hpp"
 #include "actors/compare/simulated/run.hpp"
 #include "runtime/simulation/simulation_failure.hpp"
@@ -19,15 +19,15 @@ namespace us::compare {
 namespace {
 
 /// The combinations that are asked for and that there is a service for.
-std::vector<combination> chosen(const experiment& what) {
+std::vector<combination> select_combinations(const experiment& spec) {
   std::vector<combination> found;
-  for (const auto& each : what.real ? real_combinations() : combinations()) {
-    if (!(each.keeps_records() ? what.service : what.stateless)) continue;
-    if (what.real && !real_skip_reason(each).empty()) continue;
-    const auto named = [&](const std::string& filter) {
+  for (const auto& each : spec.real_processes ? real_combinations() : combinations()) {
+    if (!(each.is_stateful() ? spec.service : spec.stateless_service)) continue;
+    if (spec.real_processes && !real_skip_reason(each).empty()) continue;
+    const auto matches = [&](const std::string& filter) {
       return each.name().find(filter) != std::string::npos;
     };
-    if (what.only.empty() || std::ranges::any_of(what.only, named)) found.push_back(each);
+    if (spec.name_filters.empty() || std::ranges::any_of(spec.name_filters, matches)) found.push_back(each);
   }
   if (found.empty())
     throw std::invalid_argument{
@@ -37,7 +37,7 @@ std::vector<combination> chosen(const experiment& what) {
 }
 
 /// A slip in one of several parts of names would silently leave rows out.
-void check_names(const std::vector<std::string>& filters) {
+void validate_filters(const std::vector<std::string>& filters) {
   for (const auto& filter : filters) {
     std::string names;
     bool known = false;
@@ -54,165 +54,165 @@ void check_names(const std::vector<std::string>& filters) {
 /// Makes all runs, several at a time: each has a cluster of its own.
 class runner {
  public:
-  explicit runner(const experiment& what) : what_(what), ways_(chosen(what)) {
-    seen_.faults = what.faults;
-    seen_.bound = what.bound;
-    for (const auto& each : ways_) {
-      auto& row = seen_.rows.emplace_back();
+  explicit runner(const experiment& spec) : spec_(spec), combinations_(select_combinations(spec)) {
+    result_.fault_plans = spec.fault_plans;
+    result_.latency_target = spec.latency_target;
+    for (const auto& each : combinations_) {
+      auto& row = result_.rows.emplace_back();
       row.name = each.name();
-      row.records = each.records;
-      row.clients = each.clients;
-      row.keeps_records = each.keeps_records();
-      row.by_faults.resize(what.faults.size());
-      row.examples.resize(what.faults.size());
+      row.replication_label = each.replication_label;
+      row.failover_label = each.failover_label;
+      row.is_stateful = each.is_stateful();
+      row.by_plan.resize(spec.fault_plans.size());
+      row.sample_runs.resize(spec.fault_plans.size());
     }
-    runs_ = ways_.size() * (1 + what.faults.size() * what.seeds);
+    run_count_ = combinations_.size() * (1 + spec.fault_plans.size() * spec.seeds);
   }
 
   comparison run() {
     const auto processors = std::max(1u, std::jthread::hardware_concurrency());
     std::vector<std::jthread> workers;
     // Real nodes would take each other's time, and signals come to this thread.
-    if (what_.real) work();
-    for (unsigned i = 0; i < (what_.jobs == 0 ? processors : what_.jobs); ++i)
-      workers.emplace_back([this] { work(); });
+    if (spec_.real_processes) run_worker();
+    for (unsigned i = 0; i < (spec_.jobs == 0 ? processors : spec_.jobs); ++i)
+      workers.emplace_back([this] { run_worker(); });
     workers.clear();
-    if (wrong_) std::rethrow_exception(wrong_);
-    for (const auto way : failed_)
-      std::erase_if(seen_.rows, [&](const row& each) { return each.name == ways_[way].name(); });
-    if (seen_.rows.empty()) throw std::runtime_error{seen_.left_out.front()};
-    for (auto& row : seen_.rows)
-      for (const auto& each : row.by_faults) row.all += each;
-    return std::move(seen_);
+    if (first_error_) std::rethrow_exception(first_error_);
+    for (const auto combo_index : failed_)
+      std::erase_if(result_.rows, [&](const comparison_row& each) { return each.name == combinations_[combo_index].name(); });
+    if (result_.rows.empty()) throw std::runtime_error{result_.skipped.front()};
+    for (auto& row : result_.rows)
+      for (const auto& each : row.by_plan) row.total += each;
+    return std::move(result_);
   }
 
  private:
-  void work() {
-    for (auto i = next_++; i < runs_; i = next_++) try {
-        if (!failed_.contains(i % ways_.size())) make(i);
-      } catch (const does_not_work& e) {
-        give_up(i % ways_.size(), e.what());
+  void run_worker() {
+    for (auto i = next_run_++; i < run_count_; i = next_run_++) try {
+        if (!failed_.contains(i % combinations_.size())) execute_run(i);
+      } catch (const system_unavailable& e) {
+        skip_combination(i % combinations_.size(), e.what());
       } catch (...) {
-        end();
+        abort_all();
       }
   }
 
   /// The first exception, once all workers have seen it.
-  void end() {
+  void abort_all() {
     const std::lock_guard lock{mutex_};
-    if (!wrong_) wrong_ = std::current_exception();
-    next_ = runs_;
+    if (!first_error_) first_error_ = std::current_exception();
+    next_run_ = run_count_;
   }
 
   /// Another system may fail alone. Within a handler of the exception.
-  void give_up(std::size_t way, const std::string& reason) {
-    if (find_peer(ways_[way]) == nullptr) return end();
-    failed_.insert(way);
-    seen_.left_out.push_back(ways_[way].name() + " is left out: " + reason.substr(0, reason.find('\n')));
+  void skip_combination(std::size_t combo_index, const std::string& reason) {
+    if (find_baseline(combinations_[combo_index]) == nullptr) return abort_all();
+    failed_.insert(combo_index);
+    result_.skipped.push_back(combinations_[combo_index].name() + " is left out: " + reason.substr(0, reason.find('\n')));
   }
 
   /// The first run of a combination measures its costs; then come plans and seeds.
-  void make(std::size_t number) {
-    const auto way = number % ways_.size();
-    const auto run_index = number / ways_.size();
+  void execute_run(std::size_t number) {
+    const auto combo_index = number % combinations_.size();
+    const auto run_index = number / combinations_.size();
     if (run_index == 0) {
-      const auto cost = what_.real ? real_costs(what_, ways_[way], what_.seed)
-                                   : simulate_costs(what_, ways_[way], what_.seed);
-      return note([&](row& of) { of.all.cost.widen(cost); }, way);
+      const auto cost = spec_.real_processes ? measure_real_usage(spec_, combinations_[combo_index], spec_.seed)
+                                   : measure_simulated_usage(spec_, combinations_[combo_index], spec_.seed);
+      return update_row([&](comparison_row& row) { row.total.usage.merge_max(cost); }, combo_index);
     }
-    const auto plan = (run_index - 1) % what_.faults.size();
-    const auto seed = (run_index - 1) / what_.faults.size();
-    auto seen = run_one(way, plan, what_.seed + seed);
-    const auto counted = count(seen, what_.bound);
-    for (auto& each : seen.requests) each.seen = {};  // large, and not needed any more
-    note(
-        [&](row& of) {
-          of.by_faults[plan] += counted;
-          if (seed == 0) of.examples[plan] = std::move(seen);
+    const auto plan = (run_index - 1) % spec_.fault_plans.size();
+    const auto seed = (run_index - 1) / spec_.fault_plans.size();
+    auto record = run_one(combo_index, plan, spec_.seed + seed);
+    const auto summary = summarize(record, spec_.latency_target);
+    for (auto& each : record.requests) each.observed_writes = {};  // large, and not needed any more
+    update_row(
+        [&](comparison_row& row) {
+          row.by_plan[plan] += summary;
+          if (seed == 0) row.sample_runs[plan] = std::move(record);
         },
-        way);
+        combo_index);
   }
 
-  run_record run_one(std::size_t way, std::size_t plan, std::uint64_t seed) const {
-    const auto& faults = what_.faults[plan].plan;
+  run_record run_one(std::size_t combo_index, std::size_t plan, std::uint64_t seed) const {
+    const auto& faults = spec_.fault_plans[plan].plan;
     try {
-      return what_.real ? run_for_real(what_, ways_[way], faults, seed)
-                        : simulate(what_, ways_[way], faults, seed);
+      return spec_.real_processes ? run_real(spec_, combinations_[combo_index], faults, seed)
+                        : run_simulated(spec_, combinations_[combo_index], faults, seed);
     } catch (const simulation_failure& e) {
-      throw simulation_failure{ways_[way].name() + ", " + what_.faults[plan].name + ", seed " +
+      throw simulation_failure{combinations_[combo_index].name() + ", " + spec_.fault_plans[plan].name + ", seed " +
                                std::to_string(seed) + ":\n" + e.what()};
     }
   }
 
   template <class F>
-  void note(F f, std::size_t way) {
+  void update_row(F f, std::size_t combo_index) {
     const std::lock_guard lock{mutex_};
-    f(seen_.rows[way]);
-    ++done_;
-    if (what_.progress) what_.progress(done_, runs_);
+    f(result_.rows[combo_index]);
+    ++completed_runs_;
+    if (spec_.progress) spec_.progress(completed_runs_, run_count_);
   }
 
-  const experiment& what_;
-  const std::vector<combination> ways_;
-  std::size_t runs_ = 0;
-  std::atomic<std::size_t> next_{0};
+  const experiment& spec_;
+  const std::vector<combination> combinations_;
+  std::size_t run_count_ = 0;
+  std::atomic<std::size_t> next_run_{0};
   std::mutex mutex_;
-  comparison seen_;
-  std::size_t done_ = 0;
-  std::exception_ptr wrong_;
+  comparison result_;
+  std::size_t completed_runs_ = 0;
+  std::exception_ptr first_error_;
   std::set<std::size_t> failed_;  ///< ways of other systems; real runs are made one by one
 };
 
-void check(const experiment& what) {
-  check_names(what.only);
-  if (what.faults.empty())
+void validate_experiment(const experiment& spec) {
+  validate_filters(spec.name_filters);
+  if (spec.fault_plans.empty())
     throw std::invalid_argument{"there is no fault plan; \"nothing\" is one without faults"};
-  for (const auto& each : what.faults)
-    if (const auto reason = validate_plan(each.plan, what.nodes); !reason.empty())
+  for (const auto& each : spec.fault_plans)
+    if (const auto reason = validate_plan(each.plan, spec.nodes); !reason.empty())
       throw std::invalid_argument{each.name + ": " + reason};
-  const auto asks = [](const std::function<us::service()>& make, const workload& load) {
-    return !make || !load.questions().empty();
+  const auto has_requests = [](const std::function<us::service()>& factory, const workload& load) {
+    return !factory || !load.requests().empty();
   };
-  if (!asks(what.service, what.load) || !asks(what.stateless, what.stateless_load))
+  if (!has_requests(spec.service, spec.load) || !has_requests(spec.stateless_service, spec.stateless_load))
     throw std::invalid_argument{
         "clients have nothing to ask: give the workload reads() or writes(), or the file an "
         "[[ask]]"};
-  const auto& clients = what.clients;
-  if (clients.clients == 0 ||
-      std::min({clients.interval, clients.timeout, clients.silence}) <= duration{0})
+  const auto& clients = spec.clients;
+  if (clients.count == 0 ||
+      std::min({clients.interval, clients.timeout, clients.switch_after}) <= duration{0})
     throw std::invalid_argument{
         "there is no load without clients, an interval, patience and a time of silence"};
 }
 
 }  // namespace
 
-const workload::question& workload::choose(random_source& chance) const {
-  std::uint64_t all = 0;
-  for (const auto& each : questions_) all += each.share;
-  auto left = chance.between(1, std::max<std::uint64_t>(all, 1));
-  for (const auto& each : questions_) {
-    if (left <= each.share) return each;
-    left -= each.share;
+const workload::request_spec& workload::sample(random_source& random) const {
+  std::uint64_t total = 0;
+  for (const auto& each : requests_) total += each.weight;
+  auto remaining = random.between(1, std::max<std::uint64_t>(total, 1));
+  for (const auto& each : requests_) {
+    if (remaining <= each.weight) return each;
+    remaining -= each.weight;
   }
-  return questions_.back();
+  return requests_.back();
 }
 
-workload workload::only_writes() const {
-  auto some = *this;
-  std::erase_if(some.questions_,
-                [](const question& each) { return each.what != seen_request::kind::write; });
-  return some.questions_.empty() ? *this : some;
+workload workload::writes_only() const {
+  auto filtered = *this;
+  std::erase_if(filtered.requests_,
+                [](const request_spec& each) { return each.operation != request_record::kind::write; });
+  return filtered.requests_.empty() ? *this : filtered;
 }
 
-const figures& comparison::operator[](std::string_view name) const {
-  const auto at = std::ranges::find(rows, name, &row::name);
-  if (at == rows.end()) throw std::out_of_range{"nothing is named " + std::string{name}};
-  return at->all;
+const results& comparison::operator[](std::string_view name) const {
+  const auto it = std::ranges::find(rows, name, &comparison_row::name);
+  if (it == rows.end()) throw std::out_of_range{"nothing is named " + std::string{name}};
+  return it->total;
 }
 
-comparison run(const experiment& what) {
-  check(what);
-  return runner{what}.run();
+comparison run(const experiment& spec) {
+  validate_experiment(spec);
+  return runner{spec}.run();
 }
 
 }  // namespace us::compare

@@ -11,40 +11,40 @@ namespace us::compare {
 
 namespace {
 
-duration duration_or(const toml_reader& from, const char* key, duration otherwise) {
-  if (!from.has(key)) return otherwise;
-  const auto text = from.text(key);
-  const auto read = parse_duration(text);
-  if (!read || *read == duration{0})
-    from.fail(key, "must be a duration, as \"1.25s\" or \"300ms\", is \"" + text + "\"");
-  return *read;
+duration duration_or(const toml_reader& reader, const char* key, duration fallback) {
+  if (!reader.has(key)) return fallback;
+  const auto text = reader.text(key);
+  const auto parsed = parse_duration(text);
+  if (!parsed || *parsed == duration{0})
+    reader.fail(key, "must be a duration, as \"1.25s\" or \"300ms\", is \"" + text + "\"");
+  return *parsed;
 }
 
-void read_clients(const toml_reader& from, experiment& into) {
-  from.allow({"nodes", "clients", "interval", "within", "patience", "silence", "only", "seeds"});
-  into.nodes = static_cast<std::size_t>(
-      from.integer_or("nodes", 1, 26, static_cast<std::int64_t>(into.nodes)));
-  auto& clients = into.clients;
-  clients.clients =
-      static_cast<std::uint32_t>(from.integer_or("clients", 1, 10'000, clients.clients));
-  clients.interval = duration_or(from, "interval", clients.interval);
-  clients.timeout = duration_or(from, "patience", clients.timeout);
-  clients.silence = duration_or(from, "silence", clients.silence);
-  into.bound = duration_or(from, "within", into.bound);
-  into.only = from.texts_or("only", into.only);
-  into.seeds = static_cast<std::uint64_t>(
-      from.integer_or("seeds", 1, 10'000, static_cast<std::int64_t>(into.seeds)));
+void read_clients(const toml_reader& reader, experiment& spec) {
+  reader.allow({"nodes", "clients", "interval", "within", "patience", "silence", "only", "seeds"});
+  spec.nodes = static_cast<std::size_t>(
+      reader.integer_or("nodes", 1, 26, static_cast<std::int64_t>(spec.nodes)));
+  auto& clients = spec.clients;
+  clients.count =
+      static_cast<std::uint32_t>(reader.integer_or("clients", 1, 10'000, clients.count));
+  clients.interval = duration_or(reader, "interval", clients.interval);
+  clients.timeout = duration_or(reader, "patience", clients.timeout);
+  clients.switch_after = duration_or(reader, "silence", clients.switch_after);
+  spec.latency_target = duration_or(reader, "within", spec.latency_target);
+  spec.name_filters = reader.texts_or("only", spec.name_filters);
+  spec.seeds = static_cast<std::uint64_t>(
+      reader.integer_or("seeds", 1, 10'000, static_cast<std::int64_t>(spec.seeds)));
 }
 
 /// The plan with the nodes of the racks that its faults name.
-fault_plan read_faults(const toml_reader& from) {
+fault_plan read_faults(const toml_reader& reader) {
   std::map<std::string, std::vector<std::string>> racks;
-  if (const auto table = from.table("racks"))
+  if (const auto table = reader.table("racks"))
     for (const auto& name : table->keys()) {
       racks[name] = table->texts(name);
       if (racks[name].empty()) table->fail(name, "names no node");
     }
-  auto plan = read_plan(from);
+  auto plan = read_plan(reader);
   for (auto& fault : plan.faults) {
     std::vector<std::string> nodes;
     for (const auto& name : fault.nodes)
@@ -59,15 +59,15 @@ fault_plan read_faults(const toml_reader& from) {
 
 }  // namespace
 
-result<experiment> load_experiment(const std::string& file, const experiment& otherwise) {
-  return load_toml(file, [&](const toml_reader& from) {
-    from.allow({"compare", "ask", "racks", "length", "fault", "generate"});
-    auto what = otherwise;
-    if (const auto table = from.table("compare")) read_clients(*table, what);
-    if (from.has("ask")) what.load = read_workload(from, what.service());
-    if (from.has("fault") || from.has("generate") || from.has("length"))
-      what.faults = {{file, "the faults of " + file, read_faults(from)}};
-    return what;
+result<experiment> load_experiment(const std::string& file, const experiment& fallback) {
+  return load_toml(file, [&](const toml_reader& reader) {
+    reader.allow({"compare", "ask", "racks", "length", "fault", "generate"});
+    auto spec = fallback;
+    if (const auto table = reader.table("compare")) read_clients(*table, spec);
+    if (reader.has("ask")) spec.load = read_workload(reader, spec.service());
+    if (reader.has("fault") || reader.has("generate") || reader.has("length"))
+      spec.fault_plans = {{file, "the faults of " + file, read_faults(reader)}};
+    return spec;
   });
 }
 

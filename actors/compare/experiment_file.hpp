@@ -34,6 +34,6 @@
 
 namespace us::compare {
 
-result<experiment> load_experiment(const std::string& file, const experiment& otherwise);
+result<experiment> load_experiment(const std::string& file, const experiment& fallback);
 
 }  // namespace us::compare

@@ -15,85 +15,85 @@ namespace us::compare {
 namespace {
 
 /// Text with ranges in it, cut at them.
-class pattern {
+class body_template {
  public:
-  explicit pattern(std::string_view text) {
+  explicit body_template(std::string_view text) {
     std::size_t from = 0;
-    for (auto at = text.find('{'); at != text.npos; at = text.find('{', at + 1)) {
+    for (auto position = text.find('{'); position != text.npos; position = text.find('{', position + 1)) {
       range found;
-      const auto end = read_range(text.substr(at), found);
+      const auto end = read_range(text.substr(position), found);
       if (end == 0) continue;
-      found.before = text.substr(from, at - from);
+      found.prefix = text.substr(from, position - from);
       ranges_.push_back(std::move(found));
-      from = at + end;
+      from = position + end;
     }
     suffix_ = text.substr(from);
   }
 
-  std::string fill(random_source& chance) const {
+  std::string render(random_source& random) const {
     std::string text;
     for (const auto& each : ranges_)
-      text += each.before + std::to_string(chance.between(each.least, each.most));
+      text += each.prefix + std::to_string(random.between(each.min, each.max));
     return text + suffix_;
   }
 
  private:
   struct range {
-    std::string before;
-    std::uint64_t least = 0, most = 0;
+    std::string prefix;
+    std::uint64_t min = 0, max = 0;
   };
 
   /// "{1..200}" at the text's front: its length; 0: it is something else.
-  static std::size_t read_range(std::string_view text, range& into) {
+  static std::size_t read_range(std::string_view text, range& out) {
     const auto* end = text.data() + text.size();
-    const auto least = std::from_chars(text.data() + 1, end, into.least);
-    if (least.ec != std::errc{} || !std::string_view{least.ptr, end}.starts_with("..")) return 0;
-    const auto most = std::from_chars(least.ptr + 2, end, into.most);
-    if (most.ec != std::errc{} || most.ptr == end || *most.ptr != '}' || into.most < into.least)
+    const auto low = std::from_chars(text.data() + 1, end, out.min);
+    if (low.ec != std::errc{} || !std::string_view{low.ptr, end}.starts_with("..")) return 0;
+    const auto high = std::from_chars(low.ptr + 2, end, out.max);
+    if (high.ec != std::errc{} || high.ptr == end || *high.ptr != '}' || out.max < out.min)
       return 0;
-    return static_cast<std::size_t>(most.ptr + 1 - text.data());
+    return static_cast<std::size_t>(high.ptr + 1 - text.data());
   }
 
   std::vector<range> ranges_;
   std::string suffix_;
 };
 
-std::string names_of(const service& of) {
+std::string request_names(const service& target) {
   std::string names;
-  for (const auto& each : of.requests())
+  for (const auto& each : target.requests())
     names += (names.empty() ? "" : ", ") + std::string{each.request.getShortDisplayName().cStr()};
   return names;
 }
 
-workload::question read_question(const toml_reader& from, const service& of) {
-  from.allow({"request", "body", "reads", "share"});
-  const auto name = from.text("request");
-  const auto* type = of.find(std::string_view{name});
+workload::request_spec read_request_spec(const toml_reader& reader, const service& target) {
+  reader.allow({"request", "body", "reads", "share"});
+  const auto name = reader.text("request");
+  const auto* type = target.find(std::string_view{name});
   if (type == nullptr)
-    from.fail("request", of.name() + " has no request " + name + "; it has " + names_of(of));
-  const pattern body{from.text("body")};
-  const auto fill = [body, schema = type->request](capnp::AnyPointer::Builder into,
-                                                   random_source& chance) {
-    return from_json(body.fill(chance), into.initAs<capnp::DynamicStruct>(schema));
+    reader.fail("request", target.name() + " has no request " + name + "; it has " + request_names(target));
+  const body_template body{reader.text("body")};
+  const auto fill = [body, schema = type->request](capnp::AnyPointer::Builder out,
+                                                   random_source& random) {
+    return from_json(body.render(random), out.initAs<capnp::DynamicStruct>(schema));
   };
-  sim::random_stream any{1};
-  capnp::MallocMessageBuilder tried;
-  if (const auto made = fill(tried.getRoot<capnp::AnyPointer>(), any); !made)
-    from.fail("body", made.error().text);
+  sim::random_stream trial_random{1};
+  capnp::MallocMessageBuilder trial;
+  if (const auto filled = fill(trial.getRoot<capnp::AnyPointer>(), trial_random); !filled)
+    reader.fail("body", filled.error().text);
   return {type->id,
-          from.boolean_or("reads", false) ? seen_request::kind::read : seen_request::kind::write,
-          static_cast<unsigned>(from.integer_or("share", 1, 1'000'000, 1)),
-          [fill](capnp::AnyPointer::Builder into, random_source& chance) {
-            (void)fill(into, chance);  // as above: only numbers differ
+          reader.boolean_or("reads", false) ? request_record::kind::read : request_record::kind::write,
+          static_cast<unsigned>(reader.integer_or("share", 1, 1'000'000, 1)),
+          [fill](capnp::AnyPointer::Builder out, random_source& random) {
+            (void)fill(out, random);  // as above: only numbers differ
           }};
 }
 
 }  // namespace
 
-workload read_workload(const toml_reader& from, const service& of) {
-  workload all;
-  for (const auto& each : from.elements_of("ask")) all.add(read_question(each, of));
-  return all;
+workload read_workload(const toml_reader& reader, const service& target) {
+  workload result;
+  for (const auto& each : reader.elements_of("ask")) result.add(read_request_spec(each, target));
+  return result;
 }
 
 }  // namespace us::compare

@@ -15,6 +15,6 @@
 namespace us::compare {
 
 /// The requests of the table's `ask`.
-workload read_workload(const toml_reader& from, const service& of);
+workload read_workload(const toml_reader& reader, const service& target);
 
 }  // namespace us::compare

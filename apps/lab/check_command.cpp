@@ -29,66 +29,66 @@ struct check_options {
   double seconds = 0;
 };
 
-us::checkers::search_limits limits_of(const check_options& chosen) {
+us::checkers::search_limits limits_of(const check_options& options) {
   us::checkers::search_limits limits;
-  limits.memory_bytes = chosen.memory_mib << 20u;
-  if (chosen.seconds > 0) {
+  limits.memory_bytes = options.memory_mib << 20u;
+  if (options.seconds > 0) {
     using clock = std::chrono::steady_clock;
     const auto end = clock::now() + std::chrono::duration_cast<clock::duration>(
-                                        std::chrono::duration<double>{chosen.seconds});
+                                        std::chrono::duration<double>{options.seconds});
     limits.should_stop = [end] { return clock::now() >= end; };
   }
   return limits;
 }
 
-us::result<us::checkers::history> read(const check_options& chosen,
+us::result<us::checkers::history> load_history(const check_options& options,
                                        us::checkers::object_model model) {
-  const auto format = chosen.format == "porcupine" ? us::checkers::history_format::porcupine
+  const auto format = options.format == "porcupine" ? us::checkers::history_format::porcupine
                                                    : us::checkers::history_format::json_lines;
-  if (chosen.file == "-")
+  if (options.file == "-")
     return us::checkers::read_history(std::cin, "standard input", model, format);
   std::error_code error;
-  if (std::filesystem::is_directory(chosen.file, error))
-    return us::failure{us::errc::invalid_input, chosen.file + ": is a directory, not a history"};
-  std::ifstream in{chosen.file, std::ios::binary};
+  if (std::filesystem::is_directory(options.file, error))
+    return us::failure{us::errc::invalid_input, options.file + ": is a directory, not a history"};
+  std::ifstream in{options.file, std::ios::binary};
   if (!in)
-    return us::failure{us::errc::invalid_input, chosen.file + ": cannot be opened for reading"};
-  return us::checkers::read_history(in, chosen.file, model, format);
+    return us::failure{us::errc::invalid_input, options.file + ": cannot be opened for reading"};
+  return us::checkers::read_history(in, options.file, model, format);
 }
 
-int print(const us::checkers::linearizability_result& checked) {
-  switch (checked.verdict) {
+int print_verdict(const us::checkers::linearizability_result& result) {
+  switch (result.verdict) {
     case us::checkers::verdict::linearizable:
       std::cout << "linearizable: true" << std::endl;
       return exit_linearizable;
     case us::checkers::verdict::not_linearizable:
       std::cout << "linearizable: false" << std::endl;
-      std::cerr << checked.explanation;
+      std::cerr << result.explanation;
       return exit_not_linearizable;
     case us::checkers::verdict::undecided: break;
   }
   std::cout << "linearizable: undecided" << std::endl;
-  std::cerr << checked.explanation << "give it more with --memory or --seconds\n";
+  std::cerr << result.explanation << "give it more with --memory or --seconds\n";
   return exit_undecided;
 }
 
-int check(const check_options& chosen) {
-  const auto model = *us::checkers::parse_object_model(chosen.model);
-  const auto read_in = read(chosen, model);
-  if (!read_in) {
-    std::cerr << read_in.error().text << std::endl;
+int run_check(const check_options& options) {
+  const auto model = *us::checkers::parse_object_model(options.model);
+  const auto loaded = load_history(options, model);
+  if (!loaded) {
+    std::cerr << loaded.error().text << std::endl;
     return exit_unreadable;
   }
-  if ((*read_in).empty()) {
-    std::cerr << chosen.file << ": has no operation, so there is nothing to check" << std::endl;
+  if ((*loaded).empty()) {
+    std::cerr << options.file << ": has no operation, so there is nothing to check" << std::endl;
     return exit_unreadable;
   }
-  return print(us::checkers::check_linearizable(*read_in, model, limits_of(chosen)));
+  return print_verdict(us::checkers::check_linearizable(*loaded, model, limits_of(options)));
 }
 
-int check_within_memory(const check_options& chosen) {
+int check_within_memory(const check_options& options) {
   try {
-    return check(chosen);
+    return run_check(options);
   } catch (const std::bad_alloc&) {
     std::cout << "linearizable: undecided" << std::endl;
     std::cerr << "this machine's memory is used up\n";
@@ -108,24 +108,24 @@ Exit: 0 linearizable, 1 not, 2 the input or the command line cannot be read, 3 u
 
 }  // namespace
 
-void add_check_command(CLI::App& line, int& exit_code) {
-  auto* command = line.add_subcommand("check", "Is a recorded history linearizable?");
-  const auto chosen = std::make_shared<check_options>();
-  command->add_option("--model", chosen->model, "What the keys are: register or kv")
+void add_check_command(CLI::App& app, int& exit_code) {
+  auto* command = app.add_subcommand("check", "Is a recorded history linearizable?");
+  const auto options = std::make_shared<check_options>();
+  command->add_option("--model", options->model, "What the keys are: register or kv")
       ->required()
       ->check(CLI::IsMember({"register", "kv"}));
-  command->add_option("--format", chosen->format, "How the file is written: json or porcupine")
+  command->add_option("--format", options->format, "How the file is written: json or porcupine")
       ->check(CLI::IsMember({"json", "porcupine"}))
       ->capture_default_str();
-  command->add_option("--memory", chosen->memory_mib, "MiB that the search may remember")
+  command->add_option("--memory", options->memory_mib, "MiB that the search may remember")
       ->check(CLI::Range(std::size_t{1}, std::size_t{1} << 24u))
       ->capture_default_str();
-  command->add_option("--seconds", chosen->seconds, "How long to search; 0: to the end")
+  command->add_option("--seconds", options->seconds, "How long to search; 0: to the end")
       ->check(CLI::Range(0.0, 1e9))
       ->capture_default_str();
-  command->add_option("FILE", chosen->file, "The history; - reads standard input")->required();
+  command->add_option("FILE", options->file, "The history; - reads standard input")->required();
   command->footer(check_footer);
-  command->callback([chosen, &exit_code] { exit_code = check_within_memory(*chosen); });
+  command->callback([options, &exit_code] { exit_code = check_within_memory(*options); });
 }
 
 }  // namespace lab

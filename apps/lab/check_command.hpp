@@ -13,6 +13,6 @@ class App;
 namespace lab {
 
 /// Adds the command; when it was chosen, `exit_code` has its outcome after parsing.
-void add_check_command(CLI::App& line, int& exit_code);
+void add_check_command(CLI::App& app, int& exit_code);
 
 }  // namespace lab

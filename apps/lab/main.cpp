@@ -16,21 +16,21 @@ constexpr int exit_usage = 2;
 int run(int argc, char** argv) {
   const auto notes = lab::notes_experiment();
   if (const auto code = us::compare::run_as_node(argc, argv, notes)) return *code;
-  CLI::App line{"lab: does a cluster keep what it promises?"};
-  line.require_subcommand(1);
-  line.footer("lab COMMAND --help tells more of a command.");
+  CLI::App app{"lab: does a cluster keep what it promises?"};
+  app.require_subcommand(1);
+  app.footer("lab COMMAND --help tells more of a command.");
   int exit_code = 0;
   us::compare::add_options(
-      *line.add_subcommand(
+      *app.add_subcommand(
           "compare",
           "What does each way to keep a service available give under the same faults, and cost?"),
       exit_code, notes);
-  lab::add_simulate_command(line, exit_code);
-  lab::add_check_command(line, exit_code);
+  lab::add_simulate_command(app, exit_code);
+  lab::add_check_command(app, exit_code);
   try {
-    line.parse(argc, argv);
+    app.parse(argc, argv);
   } catch (const CLI::ParseError& e) {
-    return line.exit(e) == 0 ? 0 : exit_usage;
+    return app.exit(e) == 0 ? 0 : exit_usage;
   }
   return exit_code;
 }

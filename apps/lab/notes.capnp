@@ -4,20 +4,20 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("lab::message");
 
-struct Note {                # writes a note
+struct PutNote {                # writes a note
   name @0 :Text;
   text @1 :Text;
 }
 
-struct Look {                # reads it
+struct GetNote {                # reads it
   name @0 :Text;
 }
 
-struct Noted {               # the record, and the answer to Look
+struct NoteRecord {               # the record, and the answer to Look
   text @0 :Text;
 }
 
-struct Nothing {
+struct Empty {
 }
 
 struct Ping {                # of services that keep nothing

@@ -6,50 +6,50 @@ namespace lab {
 
 namespace {
 
-using message::Look;
-using message::Note;
-using message::Noted;
-using message::Nothing;
+using message::GetNote;
+using message::PutNote;
+using message::NoteRecord;
+using message::Empty;
 using message::Ping;
 
 us::service notes_service() {
   us::service s{"notes"};
-  s.on<Note, Nothing>([](Note::Reader note) { return note.getName(); },
-                      [](us::record<Noted>& kept, Note::Reader note, Nothing::Builder) {
-                        kept.reset().setText(note.getText());
+  s.on<PutNote, Empty>([](PutNote::Reader note) { return note.getName(); },
+                      [](us::record<NoteRecord>& record, PutNote::Reader note, Empty::Builder) {
+                        record.reset().setText(note.getText());
                       });
-  s.on<Look, Noted>([](Look::Reader look) { return look.getName(); },
-                    [](us::record<Noted>& kept, Look::Reader, Noted::Builder reply) {
-                      kept.read_only();
-                      reply.setText(kept.read().getText());
+  s.on<GetNote, NoteRecord>([](GetNote::Reader request) { return request.getName(); },
+                    [](us::record<NoteRecord>& record, GetNote::Reader, NoteRecord::Builder reply) {
+                      record.read_only();
+                      reply.setText(record.read().getText());
                     });
   return s;
 }
 
 us::service ping_service() {
   us::service s{"pings"};
-  s.on<Ping, Nothing>([](Ping::Reader, Nothing::Builder) {}).idempotent();
+  s.on<Ping, Empty>([](Ping::Reader, Empty::Builder) {}).idempotent();
   return s;
 }
 
-std::string some_name(us::random_source& chance) {
-  return "note-" + std::to_string(chance.between(1, 200));
+std::string random_note_name(us::random_source& random) {
+  return "note-" + std::to_string(random.between(1, 200));
 }
 
 }  // namespace
 
 us::compare::experiment notes_experiment() {
   us::compare::workload notes;
-  notes.writes<Note>([](Note::Builder note, us::random_source& chance) {
-    note.setName(some_name(chance));
+  notes.writes<PutNote>([](PutNote::Builder note, us::random_source& random) {
+    note.setName(random_note_name(random));
     note.setText("sixteen letters.");
   });
-  notes.reads<Look>(
-      [](Look::Builder look, us::random_source& chance) { look.setName(some_name(chance)); });
+  notes.reads<GetNote>(
+      [](GetNote::Builder request, us::random_source& random) { request.setName(random_note_name(random)); });
   us::compare::workload pings;
   pings.writes<Ping>([](Ping::Builder, us::random_source&) {});
   return {
-      .service = notes_service, .load = notes, .stateless = ping_service, .stateless_load = pings};
+      .service = notes_service, .load = notes, .stateless_service = ping_service, .stateless_load = pings};
 }
 
 }  // namespace lab

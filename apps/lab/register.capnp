@@ -24,6 +24,6 @@ struct Register {            # the record, and what is answered
   value @1 :Int64;
 }
 
-struct Swapped {             # the answer to Cas
+struct CasReply {             # the answer to Cas
   matched @0 :Bool;
 }

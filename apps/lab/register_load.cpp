@@ -15,48 +15,48 @@ load_counts& load_counts::operator+=(const load_counts& other) {
   return *this;
 }
 
-register_load::register_load(us::simulated_cluster& cluster, load_options how)
-    : cluster_(cluster), how_(how), busy_(how.clients) {}
+register_load::register_load(us::simulated_cluster& cluster, load_options options)
+    : cluster_(cluster), options_(options), busy_(options.clients) {}
 
 void register_load::start() {
-  cluster_.run_every(us::duration{std::chrono::seconds{1}} / how_.requests_per_second,
-                 [this] { return begin_one(); });
+  cluster_.run_every(us::duration{std::chrono::seconds{1}} / options_.requests_per_second,
+                 [this] { return issue_request(); });
 }
 
-bool register_load::begin_one() {
+bool register_load::issue_request() {
   if (stopped_) return false;
-  for (std::uint32_t i = 0; i < how_.clients; ++i) {
-    const auto who = next_++ % how_.clients;
-    if (busy_[who]) continue;
-    auto& chance = cluster_.world().random();
-    const auto key = "key-" + std::to_string(chance.between(1, how_.keys));
-    switch (chance.between(0, 3)) {
-      case 0: cas(who, key); break;
-      case 1: write(who, key); break;
-      default: read(who, key); break;
+  for (std::uint32_t i = 0; i < options_.clients; ++i) {
+    const auto client = next_client_++ % options_.clients;
+    if (busy_[client]) continue;
+    auto& random = cluster_.world().random();
+    const auto key = "key-" + std::to_string(random.between(1, options_.keys));
+    switch (random.between(0, 3)) {
+      case 0: cas(client, key); break;
+      case 1: write(client, key); break;
+      default: read(client, key); break;
     }
     return true;
   }
   return true;
 }
 
-us::simulated_client& register_load::connection(std::uint32_t who) {
+us::simulated_client& register_load::connection(std::uint32_t client) {
   // Its own node, or the next one that runs: a client that is refused a connection tries another.
   const auto& nodes = cluster_.nodes();
-  auto at = who % nodes.size();
-  for (std::size_t i = 0; i < nodes.size() && !cluster_.node(nodes[at]).running(); ++i)
-    at = (at + 1) % nodes.size();
-  return cluster_.client_at(nodes[at], who);
+  auto node_index = client % nodes.size();
+  for (std::size_t i = 0; i < nodes.size() && !cluster_.node(nodes[node_index]).running(); ++i)
+    node_index = (node_index + 1) % nodes.size();
+  return cluster_.client_at(nodes[node_index], client);
 }
 
-us::checkers::history::index register_load::begin(std::uint32_t who, const char* f,
+us::checkers::history::index register_load::record_invocation(std::uint32_t client, const char* f,
                                                   const std::string& key,
                                                   us::checkers::history_value input,
                                                   us::checkers::history_value expected) {
-  busy_[who] = true;
-  ++begun_;
+  busy_[client] = true;
+  ++issued_;
   us::checkers::invocation call;
-  call.process = who;
+  call.process = client;
   call.f = f;
   call.key = key;
   call.input = std::move(input);
@@ -65,68 +65,68 @@ us::checkers::history::index register_load::begin(std::uint32_t who, const char*
   return history_.invoke(std::move(call));
 }
 
-void register_load::end(std::uint32_t who, us::checkers::history::index which, us::outcome_kind how,
-                        us::checkers::completion done) {
-  busy_[who] = false;
-  done.time_ns = cluster_.now().count();
-  switch (how) {
+void register_load::record_completion(std::uint32_t client, us::checkers::history::index op_index, us::outcome_kind outcome,
+                        us::checkers::completion result) {
+  busy_[client] = false;
+  result.time_ns = cluster_.now().count();
+  switch (outcome) {
     case us::outcome_kind::done: ++counts_.done; break;
     case us::outcome_kind::unknown:
       ++counts_.unknown;
-      done.outcome = operation_outcome::open;
+      result.outcome = operation_outcome::open;
       break;
     case us::outcome_kind::rejected:
       ++counts_.rejected;
       // A failed cas would be an observation, and this one saw nothing.
-      done.outcome =
-          history_[which].f == "cas" ? operation_outcome::open : operation_outcome::failed;
+      result.outcome =
+          history_[op_index].f == "cas" ? operation_outcome::open : operation_outcome::failed;
       break;
   }
-  history_.complete(which, std::move(done));
+  history_.complete(op_index, std::move(result));
 }
 
-void register_load::read(std::uint32_t who, const std::string& key) {
-  const auto which = begin(who, "read", key, {});
-  connection(who)
-      .call<message::Read, message::Register>([&](message::Read::Builder to) { to.setKey(key); })
-      .then([this, who, which](const us::simulated_call<message::Register>& call) {
-        us::checkers::completion done;
+void register_load::read(std::uint32_t client, const std::string& key) {
+  const auto op_index = record_invocation(client, "read", key, {});
+  connection(client)
+      .call<message::Read, message::Register>([&](message::Read::Builder request) { request.setKey(key); })
+      .then([this, client, op_index](const us::simulated_call<message::Register>& call) {
+        us::checkers::completion result;
         if (call.done() && call.reply().getWritten())
-          done.output = std::int64_t{call.reply().getValue()};
-        end(who, which, *call.outcome(), std::move(done));
+          result.output = std::int64_t{call.reply().getValue()};
+        record_completion(client, op_index, *call.outcome(), std::move(result));
       });
 }
 
-void register_load::write(std::uint32_t who, const std::string& key) {
+void register_load::write(std::uint32_t client, const std::string& key) {
   const auto value = next_value_++;
-  const auto which = begin(who, "write", key, value);
-  connection(who)
-      .call<message::Write, message::Register>([&](message::Write::Builder to) {
-        to.setKey(key);
-        to.setValue(value);
+  const auto op_index = record_invocation(client, "write", key, value);
+  connection(client)
+      .call<message::Write, message::Register>([&](message::Write::Builder request) {
+        request.setKey(key);
+        request.setValue(value);
       })
-      .then([this, who, which](const us::simulated_call<message::Register>& call) {
-        end(who, which, *call.outcome(), {});
+      .then([this, client, op_index](const us::simulated_call<message::Register>& call) {
+        record_completion(client, op_index, *call.outcome(), {});
       });
 }
 
-void register_load::cas(std::uint32_t who, const std::string& key) {
-  auto& chance = cluster_.world().random();
+void register_load::cas(std::uint32_t client, const std::string& key) {
+  auto& random = cluster_.world().random();
   // One of the newest values: some match.
-  const auto back = static_cast<std::int64_t>(chance.between(1, 2 * how_.keys));
-  const auto expected = std::max<std::int64_t>(next_value_ - back, 1);
+  const auto distance = static_cast<std::int64_t>(random.between(1, 2 * options_.keys));
+  const auto expected = std::max<std::int64_t>(next_value_ - distance, 1);
   const auto value = next_value_++;
-  const auto which = begin(who, "cas", key, value, expected);
-  connection(who)
-      .call<message::Cas, message::Swapped>([&](message::Cas::Builder to) {
-        to.setKey(key);
-        to.setExpected(expected);
-        to.setValue(value);
+  const auto op_index = record_invocation(client, "cas", key, value, expected);
+  connection(client)
+      .call<message::Cas, message::CasReply>([&](message::Cas::Builder request) {
+        request.setKey(key);
+        request.setExpected(expected);
+        request.setValue(value);
       })
-      .then([this, who, which](const us::simulated_call<message::Swapped>& call) {
-        us::checkers::completion done;
-        if (call.done() && !call.reply().getMatched()) done.outcome = operation_outcome::failed;
-        end(who, which, *call.outcome(), std::move(done));
+      .then([this, client, op_index](const us::simulated_call<message::CasReply>& call) {
+        us::checkers::completion result;
+        if (call.done() && !call.reply().getMatched()) result.outcome = operation_outcome::failed;
+        record_completion(client, op_index, *call.outcome(), std::move(result));
       });
 }
 

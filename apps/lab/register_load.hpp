@@ -26,43 +26,43 @@ struct load_counts {
   std::uint64_t rejected = 0;
   std::uint64_t unknown = 0;
 
-  std::uint64_t ended() const { return done + rejected + unknown; }
+  std::uint64_t total() const { return done + rejected + unknown; }
   load_counts& operator+=(const load_counts& other);
 };
 
 class register_load {
  public:
   /// The cluster outlives this.
-  register_load(us::simulated_cluster& cluster, load_options how);
+  register_load(us::simulated_cluster& cluster, load_options options);
 
   /// Requests begin from now on, evenly.
   void start();
   void stop() { stopped_ = true; }
   /// Whether every request has ended.
-  bool idle() const { return counts_.ended() == begun_; }
+  bool is_idle() const { return counts_.total() == issued_; }
 
   const us::checkers::history& history() const { return history_; }
   const load_counts& counts() const { return counts_; }
 
  private:
-  bool begin_one();
-  void read(std::uint32_t who, const std::string& key);
-  void write(std::uint32_t who, const std::string& key);
-  void cas(std::uint32_t who, const std::string& key);
-  us::simulated_client& connection(std::uint32_t who);
-  us::checkers::history::index begin(std::uint32_t who, const char* f, const std::string& key,
+  bool issue_request();
+  void read(std::uint32_t client, const std::string& key);
+  void write(std::uint32_t client, const std::string& key);
+  void cas(std::uint32_t client, const std::string& key);
+  us::simulated_client& connection(std::uint32_t client);
+  us::checkers::history::index record_invocation(std::uint32_t client, const char* f, const std::string& key,
                                      us::checkers::history_value input,
                                      us::checkers::history_value expected = {});
-  void end(std::uint32_t who, us::checkers::history::index which, us::outcome_kind how,
-           us::checkers::completion done);
+  void record_completion(std::uint32_t client, us::checkers::history::index op_index, us::outcome_kind outcome,
+           us::checkers::completion result);
 
   us::simulated_cluster& cluster_;
-  load_options how_;
+  load_options options_;
   us::checkers::history history_;
   load_counts counts_;
   std::vector<bool> busy_;  ///< by client
-  std::uint64_t begun_ = 0;
-  std::uint32_t next_ = 0;
+  std::uint64_t issued_ = 0;
+  std::uint32_t next_client_ = 0;
   std::int64_t next_value_ = 1;
   bool stopped_ = false;
 };

@@ -9,41 +9,41 @@ namespace {
 
 using namespace std::chrono_literals;
 
-void check_history(us::simulated_cluster& cluster, const us::checkers::history& seen) {
+void check_history(us::simulated_cluster& cluster, const us::checkers::history& history) {
   us::checkers::search_limits limits;
   limits.memory_bytes = std::size_t{1} << 30u;
-  const auto checked =
-      us::checkers::check_linearizable(seen, us::checkers::object_model::cas_register, limits);
-  if (checked.verdict == us::checkers::verdict::not_linearizable)
-    cluster.world().fail("not linearizable: " + checked.explanation);
-  if (checked.verdict == us::checkers::verdict::undecided)
-    cluster.world().fail("cannot decide whether it is linearizable: " + checked.explanation);
+  const auto result =
+      us::checkers::check_linearizable(history, us::checkers::object_model::cas_register, limits);
+  if (result.verdict == us::checkers::verdict::not_linearizable)
+    cluster.world().fail("not linearizable: " + result.explanation);
+  if (result.verdict == us::checkers::verdict::undecided)
+    cluster.world().fail("cannot decide whether it is linearizable: " + result.explanation);
 }
 
-void go(us::simulated_cluster& cluster, register_load& load) {
+void run_phases(us::simulated_cluster& cluster, register_load& load) {
   load.start();
   cluster.run_safety_phase();
   cluster.run_liveness_phase();
   load.stop();
   // What began under faults ends by its own timeout.
-  if (!cluster.advance_until([&] { return load.idle(); }, 30s))
+  if (!cluster.advance_until([&] { return load.is_idle(); }, 30s))
     cluster.world().fail("healed and quiet, and yet some requests never end");
   check_history(cluster, load.history());
 }
 
 }  // namespace
 
-run_result run_register(const run_options& how, const run_watcher& watcher) {
-  us::simulated_cluster cluster{how.cluster, register_service};
-  if (watcher.begins) watcher.begins(cluster);
-  register_load load{cluster, how.load};
+run_result run_register(const run_options& options, const run_hooks& hooks) {
+  us::simulated_cluster cluster{options.cluster, register_service};
+  if (hooks.on_start) hooks.on_start(cluster);
+  register_load load{cluster, options.load};
   try {
-    go(cluster, load);
+    run_phases(cluster, load);
   } catch (...) {
-    if (watcher.ends) watcher.ends(load.history());
+    if (hooks.on_finish) hooks.on_finish(load.history());
     throw;
   }
-  if (watcher.ends) watcher.ends(load.history());
+  if (hooks.on_finish) hooks.on_finish(load.history());
   return {load.counts(), cluster.now(), cluster.world().event_count(),
           cluster.world().trace_hash()};
 }

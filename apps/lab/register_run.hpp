@@ -21,13 +21,13 @@ struct run_result {
 };
 
 /// Called with the cluster before it runs, and after, also when the run fails.
-struct run_watcher {
-  std::function<void(us::simulated_cluster&)> begins;
-  std::function<void(const us::checkers::history&)> ends;
+struct run_hooks {
+  std::function<void(us::simulated_cluster&)> on_start;
+  std::function<void(const us::checkers::history&)> on_finish;
 };
 
 /// Safety under the plan, liveness once healed, then every request ends and the history must be
 /// linearizable. Throws us::simulation_failure when something is wrong.
-run_result run_register(const run_options& how, const run_watcher& watcher = {});
+run_result run_register(const run_options& options, const run_hooks& hooks = {});
 
 }  // namespace lab

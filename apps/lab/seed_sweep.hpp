@@ -15,7 +15,7 @@ struct sweep_result {
   load_counts requests;
   us::duration length{0};  ///< of all runs, virtual
   std::uint64_t events = 0;
-  std::map<std::uint64_t, std::string> failed;  ///< what was wrong, by seed
+  std::map<std::uint64_t, std::string> failures;  ///< what was wrong, by seed
 };
 
 struct sweep_options {
@@ -25,7 +25,7 @@ struct sweep_options {
 };
 
 /// `progress(so far)` is called after every seed, by one thread at a time.
-sweep_result sweep_seeds(const run_options& how, const sweep_options& sweep,
+sweep_result sweep_seeds(const run_options& options, const sweep_options& sweep,
                          const std::function<void(const sweep_result&)>& progress);
 
 }  // namespace lab

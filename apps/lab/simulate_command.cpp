@@ -20,8 +20,8 @@ namespace lab {
 
 namespace {
 
-constexpr int exit_held = 0;
-constexpr int exit_broken = 1;
+constexpr int exit_passed = 0;
+constexpr int exit_failed = 1;
 constexpr int exit_usage = 2;
 
 struct simulate_options {
@@ -42,71 +42,71 @@ double seconds(us::duration d) {
 }
 
 void print_totals(const load_counts& requests, us::duration length, std::uint64_t events,
-                  real_clock::time_point began) {
-  const std::chrono::duration<double> took = real_clock::now() - began;
-  const auto all = std::max<std::uint64_t>(requests.ended(), 1);
+                  real_clock::time_point started_at) {
+  const std::chrono::duration<double> elapsed = real_clock::now() - started_at;
+  const auto total = std::max<std::uint64_t>(requests.total(), 1);
   std::printf("requests      %llu done, %llu rejected, %llu of unknown outcome: %.3f %% answered\n",
               static_cast<unsigned long long>(requests.done),
               static_cast<unsigned long long>(requests.rejected),
               static_cast<unsigned long long>(requests.unknown),
-              100.0 * static_cast<double>(requests.done) / static_cast<double>(all));
+              100.0 * static_cast<double>(requests.done) / static_cast<double>(total));
   std::printf(
       "virtual time  %.2f hours in %.1f s: %.0f times faster than time; %.1f million events\n",
-      seconds(length) / 3600, took.count(), seconds(length) / took.count(),
+      seconds(length) / 3600, elapsed.count(), seconds(length) / elapsed.count(),
       static_cast<double>(events) / 1e6);
 }
 
 /// On a terminal one line that is written over; else one a tenth of the way.
-void print_progress(const sweep_result& sofar, std::uint64_t seeds) {
+void print_progress(const sweep_result& progress, std::uint64_t seeds) {
   const bool terminal = isatty(STDERR_FILENO) == 1;
   const auto step = std::max<std::uint64_t>(seeds / 10, 1);
-  if (!terminal && sofar.seeds % step != 0) return;
+  if (!terminal && progress.seeds % step != 0) return;
   std::fprintf(stderr, "%s%llu of %llu seeds, %zu failed%s", terminal ? "\r" : "",
-               static_cast<unsigned long long>(sofar.seeds), static_cast<unsigned long long>(seeds),
-               sofar.failed.size(), terminal && sofar.seeds < seeds ? "" : "\n");
+               static_cast<unsigned long long>(progress.seeds), static_cast<unsigned long long>(seeds),
+               progress.failures.size(), terminal && progress.seeds < seeds ? "" : "\n");
 }
 
-std::string command(const simulate_options& chosen, std::uint64_t seed, const std::string& plan) {
-  return "lab simulate" + (chosen.config.empty() ? "" : " --config " + chosen.config) + " --seed " +
+std::string replay_command_line(const simulate_options& args, std::uint64_t seed, const std::string& plan) {
+  return "lab simulate" + (args.config.empty() ? "" : " --config " + args.config) + " --seed " +
          std::to_string(seed) + (plan.empty() ? "" : " --plan " + plan) + " --trace seed-" +
          std::to_string(seed) + ".html";
 }
 
 /// The shortest plan with which the seed fails, as a file, and all that is known of it.
-void print_failure(const simulate_options& chosen, run_options how, std::uint64_t seed) {
+void print_failure(const simulate_options& args, run_options options, std::uint64_t seed) {
   std::fprintf(stderr, "looking for the shortest fault plan with which seed %llu fails\n",
                static_cast<unsigned long long>(seed));
-  how.cluster.seed = seed;
-  const auto failed = us::run_seed(how.cluster, [&](const us::cluster_options& with) {
-    auto again = how;
-    again.cluster = with;
-    return us::run_scenario([&](const us::cluster_options&) { (void)run_register(again); }, with);
+  options.cluster.seed = seed;
+  const auto failure = us::run_seed(options.cluster, [&](const us::cluster_options& cluster) {
+    auto rerun = options;
+    rerun.cluster = cluster;
+    return us::run_scenario([&](const us::cluster_options&) { (void)run_register(rerun); }, cluster);
   });
-  if (!failed) throw std::runtime_error{"seed " + std::to_string(seed) + " failed and then held"};
+  if (!failure) throw std::runtime_error{"seed " + std::to_string(seed) + " failed and then held"};
   const auto file = "seed-" + std::to_string(seed) + ".toml";
-  const bool saved = static_cast<bool>(std::ofstream{file} << us::to_toml(failed->plan));
-  std::cout << failed->report(command(chosen, seed, saved ? file : "")) << std::flush;
+  const bool saved = static_cast<bool>(std::ofstream{file} << us::to_toml(failure->plan));
+  std::cout << failure->report(replay_command_line(args, seed, saved ? file : "")) << std::flush;
 }
 
-int sweep(const simulate_options& chosen, const run_options& how) {
-  const auto began = real_clock::now();
-  const auto swept =
-      sweep_seeds(how, {chosen.first_seed, chosen.seeds, chosen.jobs},
-                  [&](const sweep_result& sofar) { print_progress(sofar, chosen.seeds); });
+int sweep(const simulate_options& args, const run_options& options) {
+  const auto started_at = real_clock::now();
+  const auto result =
+      sweep_seeds(options, {args.first_seed, args.seeds, args.jobs},
+                  [&](const sweep_result& progress) { print_progress(progress, args.seeds); });
   std::printf("seeds         %llu to %llu on %u threads, %zu failed\n",
-              static_cast<unsigned long long>(chosen.first_seed),
-              static_cast<unsigned long long>(chosen.first_seed + chosen.seeds - 1), chosen.jobs,
-              swept.failed.size());
-  print_totals(swept.requests, swept.length, swept.events, began);
+              static_cast<unsigned long long>(args.first_seed),
+              static_cast<unsigned long long>(args.first_seed + args.seeds - 1), args.jobs,
+              result.failures.size());
+  print_totals(result.requests, result.length, result.events, started_at);
   std::fflush(stdout);
-  for (const auto& [seed, wrong] : swept.failed)
-    std::cout << "seed " << seed << ": " << wrong.substr(0, wrong.find('\n')) << std::endl;
-  if (swept.failed.empty()) return exit_held;
-  print_failure(chosen, how, swept.failed.begin()->first);
-  return exit_broken;
+  for (const auto& [seed, error] : result.failures)
+    std::cout << "seed " << seed << ": " << error.substr(0, error.find('\n')) << std::endl;
+  if (result.failures.empty()) return exit_passed;
+  print_failure(args, options, result.failures.begin()->first);
+  return exit_failed;
 }
 
-bool save(const std::string& file, const std::string& content) {
+bool write_file(const std::string& file, const std::string& content) {
   std::ofstream out{file, std::ios::binary};
   out << content;
   out.close();
@@ -114,66 +114,66 @@ bool save(const std::string& file, const std::string& content) {
   return static_cast<bool>(out);
 }
 
-int run_one(const simulate_options& chosen, run_options how) {
-  const auto began = real_clock::now();
-  how.cluster.seed = *chosen.seed;
+int run_one(const simulate_options& args, run_options options) {
+  const auto started_at = real_clock::now();
+  options.cluster.seed = *args.seed;
   std::unique_ptr<us::trace_recorder> recorder;
-  std::optional<us::trace_record> drawn;
-  std::string wrong;
+  std::optional<us::trace_record> trace;
+  std::string error;
   bool saved = true;
-  run_watcher watcher;
-  watcher.begins = [&](us::simulated_cluster& cluster) {
-    if (!chosen.trace.empty()) recorder = std::make_unique<us::trace_recorder>(cluster);
+  run_hooks hooks;
+  hooks.on_start = [&](us::simulated_cluster& cluster) {
+    if (!args.trace.empty()) recorder = std::make_unique<us::trace_recorder>(cluster);
   };
-  watcher.ends = [&](const us::checkers::history& seen) {
-    if (recorder) drawn = recorder->record("");
-    if (chosen.history.empty()) return;
-    std::ofstream out{chosen.history, std::ios::binary};
-    const auto written = us::checkers::write_history(out, seen);
-    if (!written) std::cerr << chosen.history << ": " << written.error().text << std::endl;
+  hooks.on_finish = [&](const us::checkers::history& history) {
+    if (recorder) trace = recorder->record("");
+    if (args.history.empty()) return;
+    std::ofstream out{args.history, std::ios::binary};
+    const auto written = us::checkers::write_history(out, history);
+    if (!written) std::cerr << args.history << ": " << written.error().text << std::endl;
     saved = saved && written;
   };
   run_result run;
   try {
-    run = run_register(how, watcher);
+    run = run_register(options, hooks);
   } catch (const us::simulation_failure& e) {
-    wrong = e.what();
+    error = e.what();
   }
-  if (drawn) {
-    drawn->failure = wrong;
+  if (trace) {
+    trace->failure = error;
     saved =
-        save(chosen.trace, us::trace_page(*drawn, "seed " + std::to_string(*chosen.seed))) && saved;
+        write_file(args.trace, us::trace_page(*trace, "seed " + std::to_string(*args.seed))) && saved;
   }
-  if (!wrong.empty()) {
-    std::cout << wrong << std::endl;
-    return exit_broken;
+  if (!error.empty()) {
+    std::cout << error << std::endl;
+    return exit_failed;
   }
   std::printf("seed          %llu held; trace hash %016llx\n",
-              static_cast<unsigned long long>(*chosen.seed),
+              static_cast<unsigned long long>(*args.seed),
               static_cast<unsigned long long>(run.trace_hash));
-  print_totals(run.requests, run.length, run.events, began);
-  return saved ? exit_held : exit_usage;
+  print_totals(run.requests, run.length, run.events, started_at);
+  return saved ? exit_passed : exit_usage;
 }
 
-int simulate(const simulate_options& chosen) {
-  auto how = default_run();
-  if (!chosen.config.empty()) {
-    auto loaded = load_run_options(chosen.config);
+int simulate(const simulate_options& args) {
+  auto options = default_run_options();
+  if (!args.config.empty()) {
+    auto loaded = load_run_options(args.config);
     if (!loaded) {
       std::cerr << loaded.error().text << std::endl;
       return exit_usage;
     }
-    how = std::move(*loaded);
+    options = std::move(*loaded);
   }
-  if (!chosen.plan.empty()) {
-    auto plan = us::load_fault_plan(chosen.plan);
+  if (!args.plan.empty()) {
+    auto plan = us::load_fault_plan(args.plan);
     if (!plan) {
       std::cerr << plan.error().text << std::endl;
       return exit_usage;
     }
-    how.cluster.plan = std::move(*plan);
+    options.cluster.plan = std::move(*plan);
   }
-  return chosen.seed ? run_one(chosen, std::move(how)) : sweep(chosen, how);
+  return args.seed ? run_one(args, std::move(options)) : sweep(args, options);
 }
 
 constexpr const char* simulate_footer =
@@ -191,26 +191,26 @@ Exit: 0 every seed held, 1 one did not, 2 the command line or a file cannot be u
 
 }  // namespace
 
-void add_simulate_command(CLI::App& line, int& exit_code) {
+void add_simulate_command(CLI::App& app, int& exit_code) {
   auto* command =
-      line.add_subcommand("simulate", "Does a simulated cluster hold under faults, seed by seed?");
-  const auto chosen = std::make_shared<simulate_options>();
-  command->add_option("--config", chosen->config, "Nodes, load and faults, as TOML");
-  command->add_option("--plan", chosen->plan, "A fault plan to play instead, as TOML");
-  command->add_option("--seeds", chosen->seeds, "How many")
+      app.add_subcommand("simulate", "Does a simulated cluster hold under faults, seed by seed?");
+  const auto args = std::make_shared<simulate_options>();
+  command->add_option("--config", args->config, "Nodes, load and faults, as TOML");
+  command->add_option("--plan", args->plan, "A fault plan to play instead, as TOML");
+  command->add_option("--seeds", args->seeds, "How many")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1} << 40u))
       ->capture_default_str();
-  command->add_option("--first-seed", chosen->first_seed, "The first of them")
+  command->add_option("--first-seed", args->first_seed, "The first of them")
       ->capture_default_str();
-  command->add_option("--jobs", chosen->jobs, "Seeds at a time")
+  command->add_option("--jobs", args->jobs, "Seeds at a time")
       ->check(CLI::Range(1u, 4096u))
       ->capture_default_str();
-  auto* seed = command->add_option("--seed", chosen->seed, "Only this one");
-  command->add_option("--trace", chosen->trace, "Draw it as an HTML page")->needs(seed);
-  command->add_option("--history", chosen->history, "Write what the clients saw, for lab check")
+  auto* seed = command->add_option("--seed", args->seed, "Only this one");
+  command->add_option("--trace", args->trace, "Draw it as an HTML page")->needs(seed);
+  command->add_option("--history", args->history, "Write what the clients saw, for lab check")
       ->needs(seed);
   command->footer(simulate_footer);
-  command->callback([chosen, &exit_code] { exit_code = simulate(*chosen); });
+  command->callback([args, &exit_code] { exit_code = simulate(*args); });
 }
 
 }  // namespace lab

@@ -9,31 +9,31 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::uint32_t number(const us::toml_reader& from, const char* key, std::int64_t high,
-                     std::uint32_t otherwise) {
-  return static_cast<std::uint32_t>(from.integer_or(key, 1, high, otherwise));
+std::uint32_t read_count(const us::toml_reader& reader, const char* key, std::int64_t maximum,
+                     std::uint32_t default_value) {
+  return static_cast<std::uint32_t>(reader.integer_or(key, 1, maximum, default_value));
 }
 
-run_options read_run(const us::toml_reader& from) {
-  from.allow({"simulation", "length", "fault", "generate"});
-  auto run = default_run();
-  if (const auto table = from.table("simulation")) {
+run_options read_run(const us::toml_reader& reader) {
+  reader.allow({"simulation", "length", "fault", "generate"});
+  auto run = default_run_options();
+  if (const auto table = reader.table("simulation")) {
     table->allow({"nodes", "partitions", "clients", "requests_per_second", "keys"});
-    run.cluster.nodes = number(*table, "nodes", 26, 5);
-    run.cluster.partitions = number(*table, "partitions", 64, run.cluster.partitions);
-    run.load.clients = number(*table, "clients", 10'000, run.load.clients);
+    run.cluster.nodes = read_count(*table, "nodes", 26, 5);
+    run.cluster.partitions = read_count(*table, "partitions", 64, run.cluster.partitions);
+    run.load.clients = read_count(*table, "clients", 10'000, run.load.clients);
     run.load.requests_per_second =
-        number(*table, "requests_per_second", 1'000'000, run.load.requests_per_second);
-    run.load.keys = number(*table, "keys", 1'000'000, run.load.keys);
+        read_count(*table, "requests_per_second", 1'000'000, run.load.requests_per_second);
+    run.load.keys = read_count(*table, "keys", 1'000'000, run.load.keys);
   }
-  if (from.has("length") || from.has("fault") || from.has("generate"))
-    run.cluster.plan = us::read_plan(from);
+  if (reader.has("length") || reader.has("fault") || reader.has("generate"))
+    run.cluster.plan = us::read_plan(reader);
   return run;
 }
 
 }  // namespace
 
-run_options default_run() {
+run_options default_run_options() {
   run_options run;
   run.cluster.nodes = 5;
   run.cluster.fault_intensity = us::intensity::rough;

@@ -22,7 +22,7 @@
 namespace lab {
 
 /// What runs without a file: five nodes, 200 requests a second, ten seconds of rough faults.
-run_options default_run();
+run_options default_run_options();
 
 us::result<run_options> load_run_options(const std::string& file);
 

@@ -1,5 +1,5 @@
 // When figures of processes and of the simulation count as the same, and what people read if not.
-#include "actors/compare/observed.hpp"
+#include "actors/compare/observations.hpp"
 #include "actors/compare/report/agreement.hpp"
 
 #include <gmock/gmock.h>
@@ -14,20 +14,20 @@ using testing::Not;
 
 comparison seen(const std::string& name, duration outage, std::uint64_t lost) {
   comparison all;
-  all.faults = {{.name = "split", .what = "", .plan = {}}};
+  all.fault_plans = {{.name = "split", .description = "", .plan = {}}};
   auto& row = all.rows.emplace_back();
   row.name = name;
-  row.by_faults.resize(1);
-  row.examples.resize(1);
-  row.by_faults[0].outage = outage;
-  row.by_faults[0].lost = lost;
+  row.by_plan.resize(1);
+  row.sample_runs.resize(1);
+  row.by_plan[0].longest_outage = outage;
+  row.by_plan[0].lost = lost;
   return all;
 }
 
 std::string told(duration simulated, duration real, std::uint64_t lost_simulated = 0,
                  std::uint64_t lost_real = 0) {
-  return describe(
-      pairs_of(seen("quorum", simulated, lost_simulated), seen("quorum", real, lost_real)));
+  return describe_agreement(
+      pair_results(seen("quorum", simulated, lost_simulated), seen("quorum", real, lost_real)));
 }
 
 TEST(Agreement, IsWithinTheFactorOrTheSlack) {
@@ -40,8 +40,8 @@ TEST(Agreement, IsWithinTheFactorOrTheSlack) {
 // Simulated, a killed process refuses connections at once.
 TEST(Agreement, NamesAProcessThatTookLongToEnd) {
   auto real = seen("quorum", 1100ms, 0);
-  real.rows.front().examples.front().nodes = {{0, "leader", 0s, 2s}, {0, dying_role, 2s, 2900ms}};
-  EXPECT_THAT(describe(pairs_of(seen("quorum", 200ms, 0), real)),
+  real.rows.front().sample_runs.front().role_spans = {{0, "leader", 0s, 2s}, {0, dying_role, 2s, 2900ms}};
+  EXPECT_THAT(describe_agreement(pair_results(seen("quorum", 200ms, 0), real)),
               HasSubstr("the kernel took 0.90 s to end the killed process"));
   EXPECT_THAT(told(200ms, 1100ms), Not(HasSubstr("kernel")));
 }
@@ -54,7 +54,7 @@ TEST(Agreement, OfLossesNeverTakesSomeForNone) {
 }
 
 TEST(Agreement, IsOnlyOfWhatWasSimulated) {
-  EXPECT_TRUE(pairs_of(seen("quorum", 1s, 0), seen("etcd", 1s, 0)).empty());
+  EXPECT_TRUE(pair_results(seen("quorum", 1s, 0), seen("etcd", 1s, 0)).empty());
 }
 
 }  // namespace

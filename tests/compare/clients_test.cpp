@@ -1,5 +1,5 @@
 // When a client leaves the node that it asks: nodes that answer as a test says, and no cluster.
-#include "actors/compare/clients/clients.hpp"
+#include "actors/compare/clients/load_generator.hpp"
 #include "runtime/simulation/random_stream.hpp"
 
 #include <gtest/gtest.h>
@@ -14,7 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 
 /// Two nodes. The second answers everything at once.
-class two_nodes final : public access {
+class two_nodes final : public client_transport {
  public:
   /// `first_answers`: whether the first node answers its n-th request.
   explicit two_nodes(std::function<bool(int)> first_answers)
@@ -33,9 +33,9 @@ class two_nodes final : public access {
     now_ = until;
     return done();
   }
-  std::size_t nodes() const override { return 2; }
-  std::optional<std::size_t> holder(std::uint32_t) const override { return std::nullopt; }
-  void ask(std::uint32_t, std::size_t node, std::shared_ptr<const marked_request>,
+  std::size_t node_count() const override { return 2; }
+  std::optional<std::size_t> vip_holder(std::uint32_t) const override { return std::nullopt; }
+  void send(std::uint32_t, std::size_t node, std::shared_ptr<const tracked_request>,
            std::function<void(const node_reply&)> then) override {
     if (node == 1 || first_answers_(asked_++))
       after(1ms, [then = std::move(then)] { then({node_reply::kind::done}); });
@@ -54,22 +54,22 @@ std::optional<duration> left_at(std::function<bool(int)> first_answers) {
   workload load;
   load.writes<counter::Add>([](counter::Add::Builder, random_source&) {});
   const us::service none{"none"};
-  const combination stateless{.records = {},
-                              .clients = {},
+  const combination stateless{.replication_label = {},
+                              .failover_label = {},
                               .failover = failover_pattern::active_active,
                               .replication = replication_pattern::none,
                               .acknowledge = {}};
   sim::random_stream chance{1};
-  clients one{both,
+  load_generator one{both,
               stateless,
               none,
               load,
-              {.clients = 1, .interval = 10ms, .timeout = 1s, .silence = 200ms},
+              {.count = 1, .interval = 10ms, .timeout = 1s, .switch_after = 200ms},
               chance};
   one.start();
   (void)both.run_until([] { return false; }, 900ms);
   for (const auto& each : one.take_requests())
-    if (each.node == 1) return each.asked;
+    if (each.node == 1) return each.started_at;
   return std::nullopt;
 }
 

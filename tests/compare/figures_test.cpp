@@ -1,5 +1,5 @@
 // What a comparison counts: each figure from the least that makes it wrong.
-#include "actors/compare/figures.hpp"
+#include "actors/compare/results.hpp"
 
 #include <gtest/gtest.h>
 
@@ -7,56 +7,56 @@ namespace us::compare {
 namespace {
 
 using namespace std::chrono_literals;
-using kind = seen_request::kind;
+using kind = request_record::kind;
 
-mark_set marks(const std::vector<std::uint64_t>& all) {
-  mark_set set;
+write_id_set marks(const std::vector<std::uint64_t>& all) {
+  write_id_set set;
   for (const auto each : all) set.add(each);
   return set;
 }
 
-seen_request write(std::uint64_t mark, duration asked, duration ended) {
-  return {.what = kind::write,
+request_record write(std::uint64_t mark, duration asked, duration ended) {
+  return {.operation = kind::write,
           .key = 1,
-          .mark = mark,
-          .asked = asked,
-          .ended = ended,
-          .how = ending::done};
+          .write_id = mark,
+          .started_at = asked,
+          .completed_at = ended,
+          .outcome = request_outcome::done};
 }
-seen_request read(duration asked, const std::vector<std::uint64_t>& seen) {
-  return {.what = kind::read,
+request_record read(duration asked, const std::vector<std::uint64_t>& seen) {
+  return {.operation = kind::read,
           .key = 1,
-          .asked = asked,
-          .ended = asked + 1ms,
-          .how = ending::done,
-          .seen = marks(seen)};
+          .started_at = asked,
+          .completed_at = asked + 1ms,
+          .outcome = request_outcome::done,
+          .observed_writes = marks(seen)};
 }
-seen_request unanswered(duration asked) {
-  return {.asked = asked};
+request_record unanswered(duration asked) {
+  return {.started_at = asked};
 }
-figures count(const run_record& run) {
-  return count(run, 5ms);
+results count(const run_record& run) {
+  return summarize(run, 5ms);
 }
-run_record run_of(std::vector<seen_request> requests, const std::vector<std::uint64_t>& at_end,
-                  std::set<write_name> told = {}) {
+run_record run_of(std::vector<request_record> requests, const std::vector<std::uint64_t>& at_end,
+                  std::set<write_ref> told = {}) {
   run_record run;
   run.requests = std::move(requests);
-  run.at_end[1] = marks(at_end);
-  run.told = std::move(told);
+  run.final_writes[1] = marks(at_end);
+  run.journaled = std::move(told);
   return run;
 }
 
 TEST(Figures, AreCleanWhenAllWentWell) {
   auto second = write(2, 5ms, 6ms);
-  second.seen = marks({1});
+  second.observed_writes = marks({1});
   const auto all = count(run_of({write(1, 0ms, 2ms), read(3ms, {1}), second}, {1, 2}));
   EXPECT_EQ(all.requests, 3u);
   EXPECT_EQ(all.answered, 3u);
-  EXPECT_EQ(all.in_time, 3u);
+  EXPECT_EQ(all.within_target, 3u);
   EXPECT_EQ(all.writes, 2u);
   EXPECT_EQ(all.reads, 1u);
-  EXPECT_EQ(all.lost + all.told + all.twice + all.stale + all.conflicts, 0u);
-  EXPECT_EQ(all.stalest, 0ms);
+  EXPECT_EQ(all.lost + all.journaled + all.duplicated + all.stale_reads + all.conflicts, 0u);
+  EXPECT_EQ(all.staleness_max, 0ms);
 }
 
 TEST(Figures, ALostWriteIsAnAnsweredOneWithoutEffect) {
@@ -65,36 +65,36 @@ TEST(Figures, ALostWriteIsAnAnsweredOneWithoutEffect) {
              {{1, 3}, {2, 1}});
   const auto all = count(run);
   EXPECT_EQ(all.lost, 2u);
-  EXPECT_EQ(all.told, 1u) << "the journal names mark 1 of another record";
+  EXPECT_EQ(all.journaled, 1u) << "the journal names mark 1 of another record";
   EXPECT_EQ(lost_writes(run), (std::vector<std::size_t>{0, 2}));
 }
 
 TEST(Figures, AnUnansweredWriteMayBeThereOrNot) {
   auto given_up = write(1, 0ms, 0ms);
-  for (const auto how : {ending::unknown, ending::rejected}) {
-    given_up.how = how;
+  for (const auto how : {request_outcome::unknown, request_outcome::rejected}) {
+    given_up.outcome = how;
     EXPECT_EQ(count(run_of({given_up}, {1})).lost, 0u);
     EXPECT_EQ(count(run_of({given_up}, {})).lost, 0u);
   }
 }
 
 TEST(Figures, AWriteCountsTwiceWhenItsMarkIsThereTwice) {
-  EXPECT_EQ(count(run_of({write(1, 0ms, 2ms)}, {1, 1})).twice, 1u);
-  EXPECT_EQ(count(run_of({}, {1, 2, 3, 2, 2, 9})).twice, 2u);
+  EXPECT_EQ(count(run_of({write(1, 0ms, 2ms)}, {1, 1})).duplicated, 1u);
+  EXPECT_EQ(count(run_of({}, {1, 2, 3, 2, 2, 9})).duplicated, 2u);
 }
 
 TEST(Figures, AWriteConflictsWithALaterOneThatHasNotSeenIt) {
   auto first = write(1, 0ms, 2ms), second = write(2, 1ms, 3ms), third = write(3, 5ms, 6ms);
   EXPECT_EQ(count(run_of({first, second}, {2})).conflicts, 1u);
-  third.seen = marks({2});  // the first is hidden by the second
+  third.observed_writes = marks({2});  // the first is hidden by the second
   EXPECT_EQ(count(run_of({first, second, third}, {2, 3})).conflicts, 1u);
-  third.seen = marks({1, 2});
-  second.seen = marks({1});
+  third.observed_writes = marks({1, 2});
+  second.observed_writes = marks({1});
   EXPECT_EQ(count(run_of({first, second, third}, {1, 2, 3})).conflicts, 0u);
-  second.seen = {};
-  first.seen = marks({2});  // executed after the second, and answered before it
+  second.observed_writes = {};
+  first.observed_writes = marks({2});  // executed after the second, and answered before it
   EXPECT_EQ(count(run_of({first, second}, {1, 2})).conflicts, 0u);
-  first.seen = {};
+  first.observed_writes = {};
   second.key = 2;
   EXPECT_EQ(count(run_of({first, second}, {1})).conflicts, 0u) << "they are of two records";
 }
@@ -102,48 +102,48 @@ TEST(Figures, AWriteConflictsWithALaterOneThatHasNotSeenIt) {
 TEST(Figures, AnAnswerIsInTimeUpToTheBound) {
   const auto all = count(run_of({write(1, 0ms, 5ms), write(2, 0ms, 6ms), unanswered(0ms)}, {1, 2}));
   EXPECT_EQ(all.answered, 2u);
-  EXPECT_EQ(all.in_time, 1u);
+  EXPECT_EQ(all.within_target, 1u);
 }
 
 TEST(Figures, AReadIsStaleWhenItMissesWhatWasAnsweredBefore) {
   const auto all = count(run_of(
       {write(1, 0ms, 2ms), write(2, 3ms, 4ms), read(10ms, {2}), read(20ms, {1}), read(1ms, {})},
       {1, 2}));
-  EXPECT_EQ(all.stale, 2u);
-  EXPECT_EQ(all.stalest, 16ms);  // the second read misses what was answered at 4 ms
+  EXPECT_EQ(all.stale_reads, 2u);
+  EXPECT_EQ(all.staleness_max, 16ms);  // the second read misses what was answered at 4 ms
 }
 
 TEST(Figures, AReadThatMissesALostWriteCountsAsALossOnly) {
   const auto all = count(run_of({write(1, 0ms, 2ms), read(10ms, {})}, {}));
   EXPECT_EQ(all.lost, 1u);
-  EXPECT_EQ(all.stale, 0u);
+  EXPECT_EQ(all.stale_reads, 0u);
 }
 
 TEST(Figures, TheOutageIsThatOfTheClientWhoWaitedLongest) {
-  std::vector<seen_request> seen;
+  std::vector<request_record> seen;
   for (std::uint32_t client = 0; client < 2; ++client)
     for (int i = 0; i < 10; ++i) {
       auto each = unanswered(i * 10ms);
       each.client = client;
       if (client == 0 || i < 3) {
-        each.how = ending::done;
-        each.ended = each.asked + 1ms;
+        each.outcome = request_outcome::done;
+        each.completed_at = each.started_at + 1ms;
       }
       seen.push_back(each);
     }
-  EXPECT_EQ(count(run_of(seen, {})).outage, 69ms);  // from 21 ms to the last request
-  EXPECT_EQ(count(run_of({unanswered(5ms), unanswered(30ms)}, {})).outage, 25ms)
+  EXPECT_EQ(count(run_of(seen, {})).longest_outage, 69ms);  // from 21 ms to the last request
+  EXPECT_EQ(count(run_of({unanswered(5ms), unanswered(30ms)}, {})).longest_outage, 25ms)
       << "nobody ever answers";
 }
 
 TEST(Figures, PercentilesAreOfAnsweredRequests) {
-  std::vector<seen_request> seen{unanswered(0ms)};
+  std::vector<request_record> seen{unanswered(0ms)};
   for (int i = 1; i <= 100; ++i) seen.push_back(write(static_cast<std::uint64_t>(i), 0ms, i * 1ms));
   const auto all = count(run_of(seen, {}));
   EXPECT_EQ(all.percentile(0.5), 50ms);
   EXPECT_EQ(all.percentile(0.99), 99ms);
   EXPECT_EQ(all.percentile(0.999), 100ms);
-  EXPECT_EQ(figures{}.percentile(0.5), 0ms);
+  EXPECT_EQ(results{}.percentile(0.5), 0ms);
 }
 
 // A request that was under way when a fault began belongs to the fault.
@@ -163,13 +163,13 @@ TEST(Figures, TellTimesBeforeDuringAndAfterTheFaultsApart) {
 TEST(Figures, AddUp) {
   auto sum = count(run_of({write(1, 0ms, 5ms)}, {1}));
   auto other = count(run_of({write(1, 0ms, 2ms), write(2, 0ms, 9ms)}, {1}));
-  other.cost = {.nodes = 3, .disk_bytes = 7};
+  other.usage = {.nodes = 3, .disk_bytes = 7};
   sum += other;
   EXPECT_EQ(sum.requests, 3u);
   EXPECT_EQ(sum.writes, 3u);
   EXPECT_EQ(sum.lost, 1u);
   EXPECT_EQ(sum.percentile(0.5), 5ms);
-  EXPECT_EQ(sum.cost.disk_bytes, 7u);
+  EXPECT_EQ(sum.usage.disk_bytes, 7u);
 }
 
 }  // namespace

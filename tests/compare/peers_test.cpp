@@ -1,7 +1,7 @@
 // How answers of other systems are understood: what was certainly not executed, what may have been,
 // and which marks a record has.
-#include "actors/compare/real/leadership.hpp"
-#include "actors/compare/real/peers/peers.hpp"
+#include "actors/compare/real/leader_tracker.hpp"
+#include "actors/compare/real/peers/baselines.hpp"
 #include "actors/compare/real/peers/resp.hpp"
 
 #include <gtest/gtest.h>
@@ -14,8 +14,8 @@ namespace {
 using answer = node_reply::kind;
 
 const combination& named(const std::string& name) {
-  return std::ranges::find(peers(), name, [](const peer& each) { return each.how.records.name; })
-      ->how;
+  return std::ranges::find(baselines(), name, [](const baseline& each) { return each.combo.replication_label.name; })
+      ->combo;
 }
 
 node_reply redis_says(const std::string& bytes, const char* which = "Redis") {
@@ -32,43 +32,43 @@ const std::string as_master =
 
 TEST(Resp, ReadsWhatIsWhole) {
   const auto replies =
-      read_resp("+OK\r\n$-1\r\n*2\r\n:1\r\n$4\r\na\r\nb\r\n-ERR no\r\n*2\r\n:1\r\n");
+      parse_resp("+OK\r\n$-1\r\n*2\r\n:1\r\n$4\r\na\r\nb\r\n-ERR no\r\n*2\r\n:1\r\n");
   ASSERT_EQ(replies.size(), 4u);
   EXPECT_EQ(replies[0].text, "OK");
-  EXPECT_EQ(replies[1].what, resp_reply::kind::nothing);
+  EXPECT_EQ(replies[1].type, resp_reply::kind::nil);
   ASSERT_EQ(replies[2].items.size(), 2u);
   EXPECT_EQ(replies[2].items[1].text, "a\r\nb");
-  EXPECT_TRUE(replies[3].failed());
+  EXPECT_TRUE(replies[3].is_error());
   EXPECT_EQ(resp_command({"GET", "a b"}), "*2\r\n$3\r\nGET\r\n$3\r\na b\r\n");
 }
 
 TEST(Redis, TellsTheMarksThatWereThereBefore) {
   const auto seen = redis_says(begun + as_master + "+OK\r\n");
-  EXPECT_EQ(seen.what, answer::done);
-  EXPECT_TRUE(seen.marks.has(5) && seen.marks.has(10));
-  EXPECT_FALSE(seen.marks.has(3));
+  EXPECT_EQ(seen.code, answer::done);
+  EXPECT_TRUE(seen.write_ids.contains(5) && seen.write_ids.contains(10));
+  EXPECT_FALSE(seen.write_ids.contains(3));
 }
 
 TEST(Redis, HasCertainlyNotExecutedWhatItRefuses) {
   EXPECT_EQ(
       redis_says("+OK\r\n+QUEUED\r\n-READONLY You can't write against a read only replica.\r\n"
                  "-EXECABORT Transaction discarded because of previous errors.\r\n+OK\r\n")
-          .what,
+          .code,
       answer::rejected);
-  EXPECT_EQ(redis_says(begun + "*2\r\n*1\r\n$5\r\nslave\r\n*0\r\n+OK\r\n").what, answer::rejected)
+  EXPECT_EQ(redis_says(begun + "*2\r\n*1\r\n$5\r\nslave\r\n*0\r\n+OK\r\n").code, answer::rejected)
       << "a node that follows may have old records";
 }
 
 TEST(Redis, MayHaveExecutedWhatItDoesNotAnswer) {
-  EXPECT_EQ(redis_says("").what, answer::unknown);
-  EXPECT_EQ(redis_says(begun).what, answer::unknown);
+  EXPECT_EQ(redis_says("").code, answer::unknown);
+  EXPECT_EQ(redis_says(begun).code, answer::unknown);
 }
 
 TEST(Redis, AnswersOnceASecondNodeHasTheWrite) {
   const auto* waits = "Redis, WAIT 1";
-  EXPECT_EQ(redis_says(begun + as_master + ":1\r\n+OK\r\n", waits).what, answer::done);
-  EXPECT_EQ(redis_says(begun + as_master + ":0\r\n+OK\r\n", waits).what, answer::unknown);
-  EXPECT_EQ(redis_says(begun + as_master, waits).what, answer::unknown);
+  EXPECT_EQ(redis_says(begun + as_master + ":1\r\n+OK\r\n", waits).code, answer::done);
+  EXPECT_EQ(redis_says(begun + as_master + ":0\r\n+OK\r\n", waits).code, answer::unknown);
+  EXPECT_EQ(redis_says(begun + as_master, waits).code, answer::unknown);
 }
 
 // "bWFyay82Mi80" is "mark/62/4".
@@ -78,35 +78,35 @@ TEST(Etcd, TellsTheMarksThatWereThereBeforeAndHowOften) {
       R"({"header":{"revision":"9"},"succeeded":true,"responses":[{"response_range":{"kvs":[)"
       R"({"key":"bWFyay82Mi80","create_revision":"5","mod_revision":"7","version":"2"}],"count":"1"}},)"
       R"({"response_put":{"header":{"revision":"9"}}}]})");
-  EXPECT_EQ(seen.what, answer::done);
-  EXPECT_TRUE(seen.marks.has(4));
-  EXPECT_EQ(seen.marks.repeated(), 1u);
+  EXPECT_EQ(seen.code, answer::done);
+  EXPECT_TRUE(seen.write_ids.contains(4));
+  EXPECT_EQ(seen.write_ids.duplicate_count(), 1u);
 }
 
 TEST(Etcd, MayHaveExecutedWhatItGivesUp) {
   EXPECT_EQ(
-      etcd_says("503 Service Unavailable", R"({"error":"etcdserver: request timed out"})").what,
+      etcd_says("503 Service Unavailable", R"({"error":"etcdserver: request timed out"})").code,
       answer::unknown);
 }
 
 TEST(Peers, AreNotReachedWhenNoConnectionIsMade) {
-  const exchange_loop::tcp_response refused = failure{errc::unreachable, "Connection refused"};
-  for (const auto& each : peers())
-    EXPECT_EQ(each.make(each.program, each.how, true)->decode_reply(refused).what, answer::rejected);
+  const tcp_client::tcp_response refused = failure{errc::unreachable, "Connection refused"};
+  for (const auto& each : baselines())
+    EXPECT_EQ(each.make(each.program, each.combo, true)->decode_reply(refused).code, answer::rejected);
 }
 
 TEST(Leadership, IsWhatTheNewestEpochSays) {
-  leadership known{3};
-  EXPECT_FALSE(known.complete());
-  known.said(0, {"leader", 0, 1});
-  known.said(1, {"leader", 1, 2});
-  known.said(2, {"follower", std::nullopt, 0});
-  EXPECT_TRUE(known.complete());
-  EXPECT_EQ(known.newest(), 1u);
-  EXPECT_EQ(known.told_beside(0), 0u) << "the clients of a node that is cut off go by what it says";
-  EXPECT_EQ(known.told_beside(2), 1u);
-  known.silent(0);
-  EXPECT_EQ(known.told_beside(0), 1u);
+  leader_tracker known{3};
+  EXPECT_FALSE(known.all_reported());
+  known.update(0, {"leader", 0, 1});
+  known.update(1, {"leader", 1, 2});
+  known.update(2, {"follower", std::nullopt, 0});
+  EXPECT_TRUE(known.all_reported());
+  EXPECT_EQ(known.latest_leader(), 1u);
+  EXPECT_EQ(known.leader_known_to(0), 0u) << "the clients of a node that is cut off go by what it says";
+  EXPECT_EQ(known.leader_known_to(2), 1u);
+  known.mark_unreachable(0);
+  EXPECT_EQ(known.leader_known_to(0), 1u);
 }
 
 }  // namespace

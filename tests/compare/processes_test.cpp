@@ -1,5 +1,5 @@
 // Nodes of a real comparison as processes: what is counted of them, and how they start again.
-#include "actors/compare/real/processes.hpp"
+#include "actors/compare/real/node_processes.hpp"
 
 #include <gtest/gtest.h>
 
@@ -18,20 +18,20 @@ class script final : public system_under_test {
  public:
   explicit script(std::string text) : text_(std::move(text)) {}
 
-  void configure(const std::string&, const std::vector<node_place>& nodes) override {
-    data_ = nodes.front().data;
+  void configure(const std::string&, const std::vector<node_layout>& nodes) override {
+    data_ = nodes.front().data_directory;
     std::filesystem::create_directory(data_);
   }
   std::vector<program> programs(std::size_t) const override {
     return {{"/bin/sh", {"sh", "-c", "cd " + data_ + "; " + text_}}};
   }
-  question ask(std::size_t, const marked_request&) const override { return {}; }
-  node_reply decode_reply(const exchange_loop::tcp_response&) const override { return {}; }
-  question ask_standing(std::size_t) const override { return {}; }
-  std::optional<node_standing> read_standing(std::size_t, const std::string&) const override {
+  tcp_request encode_request(std::size_t, const tracked_request&) const override { return {}; }
+  node_reply decode_reply(const tcp_client::tcp_response&) const override { return {}; }
+  tcp_request status_request(std::size_t) const override { return {}; }
+  std::optional<role_report> decode_status(std::size_t, const std::string&) const override {
     return std::nullopt;
   }
-  question ask_counters(std::size_t) const override { return {}; }
+  tcp_request counters_request(std::size_t) const override { return {}; }
   counter_names counters() const override { return {}; }
 
  private:
@@ -51,7 +51,7 @@ TEST(Processes, TellTheProcessorTimeMemoryAndDiskThatTheyTake) {
       "head -c 3000000 /dev/zero >file; x=$(head -c 6000000 /dev/zero | tr '\\0' x); "
       "i=0; while [ $i -lt 100000000 ]; do i=$((i+1)); done"};
   script modest{"exec sleep 600"};
-  processes much{1, greedy, nullptr}, little{1, modest, nullptr};
+  node_processes much{1, greedy, nullptr}, little{1, modest, nullptr};
   ASSERT_TRUE(much.start(0) && little.start(0));
   wait_until([&] {
     return much.cpu_time() > 100ms && much.memory_bytes() > 6 * megabytes &&
@@ -65,9 +65,9 @@ TEST(Processes, TellTheProcessorTimeMemoryAndDiskThatTheyTake) {
 // Another process on the same data would be refused.
 TEST(Processes, StartAgainOnlyWhenTheFormerOnesHaveEnded) {
   script stubborn{"trap '' TERM; touch ready; for i in $(seq 60); do sleep 1; done"};
-  processes nodes{1, stubborn, nullptr};
+  node_processes nodes{1, stubborn, nullptr};
   ASSERT_TRUE(nodes.start(0));
-  wait_until([&] { return std::filesystem::exists(nodes.place(0).data + "/ready"); });
+  wait_until([&] { return std::filesystem::exists(nodes.layout(0).data_directory + "/ready"); });
   nodes.signal(0, SIGTERM);
   EXPECT_TRUE(nodes.running(0)) << "it does not listen";
   EXPECT_FALSE(nodes.start(0)) << "it is killed now";

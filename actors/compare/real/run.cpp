@@ -1,8 +1,8 @@
 #include "actors/compare/real/run.hpp"
 
-#include "actors/compare/observed.hpp"
-#include "actors/compare/real/laboratory.hpp"
-#include "actors/compare/real/peers/peers.hpp"
+#include "actors/compare/observations.hpp"
+#include "actors/compare/real/testbed.hpp"
+#include "actors/compare/real/peers/baselines.hpp"
 
 #include <algorithm>
 #include <stdexcept>
@@ -14,11 +14,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::vector<combination> with_peers(std::vector<combination> all) {
-  for (const auto& other : peers()) {
+std::vector<combination> with_baselines(std::vector<combination> all) {
+  for (const auto& product : baselines()) {
     const auto last =
-        std::ranges::find(all.rbegin(), all.rend(), other.how.failover, &combination::failover);
-    all.insert(last.base(), other.how);
+        std::ranges::find(all.rbegin(), all.rend(), product.combo.failover, &combination::failover);
+    all.insert(last.base(), product.combo);
   }
   return all;
 }
@@ -26,16 +26,16 @@ std::vector<combination> with_peers(std::vector<combination> all) {
 }  // namespace
 
 const std::vector<combination>& real_combinations() {
-  static const auto all = with_peers(combinations());
+  static const auto all = with_baselines(combinations());
   return all;
 }
 
-std::string real_skip_reason(const combination& how) {
-  if (const auto* other = find_peer(how))
-    return find_program(other->program).empty()
-               ? other->program + " is not installed (Debian has it in " + other->package + ")"
+std::string real_skip_reason(const combination& combo) {
+  if (const auto* product = find_baseline(combo))
+    return find_program(product->program).empty()
+               ? product->program + " is not installed (Debian has it in " + product->package + ")"
                : "";
-  return how.one_address() && !cables::possible()
+  return combo.uses_vip() && !netns_topology::is_supported()
              ? "an address that moves needs network namespaces: root, ip and nft"
              : "";
 }
@@ -48,75 +48,75 @@ std::string real_skip_reason(const fault_plan& plan) {
       case fault_kind::crash:
       case fault_kind::partition:
       case fault_kind::partition_one_way:
-        if (cables::possible()) break;
+        if (netns_topology::is_supported()) break;
         return to_string(each.kind) + " needs network namespaces: root, ip and nft";
       default: return to_string(each.kind) + " can only be simulated";
     }
   return "";
 }
 
-run_record run_for_real(const experiment& what, const combination& under, const fault_plan& plan,
+run_record run_real(const experiment& spec, const combination& combo, const fault_plan& plan,
                         std::uint64_t seed) {
-  const auto& load = under.keeps_records() ? what.load : what.stateless_load;
-  real_laboratory where{what, under, seed, load, under.keeps_records()};
-  run_record seen;
-  where.roles().begin();
-  for (const auto& each : plan.faults) where.play(each);
-  where.clients().start();
-  where.advance(plan.length);
-  where.clients().stop();
-  seen.length = plan.length;
-  seen.nodes = where.roles().end();
-  for (std::size_t i = 0; i < what.nodes; ++i)
-    seen.node_names.push_back(where.nodes().place(i).name);
-  seen.faults = spans_of(plan);
-  where.mend();
-  where.advance(what.clients.timeout + 5s);
-  auto left = where.clients().read_all(60s);
-  if (!left)
-    throw does_not_work{"healed, and yet some records cannot be read:\n" +
-                        where.nodes().last_words()};
-  seen.at_end = std::move(*left);
-  seen.told = where.told_losses();
-  seen.keys = where.clients().keys();
-  seen.requests = where.clients().take_requests();
-  return seen;
+  const auto& load = combo.is_stateful() ? spec.load : spec.stateless_load;
+  real_testbed testbed{spec, combo, seed, load, combo.is_stateful()};
+  run_record record;
+  testbed.roles().start();
+  for (const auto& each : plan.faults) testbed.play(each);
+  testbed.clients().start();
+  testbed.advance(plan.length);
+  testbed.clients().stop();
+  record.length = plan.length;
+  record.role_spans = testbed.roles().finish();
+  for (std::size_t i = 0; i < spec.nodes; ++i)
+    record.node_names.push_back(testbed.nodes().layout(i).name);
+  record.faults = fault_spans(plan);
+  testbed.heal();
+  testbed.advance(spec.clients.timeout + 5s);
+  auto final_writes = testbed.clients().read_all(60s);
+  if (!final_writes)
+    throw system_unavailable{"healed, and yet some records cannot be read:\n" +
+                        testbed.nodes().recent_output()};
+  record.final_writes = std::move(*final_writes);
+  record.journaled = testbed.journaled_writes();
+  record.keys = testbed.clients().keys();
+  record.requests = testbed.clients().take_requests();
+  return record;
 }
 
-costs real_costs(const experiment& what, const combination& under, std::uint64_t seed) {
+resource_usage measure_real_usage(const experiment& spec, const combination& combo, std::uint64_t seed) {
   constexpr auto length = 2s;
-  const auto load = (under.keeps_records() ? what.load : what.stateless_load).only_writes();
-  real_laboratory where{what, under, seed, load, false};
+  const auto load = (combo.is_stateful() ? spec.load : spec.stateless_load).writes_only();
+  real_testbed testbed{spec, combo, seed, load, false};
   struct period {
     double sent;
     std::optional<double> syncs;
     double cpu_us;
   };
-  const auto of_period = [&] {
-    const auto before = where.counted();
-    const auto cpu = where.nodes().cpu_time();
-    where.advance(length);
-    const auto after = where.counted();
-    period seen{after.sent - before.sent,
+  const auto measure_period = [&] {
+    const auto before = testbed.read_traffic();
+    const auto cpu = testbed.nodes().cpu_time();
+    testbed.advance(length);
+    const auto after = testbed.read_traffic();
+    period sample{after.bytes_sent - before.bytes_sent,
                 {},
-                std::chrono::duration<double, std::micro>(where.nodes().cpu_time() - cpu).count()};
-    if (after.syncs) seen.syncs = *after.syncs - *before.syncs;
-    return seen;
+                std::chrono::duration<double, std::micro>(testbed.nodes().cpu_time() - cpu).count()};
+    if (after.syncs) sample.syncs = *after.syncs - *before.syncs;
+    return sample;
   };
-  const auto idle = of_period();
-  where.clients().start();
-  const auto busy = of_period();
-  where.clients().stop();
-  const auto writes = static_cast<double>(where.clients().take_requests().size());
-  costs found;
-  found.nodes = what.nodes;
-  found.disk_bytes = where.nodes().disk_bytes();
-  found.memory_bytes = where.nodes().memory_bytes();
-  if (writes == 0) return found;
-  found.sent_per_write = (busy.sent - idle.sent) / writes;
-  if (busy.syncs) found.syncs_per_write = (*busy.syncs - *idle.syncs) / writes;
-  found.cpu_us_per_write = (busy.cpu_us - idle.cpu_us) / writes;
-  return found;
+  const auto idle = measure_period();
+  testbed.clients().start();
+  const auto busy = measure_period();
+  testbed.clients().stop();
+  const auto writes = static_cast<double>(testbed.clients().take_requests().size());
+  resource_usage usage;
+  usage.nodes = spec.nodes;
+  usage.disk_bytes = testbed.nodes().disk_bytes();
+  usage.memory_bytes = testbed.nodes().memory_bytes();
+  if (writes == 0) return usage;
+  usage.bytes_sent_per_write = (busy.sent - idle.sent) / writes;
+  if (busy.syncs) usage.syncs_per_write = (*busy.syncs - *idle.syncs) / writes;
+  usage.cpu_us_per_write = (busy.cpu_us - idle.cpu_us) / writes;
+  return usage;
 }
 
 }  // namespace us::compare

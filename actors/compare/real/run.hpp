@@ -13,13 +13,13 @@ namespace us::compare {
 /// clients reach the same way.
 const std::vector<combination>& real_combinations();
 /// Why a combination, or a plan, cannot be had with processes here; empty: it can.
-std::string real_skip_reason(const combination& how);
+std::string real_skip_reason(const combination& combo);
 std::string real_skip_reason(const fault_plan& plan);
 
 /// As simulate(), in real time. Throws does_not_work when the cluster does not answer before the
 /// faults, or once they are over.
-run_record run_for_real(const experiment& what, const combination& under, const fault_plan& plan,
+run_record run_real(const experiment& spec, const combination& combo, const fault_plan& plan,
                         std::uint64_t seed);
-costs real_costs(const experiment& what, const combination& under, std::uint64_t seed);
+resource_usage measure_real_usage(const experiment& spec, const combination& combo, std::uint64_t seed);
 
 }  // namespace us::compare

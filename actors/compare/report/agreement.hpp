@@ -17,15 +17,15 @@ inline constexpr duration outage_slack = std::chrono::milliseconds{300};
 inline constexpr std::uint64_t lost_slack = 50;
 
 /// Of one combination under one plan.
-struct figure_pair {
+struct result_pair {
   std::string combination, plan;
-  struct figures {
+  struct summary {
     duration outage;
     std::uint64_t lost;
   } simulated, real;
   /// The longest time that the kernel took to end a killed process. Until then its port was open,
   /// and clients that asked there heard nothing; simulated, they are refused at once.
-  duration dying{0};
+  duration kill_delay{0};
 
   /// Within the factor, or the slack.
   bool outages_agree() const;
@@ -34,10 +34,10 @@ struct figure_pair {
 };
 
 /// By combination, then by plan, as they are in `real`; what was not simulated is left out.
-std::vector<figure_pair> pairs_of(const comparison& simulated, const comparison& real);
+std::vector<result_pair> pair_results(const comparison& simulated, const comparison& real);
 
 /// "53 of 54 longest outages agree with the simulated ones within a factor of 2, or 0.3 s. ..." and
 /// a line for each that does not.
-std::string describe(const std::vector<figure_pair>& all);
+std::string describe_agreement(const std::vector<result_pair>& pairs);
 
 }  // namespace us::compare

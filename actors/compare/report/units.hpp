@@ -7,14 +7,14 @@
 
 namespace us::compare {
 
-inline double in_ms(duration d) {
+inline double to_ms(duration d) {
   return std::chrono::duration<double, std::milli>(d).count();
 }
-inline double in_seconds(duration d) {
+inline double to_seconds(duration d) {
   return std::chrono::duration<double>(d).count();
 }
-inline double percent(std::uint64_t part, std::uint64_t all) {
-  return all == 0 ? 0 : 100 * static_cast<double>(part) / static_cast<double>(all);
+inline double percent(std::uint64_t part, std::uint64_t total) {
+  return total == 0 ? 0 : 100 * static_cast<double>(part) / static_cast<double>(total);
 }
 
 }  // namespace us::compare

@@ -1,7 +1,7 @@
 #include "actors/compare/simulated/run.hpp"
 
-#include "actors/compare/observed.hpp"
-#include "actors/compare/simulated/access.hpp"
+#include "actors/compare/observations.hpp"
+#include "actors/compare/simulated/simulated_transport.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 
 #include <memory>
@@ -18,60 +18,60 @@ using namespace std::chrono_literals;
 constexpr std::uint64_t retained_bytes = 16u << 20;
 
 /// A node's program: the service under that combination.
-node_program program_of(const std::function<us::service()>& make, const combination& how,
-                        std::size_t nodes, vip_tracker& addresses, bool marks) {
+node_program program_of(const std::function<us::service()>& factory, const combination& combo,
+                        std::size_t nodes, vip_tracker& addresses, bool track_writes) {
   auto config = simulated_config();
   config.log.retain_bytes = retained_bytes;
-  service_config service{.name = make().name(),
-                         .failover = how.failover,
-                         .replication = how.replication,
-                         .acknowledge = how.acknowledge,
-                         .clients_coordinate = how.clients_coordinate};
-  if (how.one_address())
+  service_config service{.name = factory().name(),
+                         .failover = combo.failover,
+                         .replication = combo.replication,
+                         .acknowledge = combo.acknowledge,
+                         .clients_coordinate = combo.clients_coordinate};
+  if (combo.uses_vip())
     service.addresses =
         address_config{default_group(nodes, {}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
   config.services.push_back(std::move(service));
   const vip_manager_factory managers = [&addresses](const node_ptr& node, const std::string&) {
     return addresses.make_manager(node);
   };
-  return [make, marks, config, managers](caf::actor_system& system, const node_ptr& node) {
-    const app application{.name = "compare", .services = {marks ? marked(make()) : make()}};
+  return [factory, track_writes, config, managers](caf::actor_system& system, const node_ptr& node) {
+    const app application{.name = "compare", .services = {track_writes ? with_write_tracking(factory()) : factory()}};
     return make_program(application, config, managers)(system, node);
   };
 }
 
 /// A cluster of the service with its clients, ready to be asked.
-class simulated_laboratory {
+class simulated_testbed {
  public:
-  simulated_laboratory(const experiment& what, const combination& under, fault_plan plan,
-                       std::uint64_t seed, const workload& load, bool marks)
-      : service_(under.keeps_records() ? what.service() : what.stateless()),
-        cluster_({.nodes = what.nodes, .seed = seed, .plan = std::move(plan)},
-                 program_of(under.keeps_records() ? what.service : what.stateless, under,
-                            what.nodes, addresses_, marks),
+  simulated_testbed(const experiment& spec, const combination& combo, fault_plan plan,
+                       std::uint64_t seed, const workload& load, bool track_writes)
+      : service_(combo.is_stateful() ? spec.service() : spec.stateless_service()),
+        cluster_({.nodes = spec.nodes, .seed = seed, .plan = std::move(plan)},
+                 program_of(combo.is_stateful() ? spec.service : spec.stateless_service, combo,
+                            spec.nodes, addresses_, track_writes),
                  service_.name()),
-        access_(cluster_, under, addresses_, service_.name(), marks),
-        clients_(access_, under, service_, load, what.clients, cluster_.world().random()) {
+        transport_(cluster_, combo, addresses_, service_.name(), track_writes),
+        clients_(transport_, combo, service_, load, spec.clients, cluster_.world().random()) {
     addresses_.attach(cluster_.world());
     // A plan begins with a cluster that works.
     if (!clients_.wait_until_serving(10s)) cluster_.world().fail("the nodes do not begin to answer");
-    if (under.one_address() &&
+    if (combo.uses_vip() &&
         !cluster_.advance_until([&] { return addresses_.holders().size() == 1; }, 10s))
       cluster_.world().fail("nobody took the address");
     // Where clients ask one address, a fault of the leader strikes who holds it.
-    if (under.one_address())
+    if (combo.uses_vip())
       cluster_.world().set_leader_locator([this] {
-        const auto held = addresses_.holders();
-        return held.empty() ? cluster_.leader() : held.front();
+        const auto holders = addresses_.holders();
+        return holders.empty() ? cluster_.leader() : holders.front();
       });
     cluster_.advance(1s);
-    cluster_.network().set_observer([this](const sim::frame_event& frame) { sent_ += frame.bytes; });
+    cluster_.network().set_observer([this](const sim::frame_event& frame) { bytes_sent_ += frame.bytes; });
   }
 
   const std::string& service() const { return service_.name(); }
   simulated_cluster& cluster() { return cluster_; }
-  compare::clients& clients() { return clients_; }
-  std::uint64_t sent() const { return sent_; }
+  compare::load_generator& clients() { return clients_; }
+  std::uint64_t bytes_sent() const { return bytes_sent_; }
   std::uint64_t syncs() {
     std::uint64_t sum = 0;
     for (const auto& name : cluster_.nodes()) sum += cluster_.node(name).disk().stats().syncs;
@@ -82,104 +82,104 @@ class simulated_laboratory {
   vip_tracker addresses_;
   us::service service_;
   simulated_cluster cluster_;
-  simulated_access access_;
-  compare::clients clients_;
-  std::uint64_t sent_ = 0;
+  simulated_transport transport_;
+  compare::load_generator clients_;
+  std::uint64_t bytes_sent_ = 0;
 };
 
 /// No other node hears it, or it hears none.
-bool cut_off(simulated_cluster& cluster, std::size_t node) {
+bool is_partitioned(simulated_cluster& cluster, std::size_t node) {
   const auto count = cluster.nodes().size();
-  bool speaks = count == 1, hears = speaks;
+  bool can_send = count == 1, can_receive = can_send;
   for (std::size_t other = 0; other < count; ++other) {
     if (other == node) continue;
-    speaks |= !cluster.network().is_cut(node, other);
-    hears |= !cluster.network().is_cut(other, node);
+    can_send |= !cluster.network().is_cut(node, other);
+    can_receive |= !cluster.network().is_cut(other, node);
   }
-  return !speaks || !hears;
+  return !can_send || !can_receive;
 }
 
 std::string role_of(simulated_cluster& cluster, std::size_t node) {
-  const auto& at = cluster.node(cluster.nodes()[node]);
-  if (!at.running()) return "down";
-  if (at.paused()) return "hung";
-  std::string what = "ready";
-  for (const auto* replica : at.replicas()) what = replica->view().role;
-  return cut_off(cluster, node) ? what + ", cut off" : what;
+  const auto& host = cluster.node(cluster.nodes()[node]);
+  if (!host.running()) return "down";
+  if (host.paused()) return "hung";
+  std::string role = "ready";
+  for (const auto* replica : host.replicas()) role = replica->view().role;
+  return is_partitioned(cluster, node) ? role + ", cut off" : role;
 }
 
-std::set<write_name> told_losses(simulated_laboratory& where) {
-  std::set<write_name> told;
-  auto& cluster = where.cluster();
+std::set<write_ref> journaled_writes(simulated_testbed& testbed) {
+  std::set<write_ref> journaled;
+  auto& cluster = testbed.cluster();
   for (const auto& name : cluster.nodes()) {
     const auto disk =
         sim::make_disk_port(std::make_shared<sim::disk_access>(cluster.node(name).disk()));
-    if (const auto read = add_told(*disk, where.service(), where.clients(), told); !read)
+    if (const auto read = collect_journaled_writes(*disk, testbed.service(), testbed.clients(), journaled); !read)
       cluster.world().fail("a loss journal cannot be read: " + read.error().text);
   }
-  return told;
+  return journaled;
 }
 
 }  // namespace
 
-run_record simulate(const experiment& what, const combination& under, const fault_plan& plan,
+run_record run_simulated(const experiment& spec, const combination& combo, const fault_plan& plan,
                     std::uint64_t seed) {
-  const auto& load = under.keeps_records() ? what.load : what.stateless_load;
-  simulated_laboratory where{what, under, plan, seed, load, under.keeps_records()};
-  auto& cluster = where.cluster();
-  run_record seen;
-  const auto began = cluster.now();
-  const auto roles = std::make_shared<role_log>(what.nodes);
-  cluster.run_every(10ms, [&cluster, began, roles] {
+  const auto& load = combo.is_stateful() ? spec.load : spec.stateless_load;
+  simulated_testbed testbed{spec, combo, plan, seed, load, combo.is_stateful()};
+  auto& cluster = testbed.cluster();
+  run_record record;
+  const auto started_at = cluster.now();
+  const auto roles = std::make_shared<role_log>(spec.nodes);
+  cluster.run_every(10ms, [&cluster, started_at, roles] {
     for (std::size_t i = 0; i < cluster.nodes().size(); ++i)
-      roles->note(i, role_of(cluster, i), cluster.now() - began);
+      roles->record(i, role_of(cluster, i), cluster.now() - started_at);
     return true;
   });
-  where.clients().start();
+  testbed.clients().start();
   cluster.run_safety_phase();
-  where.clients().stop();
-  seen.length = cluster.plan().length;
-  seen.nodes = roles->end(cluster.now() - began);
-  seen.node_names = cluster.nodes();
-  seen.faults = spans_of(cluster.plan());
+  testbed.clients().stop();
+  record.length = cluster.plan().length;
+  record.role_spans = roles->finish(cluster.now() - started_at);
+  record.node_names = cluster.nodes();
+  record.faults = fault_spans(cluster.plan());
   cluster.network().set_observer({});
   cluster.world().heal_all();
-  cluster.advance(what.clients.timeout + 5s);
-  auto left = where.clients().read_all(30s);
-  if (!left) cluster.world().fail("healed, and yet some records cannot be read");
-  seen.at_end = std::move(*left);
-  seen.told = told_losses(where);
-  seen.keys = where.clients().keys();
-  seen.requests = where.clients().take_requests();
-  return seen;
+  cluster.advance(spec.clients.timeout + 5s);
+  auto final_writes = testbed.clients().read_all(30s);
+  if (!final_writes) cluster.world().fail("healed, and yet some records cannot be read");
+  record.final_writes = std::move(*final_writes);
+  record.journaled = journaled_writes(testbed);
+  record.keys = testbed.clients().keys();
+  record.requests = testbed.clients().take_requests();
+  return record;
 }
 
-costs simulate_costs(const experiment& what, const combination& under, std::uint64_t seed) {
+resource_usage measure_simulated_usage(const experiment& spec, const combination& combo, std::uint64_t seed) {
   constexpr auto length = 2s;
-  const auto load = (under.keeps_records() ? what.load : what.stateless_load).only_writes();
-  simulated_laboratory where{what, under, {}, seed, load, false};
-  const auto of_period = [&] {
-    const auto sent = where.sent(), syncs = where.syncs();
-    where.cluster().advance(length);
-    return std::pair{static_cast<double>(where.sent() - sent),
-                     static_cast<double>(where.syncs() - syncs)};
+  const auto load = (combo.is_stateful() ? spec.load : spec.stateless_load).writes_only();
+  simulated_testbed testbed{spec, combo, {}, seed, load, false};
+  const auto measure_period = [&] {
+    const auto sent = testbed.bytes_sent(), syncs = testbed.syncs();
+    testbed.cluster().advance(length);
+    return std::pair{static_cast<double>(testbed.bytes_sent() - sent),
+                     static_cast<double>(testbed.syncs() - syncs)};
   };
-  const auto idle = of_period();
-  where.clients().start();
-  const auto busy = of_period();
-  where.clients().stop();
-  const auto writes = static_cast<double>(where.clients().take_requests().size());
-  costs found;
-  found.nodes = what.nodes;
-  for (const auto& name : where.cluster().nodes()) {
-    auto& node = where.cluster().node(name);
-    found.disk_bytes += node.disk().used_bytes();
-    for (const auto* replica : node.replicas()) found.memory_bytes += replica->record_bytes();
+  const auto idle = measure_period();
+  testbed.clients().start();
+  const auto busy = measure_period();
+  testbed.clients().stop();
+  const auto writes = static_cast<double>(testbed.clients().take_requests().size());
+  resource_usage usage;
+  usage.nodes = spec.nodes;
+  for (const auto& name : testbed.cluster().nodes()) {
+    auto& node = testbed.cluster().node(name);
+    usage.disk_bytes += node.disk().used_bytes();
+    for (const auto* replica : node.replicas()) usage.memory_bytes += replica->record_bytes();
   }
-  if (writes == 0) return found;
-  found.sent_per_write = (busy.first - idle.first) / writes;
-  found.syncs_per_write = (busy.second - idle.second) / writes;
-  return found;
+  if (writes == 0) return usage;
+  usage.bytes_sent_per_write = (busy.first - idle.first) / writes;
+  usage.syncs_per_write = (busy.second - idle.second) / writes;
+  return usage;
 }
 
 }  // namespace us::compare

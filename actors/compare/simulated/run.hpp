@@ -9,10 +9,10 @@ namespace us::compare {
 /// Plays the plan under load, heals everything, and reads what is left. Throws
 /// simulation_failure when a replica breaks an invariant, or when the healed cluster does not
 /// answer.
-run_record simulate(const experiment& what, const combination& under, const fault_plan& plan,
+run_record run_simulated(const experiment& spec, const combination& combo, const fault_plan& plan,
                     std::uint64_t seed);
 
 /// What a write costs beyond what passes when nobody asks, without faults.
-costs simulate_costs(const experiment& what, const combination& under, std::uint64_t seed);
+resource_usage measure_simulated_usage(const experiment& spec, const combination& combo, std::uint64_t seed);
 
 }  // namespace us::compare

@@ -1,4 +1,4 @@
-#include "actors/compare/real/peers/peers.hpp"
+#include "actors/compare/real/peers/baselines.hpp"
 #include "actors/compare/real/peers/resp.hpp"
 
 #include <fmt/format.h>
@@ -17,7 +17,7 @@ namespace {
 constexpr const char* wait_ms = "60000";
 
 template <class Number>
-Number number_in(std::string_view text) {
+Number parse_number(std::string_view text) {
   Number value = 0;
   (void)std::from_chars(text.begin(), text.end(), value);
   return value;
@@ -33,68 +33,68 @@ void write_file(const std::string& path, const std::string& text) {
 /// adds its own, and sets the record.
 class redis final : public system_under_test {
  public:
-  redis(std::string program, bool waits, bool marks)
-      : program_(std::move(program)), waits_(waits), marks_(marks) {}
+  redis(std::string program, bool use_wait, bool track_writes)
+      : program_(std::move(program)), use_wait_(use_wait), track_writes_(track_writes) {}
 
-  void configure(const std::string&, const std::vector<node_place>& nodes) override {
+  void configure(const std::string&, const std::vector<node_layout>& nodes) override {
     nodes_ = nodes;
     for (const auto& each : nodes) {
-      std::filesystem::create_directory(each.data);
-      write_file(each.data + "/server.conf", common(each, each.clients) + server_settings(each));
-      write_file(each.data + "/sentinel.conf", common(each, each.links) + sentinel_settings());
+      std::filesystem::create_directory(each.data_directory);
+      write_file(each.data_directory + "/server.conf", common_settings(each, each.client_address) + server_settings(each));
+      write_file(each.data_directory + "/sentinel.conf", common_settings(each, each.peer_address) + sentinel_settings());
     }
   }
 
   std::vector<program> programs(std::size_t node) const override {
-    const auto& data = nodes_[node].data;
+    const auto& data = nodes_[node].data_directory;
     return {{program_, {"redis-server", data + "/server.conf"}},
             {program_, {"redis-sentinel", data + "/sentinel.conf", "--sentinel"}}};
   }
 
   /// A node that follows refuses writes by itself; for reads its ROLE tells.
-  question ask(std::size_t node, const marked_request& what) const override {
-    const auto marks = "mark/" + what.key, record = "record/" + what.key;
+  tcp_request encode_request(std::size_t node, const tracked_request& request) const override {
+    const auto write_ids_list = "mark/" + request.key, record = "record/" + request.key;
     auto text = resp_command({"MULTI"}) + resp_command({"ROLE"});
-    if (marks_) text += resp_command({"LRANGE", marks, "0", "-1"});
-    if (what.mark == 0) {
+    if (track_writes_) text += resp_command({"LRANGE", write_ids_list, "0", "-1"});
+    if (request.write_id == 0) {
       text += resp_command({"GET", record});
     } else {
-      const auto body = what.body.asChars();
+      const auto body = request.body.asChars();
       text += resp_command({"SET", record, {body.begin(), body.size()}});
-      if (marks_) text += resp_command({"RPUSH", marks, std::to_string(what.mark)});
+      if (track_writes_) text += resp_command({"RPUSH", write_ids_list, std::to_string(request.write_id)});
     }
     text += resp_command({"EXEC"});
-    if (waits_ && what.mark != 0) text += resp_command({"WAIT", "1", wait_ms});
-    return {nodes_[node].clients, text + resp_command({"QUIT"})};
+    if (use_wait_ && request.write_id != 0) text += resp_command({"WAIT", "1", wait_ms});
+    return {nodes_[node].client_address, text + resp_command({"QUIT"})};
   }
 
-  node_reply decode_reply(const exchange_loop::tcp_response& came) const override {
+  node_reply decode_reply(const tcp_client::tcp_response& response) const override {
     using kind = node_reply::kind;
-    if (!came) return {came.error().code == errc::unreachable ? kind::rejected : kind::unknown};
-    const auto replies = read_resp(*came);
-    const auto done = std::ranges::find(replies, resp_reply::kind::list, &resp_reply::what);
-    if (done == replies.end())  // a refused command ends the transaction before it begins
-      return {std::ranges::any_of(replies, &resp_reply::failed) ? kind::rejected : kind::unknown};
-    const auto& results = done->items;
+    if (!response) return {response.error().code == errc::unreachable ? kind::rejected : kind::unknown};
+    const auto replies = parse_resp(*response);
+    const auto exec_reply = std::ranges::find(replies, resp_reply::kind::array, &resp_reply::type);
+    if (exec_reply == replies.end())  // a refused command ends the transaction before it begins
+      return {std::ranges::any_of(replies, &resp_reply::is_error) ? kind::rejected : kind::unknown};
+    const auto& results = exec_reply->items;
     if (results.size() < 2 || results[0].items.empty()) return {kind::unknown};
     if (results[0].items[0].text != "master") return {kind::rejected};
     // Behind it comes how many nodes WAIT has heard, or QUIT's OK.
-    if (waits_ && (done + 1 == replies.end() || done[1].text == "0")) return {kind::unknown};
+    if (use_wait_ && (exec_reply + 1 == replies.end() || exec_reply[1].text == "0")) return {kind::unknown};
     node_reply result{kind::done, {}, true};
-    if (marks_)
+    if (track_writes_)
       for (const auto& each : results[1].items)
-        result.marks.add(number_in<std::uint64_t>(each.text));
+        result.write_ids.add(parse_number<std::uint64_t>(each.text));
     return result;
   }
 
-  question ask_standing(std::size_t node) const override {
-    return {nodes_[node].links, resp_command({"SENTINEL", "MASTER", "compare"}), true};
+  tcp_request status_request(std::size_t node) const override {
+    return {nodes_[node].peer_address, resp_command({"SENTINEL", "MASTER", "compare"}), true};
   }
 
   /// A Sentinel is ready once it knows the two others and who replicates.
-  std::optional<node_standing> read_standing(std::size_t node,
-                                             const std::string& came) const override {
-    const auto replies = read_resp(came);
+  std::optional<role_report> decode_status(std::size_t node,
+                                             const std::string& response) const override {
+    const auto replies = parse_resp(response);
     if (replies.empty()) return std::nullopt;
     const auto field = [&items = replies.front().items](std::string_view name) {
       for (std::size_t i = 0; i + 1 < items.size(); i += 2)
@@ -104,40 +104,40 @@ class redis final : public system_under_test {
     const auto others = std::to_string(nodes_.size() - 1);
     if (field("num-slaves") != others || field("num-other-sentinels") != others)
       return std::nullopt;
-    const endpoint leads{field("ip"), number_in<std::uint16_t>(field("port"))};
-    const auto at = std::ranges::find(nodes_, leads, &node_place::clients);
-    if (at == nodes_.end()) return std::nullopt;
-    const auto leader = static_cast<std::size_t>(at - nodes_.begin());
-    return node_standing{leader == node ? "leader" : "follower", leader,
-                         number_in<std::uint64_t>(field("config-epoch"))};
+    const endpoint leader_address{field("ip"), parse_number<std::uint16_t>(field("port"))};
+    const auto it = std::ranges::find(nodes_, leader_address, &node_layout::client_address);
+    if (it == nodes_.end()) return std::nullopt;
+    const auto leader = static_cast<std::size_t>(it - nodes_.begin());
+    return role_report{leader == node ? "leader" : "follower", leader,
+                         parse_number<std::uint64_t>(field("config-epoch"))};
   }
 
-  question ask_counters(std::size_t node) const override {
-    return {nodes_[node].clients, resp_command({"INFO"}) + resp_command({"QUIT"})};
+  tcp_request counters_request(std::size_t node) const override {
+    return {nodes_[node].client_address, resp_command({"INFO"}) + resp_command({"QUIT"})};
   }
   counter_names counters() const override { return {{"total_net_repl_output_bytes"}, {}}; }
 
  private:
-  static std::string common(const node_place& node, const endpoint& at) {
-    return fmt::format("port {}\nbind {}\nprotected-mode no\ndir {}\nloglevel warning\n", at.port,
-                       at.host, node.data);
+  static std::string common_settings(const node_layout& node, const endpoint& address) {
+    return fmt::format("port {}\nbind {}\nprotected-mode no\ndir {}\nloglevel warning\n", address.port,
+                       address.host, node.data_directory);
   }
 
-  std::string server_settings(const node_place& node) const {
+  std::string server_settings(const node_layout& node) const {
     const auto& first = nodes_.front();
     return fmt::format(
         "save \"\"\nappendonly yes\nappendfsync {}\nmin-replicas-to-write 1\n"
         "min-replicas-max-lag 10\n{}",
-        waits_ ? "always" : "everysec",
+        use_wait_ ? "always" : "everysec",
         node.name == first.name
             ? ""
-            : fmt::format("replicaof {} {}\n", first.clients.host, first.clients.port));
+            : fmt::format("replicaof {} {}\n", first.client_address.host, first.client_address.port));
   }
 
   /// It is not told who replicates: it hears that from the first node, seconds after they all have
   /// its records. Before that the first node refuses writes.
   std::string sentinel_settings() const {
-    const auto& first = nodes_.front().clients;
+    const auto& first = nodes_.front().client_address;
     return fmt::format(
         "sentinel monitor compare {} {} {}\nsentinel down-after-milliseconds compare 1000\n"
         "sentinel failover-timeout compare 5000\n",
@@ -145,16 +145,16 @@ class redis final : public system_under_test {
   }
 
   std::string program_;
-  bool waits_;
-  bool marks_;
-  std::vector<node_place> nodes_;
+  bool use_wait_;
+  bool track_writes_;
+  std::vector<node_layout> nodes_;
 };
 
 }  // namespace
 
-std::unique_ptr<system_under_test> make_redis(const std::string& program, const combination& how,
-                                              bool marks) {
-  return std::make_unique<redis>(program, how.acknowledge != acknowledgement::async, marks);
+std::unique_ptr<system_under_test> make_redis(const std::string& program, const combination& combo,
+                                              bool track_writes) {
+  return std::make_unique<redis>(program, combo.acknowledge != acknowledgement::async, track_writes);
 }
 
 }  // namespace us::compare

@@ -10,17 +10,17 @@
 namespace us::compare {
 
 struct resp_reply {
-  enum class kind : std::uint8_t { text, error, number, nothing, list };
-  kind what = kind::nothing;
+  enum class kind : std::uint8_t { text, error, integer, nil, array };
+  kind type = kind::nil;
   std::string text = {};  ///< of a text, an error or a number
   std::vector<resp_reply> items = {};
 
-  bool failed() const { return what == kind::error; }
+  bool is_error() const { return type == kind::error; }
 };
 
-std::string resp_command(const std::vector<std::string_view>& words);
+std::string resp_command(const std::vector<std::string_view>& args);
 
 /// The replies that are whole; what is behind them was cut off, or is none.
-std::vector<resp_reply> read_resp(std::string_view bytes);
+std::vector<resp_reply> parse_resp(std::string_view bytes);
 
 }  // namespace us::compare

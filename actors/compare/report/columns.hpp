@@ -1,0 +1,16 @@
+#pragma once
+/// What the columns of a comparison mean, for people: the same words on the page and in --help.
+
+#include <string>
+#include <vector>
+
+namespace us::compare {
+
+struct column_info {
+  std::string name;
+  std::string description;
+};
+
+const std::vector<column_info>& column_descriptions();
+
+}  // namespace us::compare

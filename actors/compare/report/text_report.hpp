@@ -1,0 +1,15 @@
+#pragma once
+/// A comparison as tables for a terminal.
+
+#include "actors/compare/compare.hpp"
+
+#include <string>
+
+namespace us::compare {
+
+std::string to_text(const comparison& result);
+
+/// What the columns mean, for people.
+std::string column_help();
+
+}  // namespace us::compare

@@ -22,7 +22,7 @@ namespace us {
 /// A way in for clients of one protocol, e.g. Redis: an actor per node that listens where
 /// the node's configuration key `key` says and is a service_client of the service.
 struct frontend {
-  std::string key;  ///< in [[node]]
+  std::string config_key;  ///< in [[node]]
   std::string service;
   /// Starts it, with the configuration of its service. Errors (port in use) are one line for a
   /// person.
@@ -30,12 +30,12 @@ struct frontend {
                                    const service_config&)>
       start;
   /// Meant for strangers: its address may be beyond loopback without further words.
-  bool open = false;
+  bool is_public = false;
 };
 
 /// An actor of the program's own, one on each node: a job, a way in without an address, a client of
 /// several services. Its supervisor starts it after the services and stops it before them.
-struct own_actor {
+struct app_actor {
   std::string name;
   std::function<caf::actor(caf::actor_system&, const node_ptr&)> start;  ///< may throw: tried again
 };
@@ -46,20 +46,20 @@ struct app {
   std::vector<frontend> frontends = {};
   /// Actors of which one lives in the cluster; set by [singleton.NAME].
   std::vector<singleton> singletons = {};
-  std::vector<own_actor> actors = {};
+  std::vector<app_actor> actors = {};
   /// Tables of the configuration that are the app's own, and what reads them (see config_language).
   std::vector<std::string> config_tables = {};
   std::function<void(const toml_reader&, const cluster_config&)> read_config = {};
   /// Adds what the app knows to a node's status. Called from HTTP threads.
   std::function<void(const node_context&, message::NodeStatus::Builder)> add_status = {};
-  std::string about = "a program made with understudy";  ///< in one line, for --help
+  std::string description = "a program made with understudy";  ///< in one line, for --help
 };
 
 /// What clients can ask of it by name: its services, and its singletons in the same terms.
-std::vector<service> described(const app& application);
+std::vector<service> callable_services(const app& application);
 
 /// The same and the groups that hold the services' addresses: all that a node tells the status of.
-std::vector<service> shown(const app& application, const cluster_config& config);
+std::vector<service> reported_services(const app& application, const cluster_config& config);
 
 /// A node's owner of the addresses that follow the leader of a service.
 using vip_manager_factory =
@@ -72,23 +72,23 @@ node_program make_program(const app& application, const cluster_config& config,
                           const vip_manager_factory& make_vip_manager = {});
 
 /// Throws std::invalid_argument for a service that cannot work: see service::mistake().
-void check_services(const app& application);
+void validate_services(const app& application);
 
 /// Makes sure that the data directory of a node holds each service by the pattern that is
 /// configured, and in as many partitions; see claim_partitions().
-status check_data(const cluster_config& config, disk& data);
+status validate_data_directory(const cluster_config& config, disk& data);
 
 /// Called for each start of a node: what handlers keep beside the records ends with the node, also
 /// where several nodes share a process.
-using app_maker = std::function<app()>;
-app_maker app_of(std::function<service()> only);
+using app_factory = std::function<app()>;
+app_factory single_service_app(std::function<service()> make_service);
 
 /// Runs the command line: run, cluster, status, call. Returns the process's exit code. Give it the
 /// function that makes the service or the app (counter_service, not counter_service()).
-int main(int argc, char** argv, const app_maker& make);
-int main(int argc, char** argv, std::function<service()> only);
+int main(int argc, char** argv, const app_factory& make_app);
+int main(int argc, char** argv, std::function<service()> single_service);
 /// One that all nodes of the process share.
 int main(int argc, char** argv, app application);
-int main(int argc, char** argv, service only);
+int main(int argc, char** argv, service single_service);
 
 }  // namespace us

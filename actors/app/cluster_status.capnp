@@ -18,7 +18,7 @@ struct ClusterStatus {
   }
 }
 
-struct LeaderChoice {        # POST /api/v1/leaders/SERVICE
+struct LeaderTransferRequest {        # POST /api/v1/leaders/SERVICE
   node @0 :Text;             # that is to lead
 }
 

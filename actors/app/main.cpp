@@ -11,20 +11,20 @@ namespace us {
 namespace {
 
 /// What the command line said.
-struct choices {
+struct cli_options {
   std::string config;
   std::string log_format = "text";
   std::string log_level;
-  run_choice run;
-  status_choice status;
-  losses_choice losses;
+  run_options run;
+  status_options status;
+  losses_options losses;
   members_options members;
-  lead_choice lead;
-  call_choice call;
-  std::vector<std::string> call_words;
+  lead_options lead;
+  call_options call;
+  std::vector<std::string> call_args;
 };
 
-config_language language_of(const app& application) {
+config_language config_language_of(const app& application) {
   config_language language;
   for (const auto& service : application.services) {
     language.services.push_back(service.name());
@@ -32,8 +32,8 @@ config_language language_of(const app& application) {
       language.undivided[service.name()] = request->request.getShortDisplayName().cStr();
   }
   for (const auto& frontend : application.frontends) {
-    language.frontend_keys.push_back(frontend.key);
-    if (frontend.open) language.public_frontend_keys.push_back(frontend.key);
+    language.frontend_keys.push_back(frontend.config_key);
+    if (frontend.is_public) language.public_frontend_keys.push_back(frontend.config_key);
   }
   for (const auto& singleton : application.singletons)
     language.singletons.push_back(singleton.name);
@@ -42,50 +42,50 @@ config_language language_of(const app& application) {
   return language;
 }
 
-CLI::App* add_command(CLI::App& line, choices& chosen, const char* name, const char* text) {
-  auto* command = line.add_subcommand(name, text);
+CLI::App* add_command(CLI::App& parser, cli_options& cli, const char* name, const char* text) {
+  auto* command = parser.add_subcommand(name, text);
   command
-      ->add_option("-c,--config", chosen.config,
+      ->add_option("-c,--config", cli.config,
                    "The cluster's configuration file; without it the one in UNDERSTUDY_CONFIG")
       ->capture_default_str();
   return command;
 }
 
-void add_log_options(CLI::App* command, choices& chosen, const char* least) {
-  command->add_option("--log-format", chosen.log_format, "text, or json: one object a line")
+void add_log_options(CLI::App* command, cli_options& cli, const char* default_level) {
+  command->add_option("--log-format", cli.log_format, "text, or json: one object a line")
       ->check(CLI::IsMember({"text", "json"}))
       ->capture_default_str();
   command
-      ->add_option("--log-level", chosen.log_level,
+      ->add_option("--log-level", cli.log_level,
                    "What to log: debug, info, warning, error; or event: only the cluster's events")
       ->check(CLI::IsMember({"debug", "info", "warning", "error", "event"}))
-      ->default_str(least);
+      ->default_str(default_level);
 }
 
-log_choice log_of(const choices& chosen, severity otherwise) {
-  return {chosen.log_format == "json", severity_of(chosen.log_level).value_or(otherwise)};
+logging_options logging_options_of(const cli_options& cli, severity fallback) {
+  return {cli.log_format == "json", severity_of(cli.log_level).value_or(fallback)};
 }
 
 // "TYPE JSON" or "SERVICE TYPE JSON".
-void split_call(choices& chosen) {
-  auto& words = chosen.call_words;
-  if (words.size() == 3) {
-    chosen.call.service = words.front();
-    words.erase(words.begin());
+void parse_call_args(cli_options& cli) {
+  auto& args = cli.call_args;
+  if (args.size() == 3) {
+    cli.call.service = args.front();
+    args.erase(args.begin());
   }
-  chosen.call.type = words[0];
-  chosen.call.json = words[1];
+  cli.call.type = args[0];
+  cli.call.json = args[1];
 }
 
-std::string call_examples(const app& application) {
+std::string call_help_text(const app& application) {
   std::string text = "Requests of this program:\n";
-  for (const auto& service : described(application))
+  for (const auto& service : callable_services(application))
     for (const auto& request : service.requests())
       text += "  " + service.name() + " " + request.request.getShortDisplayName().cStr() + "\n";
   return text;
 }
 
-std::string introduction(const app& application) {
+std::string help_footer(const app& application) {
   const auto& name = application.name;
   return "Start here:\n"
          "  " +
@@ -107,23 +107,23 @@ std::string introduction(const app& application) {
          "Exit codes: 0 well, 1 failed at run time, 2 wrong usage or configuration.";
 }
 
-void add_losses_command(CLI::App& line, choices& chosen) {
-  auto& losses = chosen.losses;
-  auto* command = add_command(line, chosen, "losses",
+void add_losses_command(CLI::App& parser, cli_options& cli) {
+  auto& losses = cli.losses;
+  auto* command = add_command(parser, cli, "losses",
                               "List what was lost, by the loss journals of data directories");
-  command->add_option("--data", losses.data, "A node's data directory")->required();
+  command->add_option("--data", losses.data_directories, "A node's data directory")->required();
   command->add_flag("--json", losses.json, "As JSON, with the requests");
   auto* replay = command->add_flag("--replay", losses.replay,
                                    "Submit the lost requests that were acknowledged again");
   command
-      ->add_flag("--copies", losses.copies,
+      ->add_flag("--copies", losses.include_copies,
                  "Replay also what another node executed, whose own journal is gone")
       ->needs(replay);
   command
       ->add_option("--entry", losses.entries, "Replay only this one, EPOCH/ENTRY as it is listed")
       ->needs(replay);
   command
-      ->add_flag("--uncertain", losses.uncertain,
+      ->add_flag("--uncertain", losses.include_uncertain,
                  "Replay also requests that may have been executed again")
       ->needs(replay);
   command
@@ -137,9 +137,9 @@ void add_losses_command(CLI::App& line, choices& chosen) {
       "Exit code 0, or 1 when something was left out or could not be replayed.");
 }
 
-void add_members_command(CLI::App& line, choices& chosen) {
-  auto& members = chosen.members;
-  auto* command = add_command(line, chosen, "members",
+void add_members_command(CLI::App& parser, cli_options& cli) {
+  auto& members = cli.members;
+  auto* command = add_command(parser, cli, "members",
                               "List, add, promote or remove members of a replicated service");
   command->add_option("ACTION", members.action, "list, add, promote or remove")
       ->check(CLI::IsMember({"list", "add", "promote", "remove"}))
@@ -158,32 +158,32 @@ void add_members_command(CLI::App& line, choices& chosen) {
       "Every change may be asked for again. Exit code 0 once it is committed, else 1.");
 }
 
-void add_commands(CLI::App& line, choices& chosen, const app& application) {
-  auto* run = add_command(line, chosen, "run", "Run nodes in this process");
-  run->add_option("-n,--node", chosen.run.node, "Only this node (default: every node of the file)")
+void add_commands(CLI::App& parser, cli_options& cli, const app& application) {
+  auto* run = add_command(parser, cli, "run", "Run nodes in this process");
+  run->add_option("-n,--node", cli.run.node, "Only this node (default: every node of the file)")
       ->check([](const std::string& name) {  // from a variable that is not set, say
         return name.empty() ? std::string{"the name is empty"} : std::string{};
       });
-  run->add_option("--ready-fd", chosen.run.ready_fd)->group("");
-  add_log_options(run, chosen, "info");
+  run->add_option("--ready-fd", cli.run.ready_fd)->group("");
+  add_log_options(run, cli, "info");
 
-  auto* cluster = add_command(line, chosen, "cluster",
+  auto* cluster = add_command(parser, cli, "cluster",
                               "Run a process per node on this machine; restart those that die");
-  add_log_options(cluster, chosen, "warning");
+  add_log_options(cluster, cli, "warning");
 
-  auto* status = add_command(line, chosen, "status", "Ask every node what it does");
-  status->add_flag("--json", chosen.status.json, "As JSON");
-  status->add_flag("--partitions", chosen.status.partitions, "A line for each partition");
+  auto* status = add_command(parser, cli, "status", "Ask every node what it does");
+  status->add_flag("--json", cli.status.json, "As JSON");
+  status->add_flag("--partitions", cli.status.partitions, "A line for each partition");
   status->footer("Exit code 0 when somebody executes the requests of every service, else 1.");
 
-  add_losses_command(line, chosen);
-  add_members_command(line, chosen);
+  add_losses_command(parser, cli);
+  add_members_command(parser, cli);
 
   auto* lead =
-      add_command(line, chosen, "lead", "Have another node lead, without an election timeout");
-  lead->add_option("-n,--node", chosen.lead.node, "The node that is to lead")->required();
-  lead->add_option("-s,--service", chosen.lead.service, "Of this service (default: the only one)");
-  lead->add_option("--partition", chosen.lead.partition, "Only this one (default: all)");
+      add_command(parser, cli, "lead", "Have another node lead, without an election timeout");
+  lead->add_option("-n,--node", cli.lead.node, "The node that is to lead")->required();
+  lead->add_option("-s,--service", cli.lead.service, "Of this service (default: the only one)");
+  lead->add_option("--partition", cli.lead.partition, "Only this one (default: all)");
   lead->footer(
       "The leader sends it what it lacks, refuses new requests meanwhile (their clients ask "
       "again)\n"
@@ -192,86 +192,86 @@ void add_commands(CLI::App& line, choices& chosen, const app& application) {
       "Exit code 0 when the node leads.");
 
   auto* call =
-      add_command(line, chosen, "call", "Send one request, given as JSON, and print the reply");
-  call->add_option("-n,--node", chosen.call.node,
+      add_command(parser, cli, "call", "Send one request, given as JSON, and print the reply");
+  call->add_option("-n,--node", cli.call.node,
                    "Ask this node (default: the first that is reached)");
-  call->add_option("--acknowledge", chosen.call.acknowledge,
+  call->add_option("--acknowledge", cli.call.acknowledge,
                    "When it is answered: async, quorum or all (default: as the service says)")
       ->check(CLI::IsMember({"async", "quorum", "all"}));
-  call->add_option("--reads", chosen.call.reads,
+  call->add_option("--reads", cli.call.reads,
                    "A request that only reads may be answered by the node that is asked, if it is "
                    "known not to be older than this (50ms, 2s), or however old it is (local); "
                    "default: linearizable");
-  call->add_option("REQUEST", chosen.call_words, "[SERVICE] TYPE JSON")->required()->expected(2, 3);
-  call->footer(call_examples(application));
+  call->add_option("REQUEST", cli.call_args, "[SERVICE] TYPE JSON")->required()->expected(2, 3);
+  call->footer(call_help_text(application));
 }
 
-int dispatch(const CLI::App& line, choices& chosen, const app& application, const app_maker& make) {
-  const bool losses = line.got_subcommand("losses");
-  if (losses && !chosen.losses.replay) return list_losses(application, chosen.losses);
-  auto config = load_config(chosen.config, language_of(application));
+int dispatch(const CLI::App& parser, cli_options& cli, const app& application, const app_factory& make_app) {
+  const bool losses = parser.got_subcommand("losses");
+  if (losses && !cli.losses.replay) return list_losses(application, cli.losses);
+  auto config = load_config(cli.config, config_language_of(application));
   if (!config) return usage_error(config.error().text);
-  if (losses) return replay_losses(application, *config, chosen.losses);
-  if (line.got_subcommand("run")) {
-    chosen.run.log = log_of(chosen, severity::info);
-    return run_nodes(make, *config, chosen.run);
+  if (losses) return replay_losses(application, *config, cli.losses);
+  if (parser.got_subcommand("run")) {
+    cli.run.log = logging_options_of(cli, severity::info);
+    return run_nodes(make_app, *config, cli.run);
   }
-  if (line.got_subcommand("cluster"))
-    return run_cluster(*config, log_of(chosen, severity::warning));
-  if (line.got_subcommand("status")) return show_status(*config, chosen.status);
-  if (line.got_subcommand("members")) return run_members_command(*config, chosen.members);
-  if (line.got_subcommand("lead")) return change_leader(*config, chosen.lead);
-  split_call(chosen);
-  return call_service(application, *config, chosen.call);
+  if (parser.got_subcommand("cluster"))
+    return run_cluster(*config, logging_options_of(cli, severity::warning));
+  if (parser.got_subcommand("status")) return show_status(*config, cli.status);
+  if (parser.got_subcommand("members")) return run_members_command(*config, cli.members);
+  if (parser.got_subcommand("lead")) return transfer_leadership(*config, cli.lead);
+  parse_call_args(cli);
+  return call_service(application, *config, cli.call);
 }
 
 }  // namespace
 
-app_maker app_of(std::function<service()> only) {
-  return [only = std::move(only)] {
-    auto service = only();
+app_factory single_service_app(std::function<service()> make_service) {
+  return [make_service = std::move(make_service)] {
+    auto service = make_service();
     auto name = service.name();
     return app{std::move(name), {std::move(service)}, {}};
   };
 }
 
-int main(int argc, char** argv, const app_maker& make) {
+int main(int argc, char** argv, const app_factory& make_app) {
   take_standard_descriptors();
-  const auto application = make();
-  choices chosen;
+  const auto application = make_app();
+  cli_options cli;
   // Not left to CLI11: that sets it after the command line, for the subcommands that were not
   // called.
-  chosen.config = usual_config_file(application.name);
-  CLI::App line{application.name + ": " + application.about + " (understudy " +
+  cli.config = usual_config_file(application.name);
+  CLI::App parser{application.name + ": " + application.description + " (understudy " +
                 std::string{version()} + ")"};
-  line.name(application.name);
-  line.footer(introduction(application));
-  line.set_version_flag("--version", std::string{version()});
-  line.require_subcommand(1);
-  add_commands(line, chosen, application);
+  parser.name(application.name);
+  parser.footer(help_footer(application));
+  parser.set_version_flag("--version", std::string{version()});
+  parser.require_subcommand(1);
+  add_commands(parser, cli, application);
   try {
-    line.parse(argc, argv);
+    parser.parse(argc, argv);
   } catch (const CLI::ParseError& e) {
-    return line.exit(e) == 0 ? exit_ok : exit_usage;
+    return parser.exit(e) == 0 ? exit_ok : exit_usage;
   }
   try {
-    check_services(application);
-    return dispatch(line, chosen, application, make);
+    validate_services(application);
+    return dispatch(parser, cli, application, make_app);
   } catch (const std::exception& e) {
-    return failed(application.name + ": " + e.what());
+    return report_failure(application.name + ": " + e.what());
   }
 }
 
-int main(int argc, char** argv, std::function<service()> only) {
-  return us::main(argc, argv, app_of(std::move(only)));
+int main(int argc, char** argv, std::function<service()> single_service) {
+  return us::main(argc, argv, single_service_app(std::move(single_service)));
 }
 
 int main(int argc, char** argv, app application) {
-  return us::main(argc, argv, app_maker{[all = std::move(application)] { return all; }});
+  return us::main(argc, argv, app_factory{[shared_app = std::move(application)] { return shared_app; }});
 }
 
-int main(int argc, char** argv, service only) {
-  return us::main(argc, argv, app_of([only = std::move(only)] { return only; }));
+int main(int argc, char** argv, service single_service) {
+  return us::main(argc, argv, single_service_app([single_service = std::move(single_service)] { return single_service; }));
 }
 
 }  // namespace us

@@ -28,49 +28,49 @@ namespace {
 using std::chrono::seconds;
 
 /// What the actors of one node are made from.
-struct plan {
+struct node_plan {
   app application;
   std::map<std::string, endpoint> frontends;
   std::vector<service_config> services;      ///< those that are configured
   std::vector<singleton_config> singletons;  ///< likewise
   vip_manager_factory make_vip_manager;
-  std::vector<shown_service> shown;  ///< whose seats tell their status
+  std::vector<reported_service> reported;  ///< whose seats tell their status
 
-  const service_config* find(const std::string& service) const {
-    const auto at = std::ranges::find(services, service, &service_config::name);
-    return at == services.end() ? nullptr : &*at;
+  const service_config* find_service(const std::string& service) const {
+    const auto it = std::ranges::find(services, service, &service_config::name);
+    return it == services.end() ? nullptr : &*it;
   }
   replication_pattern replication(const std::string& service) const {
-    const auto* how = find(service);
-    return how == nullptr ? replication_pattern::leader_follower : how->replication;
+    const auto* settings = find_service(service);
+    return settings == nullptr ? replication_pattern::leader_follower : settings->replication;
   }
-  bool stateless(const std::string& service) const {
+  bool is_stateless(const std::string& service) const {
     return replication(service) == replication_pattern::none;
   }
   std::uint32_t partitions(const std::string& service) const {
-    const auto* how = find(service);
-    return how == nullptr ? 1 : how->partitions;
+    const auto* settings = find_service(service);
+    return settings == nullptr ? 1 : settings->partitions;
   }
   acknowledge_policy acknowledge(const std::string& service) const {
-    const auto* how = find(service);
-    return how == nullptr ? acknowledge_policy{}
-                          : acknowledge_policy{how->acknowledge, how->in_sync_lag, how->read_lease,
-                                               how->clock_drift_ppm};
+    const auto* settings = find_service(service);
+    return settings == nullptr ? acknowledge_policy{}
+                          : acknowledge_policy{settings->acknowledge, settings->in_sync_lag, settings->read_lease,
+                                               settings->clock_drift_ppm};
   }
   group_limits limits_of(const std::string& service) const {
-    auto its = limits;
-    if (const auto* how = find(service)) its.log.sync_interval = how->sync_interval;
-    return its;
+    auto service_limits = limits;
+    if (const auto* settings = find_service(service)) service_limits.log.sync_interval = settings->sync_interval;
+    return service_limits;
   }
   std::vector<node_id> witnesses(const std::string& service) const {
     std::vector<node_id> found;
-    if (const auto* how = find(service))
-      for (const auto& each : how->witnesses) found.push_back(node_id_of(each));
+    if (const auto* settings = find_service(service))
+      for (const auto& each : settings->witnesses) found.push_back(node_id_of(each));
     return found;
   }
   engine_ptr engine(const std::string& service) const {
-    const auto* how = find(service);
-    return how != nullptr && how->state == state_kind::rocksdb ? rocks : memory_engine();
+    const auto* settings = find_service(service);
+    return settings != nullptr && settings->state == state_kind::rocksdb ? rocks : memory_engine();
   }
   rules::priority_map priorities;
   std::map<node_id, std::string> addresses;  ///< of nodes
@@ -80,43 +80,43 @@ struct plan {
   std::shared_ptr<node_status_table> node_table = std::make_shared<node_status_table>();
   caf::actor monitor;  ///< the current one: who depends on it is started after it
 };
-using plan_ptr = std::shared_ptr<plan>;
+using plan_ptr = std::shared_ptr<node_plan>;
 
 // -- how each pattern's part of a service begins on a node
 
-caf::actor start_stateless(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
-                           const service& of, const partition_id&) {
-  return spawn_stateless_worker(system, node, of, plan->limits.frame_bytes);
+caf::actor start_stateless_worker(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
+                           const service& definition, const partition_id&) {
+  return spawn_stateless_worker(system, node, definition, plan->limits.frame_bytes);
 }
 
-caf::actor start_follower(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
-                          const service& of, const partition_id& partition) {
+caf::actor start_leader_follower(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
+                          const service& definition, const partition_id& partition) {
   return spawn_replica(system, node,
-                    group{.service = of,
+                    group{.service = definition,
                           .partition = partition,
                           .monitor = plan->monitor,
-                          .limits = plan->limits_of(of.name()),
-                          .acknowledge = plan->acknowledge(of.name()),
-                          .engine = plan->engine(of.name()),
-                          .witnesses = plan->witnesses(of.name()),
+                          .limits = plan->limits_of(definition.name()),
+                          .acknowledge = plan->acknowledge(definition.name()),
+                          .engine = plan->engine(definition.name()),
+                          .witnesses = plan->witnesses(definition.name()),
                           .priorities = plan->priorities,
                           .addresses = plan->addresses,
                           .existing = plan->existing,
                           .is_only_service = plan->application.services.size() <= 1});
 }
 
-crdt::merge_plans plans_of(const service& of, const service_config* how) {
-  const auto made =
-      crdt::merge_plans::from_service(of, how == nullptr ? conflict_policy::newest : how->conflicts);
-  if (!made) throw std::invalid_argument{made.error().text};
-  return *made;
+crdt::merge_plans merge_plans_of(const service& definition, const service_config* settings) {
+  const auto plans =
+      crdt::merge_plans::from_service(definition, settings == nullptr ? conflict_policy::newest : settings->conflicts);
+  if (!plans) throw std::invalid_argument{plans.error().text};
+  return *plans;
 }
 
 /// Of which several replicas take writes.
-multi_writer::group group_of(const plan& plan, const service& of, const partition_id& partition) {
-  const auto limits = partition_limits(plan.limits_of(of.name()), partition.count);
-  const auto files = traits_of(plan.replication(of.name())).directory(of.name());
-  return {.service = of,
+multi_writer::group make_multi_writer_group(const node_plan& plan, const service& definition, const partition_id& partition) {
+  const auto limits = partition_limits(plan.limits_of(definition.name()), partition.count);
+  const auto files = traits_of(plan.replication(definition.name())).directory(definition.name());
+  return {.service = definition,
           .partition = partition,
           .limits = {.log = limits.log,
                      .retain = limits.retention,
@@ -124,104 +124,104 @@ multi_writer::group group_of(const plan& plan, const service& of, const partitio
                      .snapshot_rate = limits.snapshot_rate,
                      .loss_journal_bytes = limits.loss_journal_bytes,
                      .frame_bytes = limits.frame_bytes},
-          .words = traits_of(plan.replication(of.name())).words,
-          .acknowledge = plan.acknowledge(of.name()).mode,
-          .plans = plans_of(of, plan.find(of.name())),
+          .words = traits_of(plan.replication(definition.name())).words,
+          .acknowledge = plan.acknowledge(definition.name()).mode,
+          .plans = merge_plans_of(definition, plan.find_service(definition.name())),
           .existing = plan.existing,
           .directory = log_directory_of(files, partition)};
 }
 
-caf::actor start_leader(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
-                        const service& of, const partition_id& partition) {
-  return leader_leader::spawn_replica(system, node, group_of(*plan, of, partition));
+caf::actor start_leader_leader(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
+                        const service& definition, const partition_id& partition) {
+  return leader_leader::spawn_replica(system, node, make_multi_writer_group(*plan, definition, partition));
 }
 
 caf::actor start_leaderless(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
-                       const service& of, const partition_id& partition) {
-  const auto& how = *plan->find(of.name());
-  auto group = group_of(*plan, of, partition);
-  group.clients_coordinate = how.clients_coordinate;
-  group.read_lease = how.read_lease;
-  return leaderless::spawn_replica(system, node, std::move(group), how.replicas);
+                       const service& definition, const partition_id& partition) {
+  const auto& settings = *plan->find_service(definition.name());
+  auto group = make_multi_writer_group(*plan, definition, partition);
+  group.clients_coordinate = settings.clients_coordinate;
+  group.read_lease = settings.read_lease;
+  return leaderless::spawn_replica(system, node, std::move(group), settings.replicas);
 }
 
 struct replica_factory {
   replication_pattern pattern;
-  decltype(&start_stateless) start;
+  decltype(&start_stateless_worker) start;
 };
-constexpr replica_factory replica_factories[]{{replication_pattern::none, start_stateless},
-                            {replication_pattern::leader_follower, start_follower},
-                            {replication_pattern::leader_leader, start_leader},
+constexpr replica_factory replica_factories[]{{replication_pattern::none, start_stateless_worker},
+                            {replication_pattern::leader_follower, start_leader_follower},
+                            {replication_pattern::leader_leader, start_leader_leader},
                             {replication_pattern::leaderless, start_leaderless}};
 
-child_spec replica_child(const node_ptr& node, const plan_ptr& plan, const service& of,
+child_spec replica_child(const node_ptr& node, const plan_ptr& plan, const service& definition,
                       const partition_id& partition) {
-  const auto* kind = std::ranges::find(replica_factories, plan->replication(of.name()), &replica_factory::pattern);
-  return {.name = "seat " + group_name(of.name(), partition),
-          .start = [node, plan, of, partition, start = kind->start](caf::actor_system& system) {
-            return start(system, node, plan, of, partition);
+  const auto* factory = std::ranges::find(replica_factories, plan->replication(definition.name()), &replica_factory::pattern);
+  return {.name = "seat " + group_name(definition.name(), partition),
+          .start = [node, plan, definition, partition, start = factory->start](caf::actor_system& system) {
+            return start(system, node, plan, definition, partition);
           }};
 }
 
-child_spec address_child(const node_ptr& node, const plan_ptr& plan, const service_config& of) {
-  return {.name = leader_address_name(of.name),
-          .start = [node, name = of.name, how = *of.addresses,
-                    vip = plan->make_vip_manager(node, of.name)](caf::actor_system& system) {
-            return spawn_leader_address(system, node, name, how, vip);
+child_spec address_child(const node_ptr& node, const plan_ptr& plan, const service_config& settings) {
+  return {.name = leader_address_name(settings.name),
+          .start = [node, name = settings.name, address_settings = *settings.addresses,
+                    vip = plan->make_vip_manager(node, settings.name)](caf::actor_system& system) {
+            return spawn_leader_address(system, node, name, address_settings, vip);
           }};
 }
 
-child_spec router_child(const node_ptr& node, const service& of) {
-  return {.name = "router " + of.name(), .start = [node, of](caf::actor_system& system) {
+child_spec router_child(const node_ptr& node, const service& definition) {
+  return {.name = "router " + definition.name(), .start = [node, definition](caf::actor_system& system) {
             return spawn_router(system, node,
-                                {.service = of.name(), .idempotent_types = idempotent_types(of)});
+                                {.service = definition.name(), .idempotent_types = idempotent_types(definition)});
           }};
 }
 
 child_spec gateway_child(const node_ptr& node, const std::string& name, actor_key target,
-                         bool final_rejections, const partitioning& how) {
+                         bool final_rejections, const partitioning& partitions) {
   return {.name = "gateway " + name,
-          .start = [node, name, target, final_rejections, how](caf::actor_system& system) {
-            return spawn_gateway(system, node, name, target, final_rejections, how);
+          .start = [node, name, target, final_rejections, partitions](caf::actor_system& system) {
+            return spawn_gateway(system, node, name, target, final_rejections, partitions);
           }};
 }
 
-child_spec singleton_child(const node_ptr& node, const plan_ptr& plan, const singleton& of) {
-  auto how = default_singleton(of.name, node->nodes.size(), node->timing);
+child_spec singleton_child(const node_ptr& node, const plan_ptr& plan, const singleton& definition) {
+  auto settings = default_singleton(definition.name, node->nodes.size(), node->timing);
   for (const auto& each : plan->singletons)
-    if (each.name == of.name) how = each;
+    if (each.name == definition.name) settings = each;
   return {
-      .name = "singleton " + of.name,
-      .start = [node, of,
-                how](caf::actor_system& system) { return spawn_singleton(system, node, of, how); },
-      .drain_timeout = how.drain + seconds{4}};
+      .name = "singleton " + definition.name,
+      .start = [node, definition,
+                settings](caf::actor_system& system) { return spawn_singleton(system, node, definition, settings); },
+      .drain_timeout = settings.drain + seconds{4}};
 }
 
-child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const frontend& of,
-                      const endpoint& where) {
-  const auto* found = plan->find(of.service);
-  const auto how = found != nullptr ? *found : service_config{};
-  return {.name = "edge " + of.key, .start = [node, of, where, how](caf::actor_system& system) {
-            auto started = of.start(system, node, where, how);
+child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const frontend& definition,
+                      const endpoint& address) {
+  const auto* found = plan->find_service(definition.service);
+  const auto settings = found != nullptr ? *found : service_config{};
+  return {.name = "edge " + definition.config_key, .start = [node, definition, address, settings](caf::actor_system& system) {
+            auto started = definition.start(system, node, address, settings);
             if (!started) throw std::runtime_error{started.error().text};
             return *started;
           }};
 }
 
-child_spec own_child(const node_ptr& node, const own_actor& of) {
-  return {.name = of.name, .start = [node, start = of.start](caf::actor_system& system) {
+child_spec app_actor_child(const node_ptr& node, const app_actor& definition) {
+  return {.name = definition.name, .start = [node, start = definition.start](caf::actor_system& system) {
             return start(system, node);
           }};
 }
 
 child_spec admin_child(const node_ptr& node, const plan_ptr& plan) {
   return {.name = "admin", .start = [node, plan](caf::actor_system& system) {
-            return spawn_admin(system, node, plan->shown, plan->node_table);
+            return spawn_admin(system, node, plan->reported, plan->node_table);
           }};
 }
 
 // Ways in stop before what they lead to: first in, last out.
-supervisor_spec serving(const node_ptr& node, const plan_ptr& plan) {
+supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
   supervisor_spec spec;
   spec.name = "serving";
   const auto& application = plan->application;
@@ -233,11 +233,11 @@ supervisor_spec serving(const node_ptr& node, const plan_ptr& plan) {
   for (const auto& service : plan->services)
     if (service.addresses) spec.children.push_back(address_child(node, plan, service));
   for (const auto& service : application.services)
-    if (plan->stateless(service.name())) spec.children.push_back(router_child(node, service));
+    if (plan->is_stateless(service.name())) spec.children.push_back(router_child(node, service));
   for (const auto& service : application.services)
     spec.children.push_back(
         gateway_child(node, service.name(),
-                      plan->stateless(service.name()) ? router_key(service.name()) : actor_key{},
+                      plan->is_stateless(service.name()) ? router_key(service.name()) : actor_key{},
                       false, make_partitioning(service, plan->partitions(service.name()))));
   for (const auto& singleton : application.singletons)
     spec.children.push_back(singleton_child(node, plan, singleton));
@@ -245,22 +245,22 @@ supervisor_spec serving(const node_ptr& node, const plan_ptr& plan) {
     spec.children.push_back(
         gateway_child(node, singleton.name, singleton_key(singleton.name), true, {}));
   for (const auto& frontend : application.frontends)
-    if (auto at = plan->frontends.find(frontend.key); at != plan->frontends.end())
-      spec.children.push_back(frontend_child(node, plan, frontend, at->second));
-  for (const auto& own : application.actors) spec.children.push_back(own_child(node, own));
+    if (auto it = plan->frontends.find(frontend.config_key); it != plan->frontends.end())
+      spec.children.push_back(frontend_child(node, plan, frontend, it->second));
+  for (const auto& actor : application.actors) spec.children.push_back(app_actor_child(node, actor));
   spec.children.push_back(admin_child(node, plan));  // last: once it is listed, the node is up
   return spec;
 }
 
 /// Of everything: services, and the longest of the singletons after them.
-duration drain_of(const plan& all) {
+duration drain_timeout_of(const node_plan& plan) {
   duration longest = seconds{8};
-  for (const auto& each : all.singletons)
+  for (const auto& each : plan.singletons)
     longest = std::max<duration>(longest, each.drain + seconds{8});
   return longest;
 }
 
-supervisor_spec root_of(const node_ptr& node, const plan_ptr& plan) {
+supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   supervisor_spec spec;
   spec.name = "node " + node->name;
   spec.strategy = strategy::rest_for_one;
@@ -282,9 +282,9 @@ supervisor_spec root_of(const node_ptr& node, const plan_ptr& plan) {
   spec.children.push_back({.name = "serving",
                            .start =
                                [node, plan](caf::actor_system& system) {
-                                 return spawn_supervisor(system, node, serving(node, plan)).root;
+                                 return spawn_supervisor(system, node, serving_spec(node, plan)).root;
                                },
-                           .drain_timeout = drain_of(*plan)});
+                           .drain_timeout = drain_timeout_of(*plan)});
   spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
                              return spawn_id_keeper(system, node);
                            }});
@@ -292,9 +292,9 @@ supervisor_spec root_of(const node_ptr& node, const plan_ptr& plan) {
 }
 
 /// Seats and directories are named after them.
-void check_names(const std::vector<service>& all) {
+void validate_unique_names(const std::vector<service>& services) {
   std::set<std::string> names;
-  for (const auto& each : all)
+  for (const auto& each : services)
     if (!names.insert(each.name()).second)
       throw std::invalid_argument{"two services or singletons are named " + each.name()};
 }
@@ -313,7 +313,7 @@ group_limits limits_of(const log_config& log, const link_config& link) {
 }
 
 /// One for all services and nodes of the process, which share its cache; null: none asks for it.
-engine_ptr rocks_for(const cluster_config& config) {
+engine_ptr rocks_engine_if_used(const cluster_config& config) {
   const bool any = std::ranges::any_of(config.services, [](const service_config& each) {
     return each.state == state_kind::rocksdb;
   });
@@ -321,67 +321,67 @@ engine_ptr rocks_for(const cluster_config& config) {
 }
 
 rules::priority_map priorities_of(const cluster_config& config) {
-  rules::priority_map given;
+  rules::priority_map priorities;
   for (const auto& node : config.nodes)
-    if (node.priority != rules::default_priority) given[node_id_of(node.name)] = node.priority;
-  return given;
+    if (node.priority != rules::default_priority) priorities[node_id_of(node.name)] = node.priority;
+  return priorities;
 }
 
 std::map<node_id, std::string> addresses_of(const cluster_config& config) {
-  std::map<node_id, std::string> all;
+  std::map<node_id, std::string> addresses;
   for (const auto& node : config.nodes)
-    if (node.address.port != 0) all[node_id_of(node.name)] = to_string(node.address);
-  return all;
+    if (node.address.port != 0) addresses[node_id_of(node.name)] = to_string(node.address);
+  return addresses;
 }
 
 }  // namespace
 
-void check_services(const app& application) {
-  for (const auto& each : described(application)) {
-    if (const auto wrong = each.validate(); !wrong.empty()) throw std::invalid_argument{wrong};
-    (void)plans_of(each, nullptr);  // also where they are not used yet
+void validate_services(const app& application) {
+  for (const auto& each : callable_services(application)) {
+    if (const auto error = each.validate(); !error.empty()) throw std::invalid_argument{error};
+    (void)merge_plans_of(each, nullptr);  // also where they are not used yet
   }
 }
 
-std::vector<service> described(const app& application) {
-  auto all = application.services;
-  for (const auto& singleton : application.singletons) all.push_back(singleton.as_service());
-  return all;
+std::vector<service> callable_services(const app& application) {
+  auto services = application.services;
+  for (const auto& singleton : application.singletons) services.push_back(singleton.as_service());
+  return services;
 }
 
-std::vector<service> shown(const app& application, const cluster_config& config) {
-  auto all = described(application);
+std::vector<service> reported_services(const app& application, const cluster_config& config) {
+  auto services = callable_services(application);
   for (const auto& each : config.services)
-    if (each.addresses) all.emplace_back(leader_address_name(each.name));
-  return all;
+    if (each.addresses) services.emplace_back(leader_address_name(each.name));
+  return services;
 }
 
 node_program make_program(const app& application, const cluster_config& config,
                           const vip_manager_factory& make_vip_manager) {
-  const auto all = shown(application, config);
-  check_names(all);
-  check_services(application);
-  if (all.size() > described(application).size() && !make_vip_manager)
+  const auto reported = reported_services(application, config);
+  validate_unique_names(reported);
+  validate_services(application);
+  if (reported.size() > callable_services(application).size() && !make_vip_manager)
     throw std::invalid_argument{
         "a service has addresses, and this program was given nothing that holds them"};
-  std::vector<shown_service> names;
-  for (const auto& each : all) {
-    const auto* how = config.find_service(each.name());
-    names.push_back({each.name(), how == nullptr ? 1 : how->partitions});
-    const auto* unplaced = names.back().partitions > 1 ? each.first_unroutable() : nullptr;
-    if (unplaced != nullptr)
+  std::vector<reported_service> names;
+  for (const auto& each : reported) {
+    const auto* settings = config.find_service(each.name());
+    names.push_back({each.name(), settings == nullptr ? 1 : settings->partitions});
+    const auto* unroutable = names.back().partitions > 1 ? each.first_unroutable() : nullptr;
+    if (unroutable != nullptr)
       throw std::invalid_argument{
           each.name() + " cannot have partitions: it does not say which records its request " +
-          unplaced->request.getShortDisplayName().cStr() + " touches; add touches()"};
+          unroutable->request.getShortDisplayName().cStr() + " touches; add touches()"};
   }
   std::map<std::string, std::map<std::string, endpoint>> frontends;
   for (const auto& node : config.nodes) frontends[node.name] = node.frontends;
   return [application, frontends, services = config.services, singletons = config.singletons,
-          limits = limits_of(config.log, config.link), rocks = rocks_for(config), make_vip_manager, names,
+          limits = limits_of(config.log, config.link), rocks = rocks_engine_if_used(config), make_vip_manager, names,
           priorities = priorities_of(config), addresses = addresses_of(config),
           existing = config.existing](caf::actor_system& system, const node_ptr& node) {
-    auto at = frontends.find(node->name);
-    auto plan = std::make_shared<us::plan>();
+    auto it = frontends.find(node->name);
+    auto plan = std::make_shared<us::node_plan>();
     plan->application = application;
     plan->services = services;
     plan->singletons = singletons;
@@ -391,9 +391,9 @@ node_program make_program(const app& application, const cluster_config& config,
     plan->limits = limits;
     plan->rocks = rocks;
     plan->make_vip_manager = make_vip_manager;
-    plan->shown = names;
-    if (at != frontends.end()) plan->frontends = at->second;
-    return spawn_supervisor(system, node, root_of(node, plan)).root;
+    plan->reported = names;
+    if (it != frontends.end()) plan->frontends = it->second;
+    return spawn_supervisor(system, node, root_spec(node, plan)).root;
   };
 }
 

@@ -16,6 +16,6 @@ result<std::shared_ptr<live_vip_manager>> open_vip_manager(const node_context& n
 
 /// Whether all nodes of the configuration can run on one machine: an interface holds an address
 /// for one of them. The error says what to do instead.
-status fits_one_host(const cluster_config& config);
+status validate_single_host(const cluster_config& config);
 
 }  // namespace us

@@ -30,7 +30,7 @@ std::string first_service(const app& application) {
   return application.services.empty() ? "" : application.services.front().name();
 }
 
-app_maker shared_app_factory(const app& application) {
+app_factory shared_app_factory(const app& application) {
   for (const auto& each : application.services)
     if (each.has_captures())
       throw std::invalid_argument{
@@ -41,7 +41,7 @@ app_maker shared_app_factory(const app& application) {
   return [application] { return application; };
 }
 
-node_program per_start_program(const app_maker& factory, const app& first,
+node_program per_start_program(const app_factory& factory, const app& first,
                                 const cluster_config& config) {
   (void)make_program(first, config);  // report errors now, not when a node starts
   return [factory, config](caf::actor_system& system, const node_ptr& node) {
@@ -90,9 +90,9 @@ std::vector<std::string> witnesses_of(const cluster_options& options) {
 }
 
 simulated_cluster::simulated_cluster(cluster_options options, std::function<service()> factory)
-    : simulated_cluster(std::move(options), app_of(std::move(factory))) {}
+    : simulated_cluster(std::move(options), single_service_app(std::move(factory))) {}
 
-simulated_cluster::simulated_cluster(cluster_options options, const app_maker& factory)
+simulated_cluster::simulated_cluster(cluster_options options, const app_factory& factory)
     : simulated_cluster(std::move(options), factory, factory()) {}
 
 simulated_cluster::simulated_cluster(cluster_options options, const service& shared_service)
@@ -101,7 +101,7 @@ simulated_cluster::simulated_cluster(cluster_options options, const service& sha
 simulated_cluster::simulated_cluster(cluster_options options, const app& application)
     : simulated_cluster(std::move(options), shared_app_factory(application)) {}
 
-simulated_cluster::simulated_cluster(cluster_options options, const app_maker& factory, const app& first)
+simulated_cluster::simulated_cluster(cluster_options options, const app_factory& factory, const app& first)
     : simulated_cluster(
           options, per_start_program(factory, first, simulated_config(first_service(first), options)),
           first_service(first), first_service_partitioning(first, options.partitions)) {

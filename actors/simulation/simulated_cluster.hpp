@@ -77,7 +77,7 @@ class simulated_cluster {
   /// `make` is called for each start of a node, so that only records outlive a crash, as on real
   /// machines.
   simulated_cluster(cluster_options options, std::function<service()> factory);
-  simulated_cluster(cluster_options options, const app_maker& factory);
+  simulated_cluster(cluster_options options, const app_factory& factory);
   /// One that all nodes share. Throws std::invalid_argument when its handlers have captured
   /// something: that would outlive a crash.
   simulated_cluster(cluster_options options, const service& shared_service);
@@ -149,7 +149,7 @@ class simulated_cluster {
   void run_liveness_phase(duration limit = std::chrono::seconds{20});
 
  private:
-  simulated_cluster(cluster_options options, const app_maker& factory, const app& first);
+  simulated_cluster(cluster_options options, const app_factory& factory, const app& first);
   std::vector<std::pair<std::string, const inspected*>> replicas(std::uint32_t partition) const;
   bool violates_zero_priority(const std::string& name, const inspected& replica) const;
   bool may_lose_disk(const std::string& name) const;

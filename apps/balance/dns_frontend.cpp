@@ -77,7 +77,7 @@ us::app make_app() {
                      const us::service_config&) { return start(app, system, node, where); },
                true};
   us::app made{"balance", {}, {std::move(dns)}};
-  made.about = "a DNS zone for any servers, which names only those that live";
+  made.description = "a DNS zone for any servers, which names only those that live";
   made.config_tables = table_names();
   made.read_config = [app](const us::toml_reader& file, const us::cluster_config& cluster) {
     app->settings = read_config(file, cluster);

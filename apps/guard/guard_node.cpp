@@ -3,7 +3,7 @@
 #include "actors/active_passive/roles.hpp"
 #include "actors/app/vip_setup.hpp"
 #include "actors/app/admin/admin_responses.hpp"
-#include "actors/app/commands/node_call.hpp"
+#include "actors/app/commands/admin_client.hpp"
 #include "actors/client/service_client.hpp"
 #include "apps/guard/guardian.hpp"
 #include "runtime/live/probes/live_prober.hpp"

@@ -64,7 +64,7 @@ us::supervisor_spec spec_of(const us::node_ptr& node, const plan_ptr& plan) {
                              return us::spawn_id_keeper(system, node);
                            }});
   spec.children.push_back({.name = "admin", .start = [node, plan](caf::actor_system& system) {
-                             return us::spawn_admin(system, node, {us::shown_service{group_name}},
+                             return us::spawn_admin(system, node, {us::reported_service{group_name}},
                                                     plan->node_table);
                            }});
   return spec;

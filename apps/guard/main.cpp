@@ -91,6 +91,6 @@ int main(int argc, char** argv) {
   try {
     return dispatch(line, chosen);
   } catch (const std::exception& e) {
-    return us::failed(std::string{"guard: "} + e.what());
+    return us::report_failure(std::string{"guard: "} + e.what());
   }
 }

@@ -1,4 +1,4 @@
-#include "actors/app/commands/node_ends.hpp"
+#include "actors/app/commands/shutdown_coordinator.hpp"
 #include "apps/guard/commands.hpp"
 #include "apps/guard/guard_node.hpp"
 #include "runtime/config/command_line.hpp"
@@ -10,11 +10,11 @@ namespace guard {
 int run(const config& settings, const std::string& name, us::log_style style) {
   if (settings.cluster.find_node(name) == nullptr)
     return us::usage_error(us::no_such_node(settings.cluster, name));
-  us::node_ends ends;  // before any thread starts
+  us::shutdown_coordinator ends;  // before any thread starts
   us::live_system system;
   style.node = name;
   auto guard = guard_node::open(system, settings, name, style);
-  if (!guard) return us::failed("node " + name + ": " + guard.error().text);
+  if (!guard) return us::report_failure("node " + name + ": " + guard.error().text);
   const auto node = (*guard)->node();
   ends.add(node, (*guard)->start());
   node->ports.log->write(us::severity::event,

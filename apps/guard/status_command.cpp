@@ -1,5 +1,5 @@
 #include "actors/app/admin/json.hpp"
-#include "actors/app/commands/node_call.hpp"
+#include "actors/app/commands/admin_client.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"
 
@@ -110,7 +110,7 @@ int show_status(const config& settings, bool json) {
 // Only the active is asked: its successor, asked in its turn, would hand back.
 int hand_over(const config& settings) {
   const auto* before = active_node(settings);
-  if (before == nullptr) return us::failed("no node says that it is active");
+  if (before == nullptr) return us::report_failure("no node says that it is active");
   if (const auto asked = ask(settings, before->name, "/api/v1/handover"); asked != exit_ok)
     return asked;
   const auto end = std::chrono::steady_clock::now() + hand_over_max;
@@ -121,7 +121,7 @@ int hand_over(const config& settings) {
     }
     std::this_thread::sleep_for(ask_again);
   }
-  return us::failed("nobody took over from " + before->name +
+  return us::report_failure("nobody took over from " + before->name +
                     "; guard status tells what the others are");
 }
 
@@ -133,7 +133,7 @@ int ask(const config& settings, const std::string& name, const std::string& path
                            " has no admin address, so it cannot be asked for anything");
   auto response = us::call_node(settings.cluster, *node, {"POST", path, "{}"}, admin_timeout);
   if (response && response->status == 202) return exit_ok;
-  return us::failed(name + ": " + (response ? response->body : response.error().text));
+  return us::report_failure(name + ": " + (response ? response->body : response.error().text));
 }
 
 int tell_checked(const config& settings) {

@@ -8,6 +8,6 @@ int main(int argc, char** argv) {
     return us::app{.name = "kv",
                    .services = {kv::make_service()},
                    .frontends = {kv::redis_frontend()},
-                   .about = "a store for Redis clients that keeps answering when a node dies"};
+                   .description = "a store for Redis clients that keeps answering when a node dies"};
   });
 }

@@ -173,7 +173,7 @@ struct AdminApi : testing::Test {
   us::node_ptr node = make_node();
   std::vector<caf::actor> actors{
       system.spawn<fake_replica>(node, says), us::spawn_gateway(system, node, "things"),
-      us::spawn_admin(system, node, {us::shown_service{"things"}}, members)};
+      us::spawn_admin(system, node, {us::reported_service{"things"}}, members)};
   us::admin_api api{node, {things()}, {us::service_config{.name = "things"}}};
   std::unique_ptr<us::http_server> server;
   us::endpoint where{"127.0.0.1", 0};

@@ -29,14 +29,14 @@ TEST(LineSplitter, CutsALineWithoutEnd) {
 
 TEST(Terminal, HoldsABoundedAmountForASlowReader) {
   us::terminal terminal;
-  EXPECT_FALSE(terminal.waiting());
-  for (int i = 0; i < 3; ++i) terminal.line(std::string(us::terminal::waiting_max / 2, 'x'));
-  EXPECT_TRUE(terminal.waiting());
+  EXPECT_FALSE(terminal.has_pending_output());
+  for (int i = 0; i < 3; ++i) terminal.print_line(std::string(us::terminal::buffer_bytes_max / 2, 'x'));
+  EXPECT_TRUE(terminal.has_pending_output());
 }
 
 TEST(ChildProcess, DescribesHowItEnded) {
-  EXPECT_EQ(us::describe_end(0x0200), "exit code 2");
-  EXPECT_EQ(us::describe_end(9), "signal 9 (Killed)");
+  EXPECT_EQ(us::describe_exit(0x0200), "exit code 2");
+  EXPECT_EQ(us::describe_exit(9), "signal 9 (Killed)");
 }
 
 }  // namespace

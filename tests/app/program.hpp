@@ -39,7 +39,7 @@ class program {
 
   pid_t pid_ = -1;
   int status_ = 0;
-  us::descriptor output_end_;
+  us::unique_fd output_end_;
   us::line_splitter lines_;
   std::string output_;
 };

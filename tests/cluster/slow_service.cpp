@@ -32,7 +32,7 @@ us::service slow_service() {
 /// process_cluster gives every node an address for Redis clients, which nobody uses here.
 us::frontend no_redis() {
   return {
-      .key = "redis", .service = "kv", .start = [](caf::actor_system& system, auto&&...) {
+      .config_key = "redis", .service = "kv", .start = [](caf::actor_system& system, auto&&...) {
         return us::result<caf::actor>{system.spawn(
             [](caf::event_based_actor*) -> caf::behavior { return {[](const std::string&) {}}; })};
       }};

@@ -23,7 +23,7 @@
 namespace us {
 
 /// A service whose seats tell their status.
-struct shown_service {
+struct reported_service {
   std::string name;
   std::uint32_t partitions = 1;
 };
@@ -41,30 +41,30 @@ struct node_view {
 
 /// Each of these questions has a function for the answer. When the actor ends first, the function
 /// is dropped without a call.
-struct collect_view {
-  std::function<void(const std::shared_ptr<const node_view>&)> into;
+struct node_view_query {
+  std::function<void(const std::shared_ptr<const node_view>&)> callback;
 };
 
 struct members_change_command {
-  members_client::change_request what;
+  members_client::change_request change;
   std::chrono::milliseconds timeout{0};
-  std::function<void(const change_outcome&)> into;
+  std::function<void(const change_outcome&)> callback;
 };
 
 /// Asks this node's leader of a group to let another node lead. Done: that does, as this one has
 /// heard; refused: it was certainly not begun; unknown: it may yet.
-struct ask_leader {
+struct leader_transfer_command {
   std::string service;
   partition_id partition;
-  peer to;  ///< one that the configuration may not have: it was added to the group
+  peer target;  ///< one that the configuration may not have: it was added to the group
   std::chrono::milliseconds timeout{0};
-  std::function<void(const change_outcome&)> into;
+  std::function<void(const change_outcome&)> callback;
 };
 
 actor_key admin_key();
 
 caf::actor spawn_admin(caf::actor_system& system, node_ptr node,
-                       std::vector<shown_service> services,
+                       std::vector<reported_service> services,
                        std::shared_ptr<const node_status_table> node_table);
 
 }  // namespace us

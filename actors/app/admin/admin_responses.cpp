@@ -8,11 +8,11 @@ namespace {
 
 std::string name_of(message::Reason reason) {
   auto enumerants = capnp::Schema::from<message::Reason>().getEnumerants();
-  auto at = static_cast<unsigned>(reason);
-  return at < enumerants.size() ? enumerants[at].getProto().getName().cStr() : std::to_string(at);
+  auto index = static_cast<unsigned>(reason);
+  return index < enumerants.size() ? enumerants[index].getProto().getName().cStr() : std::to_string(index);
 }
 
-int status_of(message::Reason reason) {
+int http_status_of(message::Reason reason) {
   switch (reason) {
     case message::Reason::FAILED: return 422;
     case message::Reason::MALFORMED:
@@ -28,18 +28,18 @@ http_response error_response(int status, std::string_view text) {
   return {status, "{\"error\":" + to_json(text) + "}"};
 }
 
-http_response not_done(int status, const char* outcome, const std::string& reason,
+http_response failure_response(int status, const char* outcome, const std::string& reason,
                        std::string_view text) {
   return {status, "{\"outcome\":" + to_json(outcome) + ",\"reason\":" + to_json(reason) +
                       ",\"text\":" + to_json(text) + "}"};
 }
 
 http_response rejected_response(message::Reason reason, std::string_view text) {
-  return not_done(status_of(reason), "rejected", name_of(reason), text);
+  return failure_response(http_status_of(reason), "rejected", name_of(reason), text);
 }
 
 http_response unknown_response(std::string_view text) {
-  return not_done(504, "unknown", "timedOut", text);
+  return failure_response(504, "unknown", "timedOut", text);
 }
 
 }  // namespace us

@@ -16,11 +16,11 @@ constexpr std::chrono::milliseconds event_loop_grace{1000};
 
 /// For a replay of lost requests: what the records that a request changes must be, and what they
 /// are after it; digests (runtime/state/records_digest.hpp). With other ones it is refused, 409.
-inline constexpr const char* records_were_header = "Understudy-Records-Were";
-inline constexpr const char* records_are_header = "Understudy-Records-Are";
+inline constexpr const char* if_match_header = "Understudy-Records-Were";
+inline constexpr const char* etag_header = "Understudy-Records-Are";
 
 http_response error_response(int status, std::string_view text);
-http_response not_done(int status, const char* outcome, const std::string& reason,
+http_response failure_response(int status, const char* outcome, const std::string& reason,
                        std::string_view text);
 /// Only 503 says that the service cannot do it now: for that balancers take a node out, and clients
 /// ask again. What the service itself refused is 422.

@@ -17,24 +17,24 @@ namespace us {
 
 namespace {
 
-descriptor checked(int number, const char* what) {
-  if (number < 0) throw std::system_error{errno, std::generic_category(), what};
-  return descriptor{number};
+unique_fd checked_fd(int number, const char* syscall) {
+  if (number < 0) throw std::system_error{errno, std::generic_category(), syscall};
+  return unique_fd{number};
 }
 
 /// Without those that tell of a fault of the program, and those that a write causes.
-constexpr int ends_by_default[]{SIGHUP,  SIGINT,    SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,  SIGALRM,
+constexpr int terminating_signals[]{SIGHUP,  SIGINT,    SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,  SIGALRM,
                                 SIGPROF, SIGVTALRM, SIGIO,   SIGPWR,  SIGXCPU, SIGSTKFLT};
 
 bool has_terminal() {
-  return static_cast<bool>(descriptor{open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY)});
+  return static_cast<bool>(unique_fd{open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY)});
 }
 
-void add_unless_taken(sigset_t& set, int number) {
-  struct sigaction now {};
-  sigaction(number, nullptr, &now);
-  const bool ignored = now.sa_handler == SIG_IGN;
-  const bool handled = !ignored && now.sa_handler != SIG_DFL;  // by a profiler, say
+void add_unless_handled(sigset_t& set, int number) {
+  struct sigaction current {};
+  sigaction(number, nullptr, &current);
+  const bool ignored = current.sa_handler == SIG_IGN;
+  const bool handled = !ignored && current.sa_handler != SIG_DFL;  // by a profiler, say
   if (!handled && !(ignored && number == SIGHUP)) sigaddset(&set, number);
 }
 
@@ -47,27 +47,27 @@ void set_timer(int fd, std::chrono::milliseconds delay) {
 
 }  // namespace
 
-void descriptor::reset() {
-  if (number_ >= 0) close(number_);
-  number_ = -1;
+void unique_fd::reset() {
+  if (fd_ >= 0) close(fd_);
+  fd_ = -1;
 }
 
-signal_queue::signal_queue(std::initializer_list<int> more) : had_terminal_(has_terminal()) {
+signal_queue::signal_queue(std::initializer_list<int> extra_signals) : had_terminal_(has_terminal()) {
   // SIGXFSZ: a file reached its limit (ulimit -f).
-  for (int of_write : {SIGPIPE, SIGXFSZ}) signal(of_write, SIG_IGN);
+  for (int write_signal : {SIGPIPE, SIGXFSZ}) signal(write_signal, SIG_IGN);
   sigset_t set;
   sigemptyset(&set);
-  for (int each : more) sigaddset(&set, each);
-  for (int each : ends_by_default) add_unless_taken(set, each);
-  for (int each = SIGRTMIN; each <= SIGRTMAX; ++each) add_unless_taken(set, each);
+  for (int each : extra_signals) sigaddset(&set, each);
+  for (int each : terminating_signals) add_unless_handled(set, each);
+  for (int each = SIGRTMIN; each <= SIGRTMAX; ++each) add_unless_handled(set, each);
   pthread_sigmask(SIG_BLOCK, &set, nullptr);
-  fd_ = checked(signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK), "signalfd");
+  fd_ = checked_fd(signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK), "signalfd");
 }
 
 std::optional<received_signal> signal_queue::next() {
   signalfd_siginfo info{};
-  auto got = read(fd_.get(), &info, sizeof info);
-  if (got != static_cast<ssize_t>(sizeof info)) return std::nullopt;
+  auto bytes_read = read(fd_.get(), &info, sizeof info);
+  if (bytes_read != static_cast<ssize_t>(sizeof info)) return std::nullopt;
   const auto number = static_cast<int>(info.ssi_signo);
   // The kernel tells of a closed terminal, or the shell that ran there passes it on.
   const bool by_terminal =
@@ -86,7 +86,7 @@ std::string ignored_signal_text(int signal) {
 }
 
 timer::timer()
-    : fd_(checked(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK), "timerfd")) {}
+    : fd_(checked_fd(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK), "timerfd")) {}
 
 void timer::arm(std::chrono::milliseconds delay) {
   set_timer(fd_.get(), std::max(delay, std::chrono::milliseconds{1}));
@@ -101,19 +101,19 @@ bool timer::expired() {
   return read(fd_.get(), &count, sizeof count) == static_cast<ssize_t>(sizeof count);
 }
 
-wakeup::wakeup() : fd_(checked(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "eventfd")) {}
+wakeup::wakeup() : fd_(checked_fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "eventfd")) {}
 
-void wakeup::ring() const {
+void wakeup::notify() const {
   std::uint64_t one = 1;
   // Fails only when it is ringing already.
   [[maybe_unused]] auto written = write(fd_.get(), &one, sizeof one);
 }
 
-std::pair<descriptor, descriptor> make_pipe() {
+std::pair<unique_fd, unique_fd> make_pipe() {
   int ends[2] = {-1, -1};
   if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0)
     throw std::system_error{errno, std::generic_category(), "pipe"};
-  return {descriptor{ends[0]}, descriptor{ends[1]}};
+  return {unique_fd{ends[0]}, unique_fd{ends[1]}};
 }
 
 }  // namespace us

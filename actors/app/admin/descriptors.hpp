@@ -12,30 +12,30 @@
 
 namespace us {
 
-class descriptor {
+class unique_fd {
  public:
-  descriptor() = default;
-  explicit descriptor(int number) : number_(number) {}
-  descriptor(descriptor&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
-  descriptor& operator=(descriptor&& other) noexcept {
-    std::swap(number_, other.number_);
+  unique_fd() = default;
+  explicit unique_fd(int number) : fd_(number) {}
+  unique_fd(unique_fd&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+  unique_fd& operator=(unique_fd&& other) noexcept {
+    std::swap(fd_, other.fd_);
     return *this;
   }
-  ~descriptor() { reset(); }
+  ~unique_fd() { reset(); }
 
-  int get() const { return number_; }
-  explicit operator bool() const { return number_ >= 0; }
+  int get() const { return fd_; }
+  explicit operator bool() const { return fd_ >= 0; }
   void reset();
 
  private:
-  int number_ = -1;
+  int fd_ = -1;
 };
 
 struct received_signal {
   int number;
   /// Whether it asks for an orderly end: SIGTERM and its like, or SIGHUP of a terminal that was
   /// closed. A node ignores the others: ending would take the service away from who rotates logs.
-  bool ends;
+  bool requests_shutdown;
 };
 
 /// Every signal that would end the process, read here instead: blocked for this thread and those
@@ -44,13 +44,13 @@ class signal_queue {
  public:
   /// `more`: others that are to come here. A SIGHUP that the process was started to ignore (nohup)
   /// stays ignored.
-  explicit signal_queue(std::initializer_list<int> more = {});
+  explicit signal_queue(std::initializer_list<int> extra_signals = {});
   int fd() const { return fd_.get(); }
   /// The next that came; nothing: none is left.
   std::optional<received_signal> next();
 
  private:
-  descriptor fd_;
+  unique_fd fd_;
   bool had_terminal_;
 };
 
@@ -61,7 +61,7 @@ std::string ignored_signal_text(int signal);
 
 /// How soon after a signal to end another one is a person's second: process managers and
 /// `timeout` send the same one twice in a row.
-constexpr std::chrono::milliseconds second_signal_after{500};
+constexpr std::chrono::milliseconds second_signal_delay{500};
 
 class timer {
  public:
@@ -73,7 +73,7 @@ class timer {
   bool expired();
 
  private:
-  descriptor fd_;
+  unique_fd fd_;
 };
 
 /// Wakes a poll() from any thread; stays readable.
@@ -81,13 +81,13 @@ class wakeup {
  public:
   wakeup();
   int fd() const { return fd_.get(); }
-  void ring() const;
+  void notify() const;
 
  private:
-  descriptor fd_;
+  unique_fd fd_;
 };
 
 /// Non-blocking; both ends are closed by exec.
-std::pair<descriptor, descriptor> make_pipe();
+std::pair<unique_fd, unique_fd> make_pipe();
 
 }  // namespace us

@@ -25,17 +25,17 @@ struct call_outcome {
   std::string reply;  ///< done: a Cap'n Proto stream message
   log_index index;    ///< as in us::outcome
   std::optional<duration> age;
-  std::string seen = {};
-  std::uint64_t records_are = 0;
+  std::string session_token = {};
+  std::uint64_t etag = 0;
 };
 
 struct execute_request {
   std::uint64_t type = 0;
   std::shared_ptr<capnp::MessageBuilder> body;  ///< left alone by the sender from now on
-  std::function<void(call_outcome)> into;
+  std::function<void(call_outcome)> callback;
   submit_options options = {};
   /// The service's own `reads`: it holds if the request turns out to only read.
-  read_policy if_read = {};
+  read_policy default_reads = {};
 };
 
 actor_key gateway_key(const std::string& service);

@@ -1,6 +1,6 @@
 #include "actors/app/admin/json.hpp"
 
-#include "actors/app/admin/json_mistakes.hpp"
+#include "actors/app/admin/json_diagnostics.hpp"
 
 #include <capnp/compat/json.h>
 #include <kj/encoding.h>
@@ -17,7 +17,7 @@ namespace {
 using capnp::JsonCodec;
 using capnp::JsonValue;
 
-constexpr double exact_max = 9007199254740992.0;  // 2^53
+constexpr double exact_integer_max = 9007199254740992.0;  // 2^53
 
 // A JsonValue can hold a number only as a double. Digits are therefore carried as the function
 // name of a call, which JSON does not have, and written as they are by write_json() below.
@@ -43,7 +43,7 @@ class integer_handler final : public JsonCodec::Handler<Integer> {
     KJ_REQUIRE(input.isNumber(), "must be an integer");
     auto number = input.getNumber();
     KJ_REQUIRE(std::trunc(number) == number, "must be an integer", number);
-    KJ_REQUIRE(std::abs(number) <= exact_max, "write integers beyond 2^53 as strings", number);
+    KJ_REQUIRE(std::abs(number) <= exact_integer_max, "write integers beyond 2^53 as strings", number);
     KJ_REQUIRE(number >= 0 || std::numeric_limits<Integer>::is_signed, "must not be negative",
                number);
     return static_cast<Integer>(number);
@@ -139,7 +139,7 @@ void write_json(const JsonCodec& json, JsonValue::Reader value, std::string& out
   }
 }
 
-std::optional<unsigned> hex4(std::string_view text) {
+std::optional<unsigned> parse_hex4(std::string_view text) {
   unsigned value = 0;
   if (text.size() < 4) return std::nullopt;
   auto [end, error] = std::from_chars(text.data(), text.data() + 4, value, 16);
@@ -150,13 +150,13 @@ std::optional<unsigned> hex4(std::string_view text) {
 // The character that the escape sequence at the front stands for (one, or a surrogate pair), and
 // its length.
 // A lone surrogate becomes U+FFFD.
-std::optional<std::pair<char32_t, std::size_t>> escaped_character(std::string_view text) {
+std::optional<std::pair<char32_t, std::size_t>> decode_unicode_escape(std::string_view text) {
   if (!text.starts_with("\\u")) return std::nullopt;
-  auto first = hex4(text.substr(2));
+  auto first = parse_hex4(text.substr(2));
   if (!first) return std::nullopt;
   if (*first < 0xd800 || *first > 0xdfff) return std::pair<char32_t, std::size_t>{*first, 6};
   auto rest = text.substr(6);
-  auto second = rest.starts_with("\\u") ? hex4(rest.substr(2)) : std::nullopt;
+  auto second = rest.starts_with("\\u") ? parse_hex4(rest.substr(2)) : std::nullopt;
   if (*first < 0xdc00 && second && *second >= 0xdc00 && *second <= 0xdfff)
     return std::pair<char32_t, std::size_t>{
         0x10000 + ((*first - 0xd800) << 10) + (*second - 0xdc00), 12};
@@ -166,14 +166,14 @@ std::optional<std::pair<char32_t, std::size_t>> escaped_character(std::string_vi
 // JsonCodec 0.9 makes one byte of an escaped character beyond ASCII, which is no UTF-8. So
 // these escapes are replaced by the characters themselves first. A backslash is only ever within a
 // string.
-std::string without_wide_escapes(std::string_view text) {
+std::string expand_unicode_escapes(std::string_view text) {
   std::string out;
   out.reserve(text.size());
   while (!text.empty()) {
     auto plain = std::min(text.find('\\'), text.size());
     out += text.substr(0, plain);
     text.remove_prefix(plain);
-    auto escaped = escaped_character(text);
+    auto escaped = decode_unicode_escape(text);
     if (escaped && escaped->first >= 0x80) {
       auto utf8 = kj::decodeUtf32(kj::arrayPtr(&escaped->first, 1));
       out.append(utf8.begin(), utf8.size());
@@ -197,8 +197,8 @@ std::string one_line(const kj::Exception& e) {
 
 std::string to_json(capnp::DynamicStruct::Reader value) {
   codec codec{value.getSchema(), unknown_fields::reject};
-  capnp::MallocMessageBuilder memory;
-  auto root = memory.initRoot<JsonValue>();
+  capnp::MallocMessageBuilder arena;
+  auto root = arena.initRoot<JsonValue>();
   codec.json().encode(capnp::DynamicValue::Reader{value}, value.getSchema(), root);
   std::string out;
   write_json(codec.json(), root, out);
@@ -211,18 +211,18 @@ std::string to_json(std::string_view text) {
   return {quoted.begin(), quoted.size()};
 }
 
-status from_json(std::string_view text, capnp::DynamicStruct::Builder into,
+status from_json(std::string_view text, capnp::DynamicStruct::Builder out,
                  unknown_fields unknown) {
   if (kj::encodeUtf16({text.data(), text.size()}).hadErrors)
     return failure{errc::invalid_config, "the text is not UTF-8"};
   try {
-    codec codec{into.getSchema(), unknown};
-    auto plain = without_wide_escapes(text);
-    codec.json().decode({plain.data(), plain.size()}, into);
+    codec codec{out.getSchema(), unknown};
+    auto plain = expand_unicode_escapes(text);
+    codec.json().decode({plain.data(), plain.size()}, out);
     return done{};
   } catch (const kj::Exception& e) {
-    const auto known = mistake_in(text, into.getSchema());
-    return failure{errc::invalid_config, known.empty() ? one_line(e) : known};
+    const auto diagnosis = diagnose_json(text, out.getSchema());
+    return failure{errc::invalid_config, diagnosis.empty() ? one_line(e) : diagnosis};
   }
 }
 

@@ -25,7 +25,7 @@ std::string to_json(std::string_view text);
 enum class unknown_fields { reject, skip };
 
 /// Reads an object into a fresh struct. invalid_config: what is wrong, in one line.
-status from_json(std::string_view text, capnp::DynamicStruct::Builder into,
+status from_json(std::string_view text, capnp::DynamicStruct::Builder out,
                  unknown_fields unknown = unknown_fields::reject);
 
 }  // namespace us

@@ -8,6 +8,6 @@ namespace us {
 
 /// "character 3: there is name instead of a name in double quotes". Empty: it is one JSON value, or
 /// is nested too deeply to tell.
-std::string syntax_mistake(std::string_view json);
+std::string find_syntax_error(std::string_view json);
 
 }  // namespace us

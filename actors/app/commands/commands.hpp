@@ -18,27 +18,27 @@ constexpr int exit_failed = 1;
 constexpr int exit_usage = 2;
 
 /// Tells a person what went wrong; returns `code`.
-inline int failed(const std::string& text, int code = exit_failed) {
+inline int report_failure(const std::string& text, int code = exit_failed) {
   std::fprintf(stderr, "%s\n", text.c_str());
   return code;
 }
 /// The same of the command line or the file.
 inline int usage_error(const std::string& text) {
-  return failed(text, exit_usage);
+  return report_failure(text, exit_usage);
 }
 
-struct log_choice {
+struct logging_options {
   bool json = false;
-  severity least = severity::info;
+  severity level = severity::info;
 };
 
-struct run_choice {
+struct run_options {
   std::string node;  ///< empty: every node of the file
-  log_choice log;
+  logging_options log;
   int ready_fd = -1;  ///< a byte is written here once everything listens
 };
 
-struct call_choice {
+struct call_options {
   std::string node;     ///< empty: the first that is reached
   std::string service;  ///< empty: the only one
   std::string type;
@@ -47,17 +47,17 @@ struct call_choice {
   std::string reads;        ///< as read_policy_of() takes it; empty: linearizable
 };
 
-struct status_choice {
+struct status_options {
   bool json = false;
   bool partitions = false;  ///< a line for each, instead of one for a service on a node
 };
 
-struct losses_choice {
-  std::vector<std::string> data;  ///< nodes' data directories
+struct losses_options {
+  std::vector<std::string> data_directories;  ///< nodes' data directories
   bool json = false;
   bool replay = false;
-  bool copies = false;     ///< replay also what other nodes noted of a leader that executed it
-  bool uncertain = false;  ///< replay also what may have been executed again
+  bool include_copies = false;     ///< replay also what other nodes noted of a leader that executed it
+  bool include_uncertain = false;  ///< replay also what may have been executed again
   bool overwrite = false;  ///< replay also what changes records that were written since
   std::vector<std::string> entries;  ///< replay only these, "EPOCH/ENTRY" as listed; empty: all
 };
@@ -71,33 +71,33 @@ struct members_options {
   std::optional<std::uint32_t> partition = {};  ///< nullopt: all of the service
 };
 
-struct lead_choice {
+struct lead_options {
   std::string node;                             ///< that is to lead
   std::string service;                          ///< empty: the only one
   std::optional<std::uint32_t> partition = {};  ///< nullopt: all of the service
 };
 
 /// Runs nodes in this process until a signal, or until one of them gives up.
-int run_nodes(const app_maker& make, const cluster_config& config, const run_choice& choice);
+int run_nodes(const app_factory& make_app, const cluster_config& config, const run_options& options);
 
 /// Runs a process per node, restarts those that die, until a signal.
-int run_cluster(const cluster_config& config, const log_choice& log);
+int run_cluster(const cluster_config& config, const logging_options& log);
 
 /// Prints what each node says of itself; exit_failed when a service has no leader.
-int show_status(const cluster_config& config, const status_choice& choice);
+int show_status(const cluster_config& config, const status_options& options);
 
 /// Lists what is in the loss journals of data directories. Nodes may be running meanwhile.
-int list_losses(const app& application, const losses_choice& choice);
+int list_losses(const app& application, const losses_options& options);
 /// Submits what is lost again to the running cluster; exit_failed unless all of it is done.
 int replay_losses(const app& application, const cluster_config& config,
-                  const losses_choice& choice);
+                  const losses_options& options);
 
 /// Lists or changes the members of a replicated service; exit_failed unless it is committed.
-int run_members_command(const cluster_config& config, const members_options& choice);
+int run_members_command(const cluster_config& config, const members_options& options);
 
 /// Has another node lead, in order; exit_failed when it does not.
-int change_leader(const cluster_config& config, lead_choice choice);
+int transfer_leadership(const cluster_config& config, lead_options options);
 
-int call_service(const app& application, const cluster_config& config, const call_choice& choice);
+int call_service(const app& application, const cluster_config& config, const call_options& options);
 
 }  // namespace us

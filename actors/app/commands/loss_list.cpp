@@ -16,38 +16,38 @@ namespace us {
 
 namespace {
 
-status add_journal(loss_list& list, const service& of, live_disk& disk,
+status load_journal(loss_list& list, const service& definition, live_disk& disk,
                    const std::string& directory) {
   std::map<loss_key, listed_loss> found;
   auto read = read_loss_files(
       disk, directory,
-      {[&](loss what) {
-         const auto key = what.key;
-         const auto* type = of.find(what.type);
+      {[&](loss lost) {
+         const auto key = lost.key;
+         const auto* type = definition.find(lost.type);
          found.emplace(key,
-                       listed_loss{disk.directory() + "/" + directory, std::move(what), {}, type});
+                       listed_loss{disk.directory() + "/" + directory, std::move(lost), {}, type});
        },
        [&](const loss_update& mark) {
-         auto at = found.find(mark.key);
-         if (at != found.end()) at->second.state = next_loss_state(at->second.state, mark.state);
+         auto it = found.find(mark.key);
+         if (it != found.end()) it->second.state = next_loss_state(it->second.state, mark.state);
        }});
   if (!read) return read.error();
   list.dropped += read->dropped;
-  list.unreadable += read->unreadable_bytes;
+  list.unreadable_bytes += read->unreadable_bytes;
   // What was replayed after the copy was made is not in it.
   if (read->has_copied_file)
-    for (auto& [key, one] : found)
-      if (is_lost(one.state)) one.state = loss_state::UNCERTAIN;
-  for (auto& [key, one] : found) list.losses.push_back(std::move(one));
+    for (auto& [key, entry] : found)
+      if (is_lost(entry.state)) entry.state = loss_state::UNCERTAIN;
+  for (auto& [key, entry] : found) list.losses.push_back(std::move(entry));
   auto conflicts = read_conflict_list(disk, directory);
   if (!conflicts) return conflicts.error();
-  if (!conflicts->empty()) list.written_at_once.push_back({of.name(), std::move(*conflicts)});
+  if (!conflicts->empty()) list.write_conflicts.push_back({definition.name(), std::move(*conflicts)});
   return done{};
 }
 
 }  // namespace
 
-std::string printable(std::string_view bytes) {
+std::string escape_bytes(std::string_view bytes) {
   std::string text;
   for (const char c : bytes) {
     if (c > ' ' && c <= '~' && c != '\\')
@@ -58,40 +58,40 @@ std::string printable(std::string_view bytes) {
   return text;
 }
 
-std::string keys_text(const loss& what) {
-  constexpr std::size_t shown = 4;
+std::string format_keys(const loss& lost) {
+  constexpr std::size_t keys_max = 4;
   std::string text;
-  for (std::size_t i = 0; i < std::min(what.keys.size(), shown); ++i)
-    text += (i == 0 ? "" : " ") + printable(what.keys[i]);
-  if (what.keys.size() > shown) text += fmt::format(" and {} more", what.keys.size() - shown);
+  for (std::size_t i = 0; i < std::min(lost.keys.size(), keys_max); ++i)
+    text += (i == 0 ? "" : " ") + escape_bytes(lost.keys[i]);
+  if (lost.keys.size() > keys_max) text += fmt::format(" and {} more", lost.keys.size() - keys_max);
   return text;
 }
 
-status add_losses(loss_list& list, const app& application, const std::string& data) {
+status load_losses(loss_list& list, const app& application, const std::string& data) {
   auto disk = live_disk::look_at(data);
   if (!disk) return disk.error();
-  bool any = false;
+  bool has_journal = false;
   for (const auto& service : application.services) {
     for (const auto& pattern : all_patterns()) {
       if (!pattern.files) continue;
       const auto directories = loss_directories(**disk, pattern.directory(service.name()));
       if (!directories) return directories.error();
-      any = any || !(*directories).empty();
+      has_journal = has_journal || !(*directories).empty();
       for (const auto& directory : *directories)
-        if (auto added = add_journal(list, service, **disk, directory); !added) return added;
+        if (auto added = load_journal(list, service, **disk, directory); !added) return added;
     }
   }
-  if (!any)
+  if (!has_journal)
     return failure{errc::not_found, data + " is no data directory of " + application.name +
                                         ": name the one of a node, as `data` in its [[node]]"};
   return done{};
 }
 
-std::string request_json(const listed_loss& from) {
-  if (from.type == nullptr || from.what.body.empty()) return {};
+std::string request_json(const listed_loss& entry) {
+  if (entry.type == nullptr || entry.record.body.empty()) return {};
   try {
-    capnp::FlatArrayMessageReader body{as_words(from.what.body)};
-    return to_json(body.getRoot<capnp::DynamicStruct>(from.type->request));
+    capnp::FlatArrayMessageReader body{as_words(entry.record.body)};
+    return to_json(body.getRoot<capnp::DynamicStruct>(entry.type->request));
   } catch (const kj::Exception&) {
     return {};
   }

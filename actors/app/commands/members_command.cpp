@@ -1,6 +1,6 @@
 #include "actors/app/admin/json.hpp"
 #include "actors/app/commands/commands.hpp"
-#include "actors/app/commands/node_call.hpp"
+#include "actors/app/commands/admin_client.hpp"
 #include "actors/app/commands/table.hpp"
 #include "actors/app/status/cluster_view.hpp"
 #include "runtime/config/command_line.hpp"
@@ -18,8 +18,8 @@ namespace us {
 namespace {
 
 /// The one that is meant; empty: none, or several.
-std::string service_of(const cluster_config& config, const members_options& choice) {
-  if (!choice.service.empty()) return choice.service;
+std::string select_service(const cluster_config& config, const members_options& options) {
+  if (!options.service.empty()) return options.service;
   std::string found;
   for (const auto& service : config.services) {
     if (service.replication == replication_pattern::none) continue;
@@ -32,23 +32,23 @@ std::string service_of(const cluster_config& config, const members_options& choi
 using service_reader = message::ServiceStatus::Reader;
 
 /// What any node says of a group that knows its members.
-std::optional<service_reader> anybody_of(message::ClusterStatus::Reader cluster,
+std::optional<service_reader> any_group_status(message::ClusterStatus::Reader cluster,
                                          const std::string& service, std::uint32_t partition) {
   for (auto node : cluster.getNodes())
-    for (auto seen : groups_of(node))
-      if (seen.getName() == service && seen.getPartition() == partition &&
-          seen.getMembers().size() > 0)
-        return seen;
+    for (auto status : groups_of(node))
+      if (status.getName() == service && status.getPartition() == partition &&
+          status.getMembers().size() > 0)
+        return status;
   return std::nullopt;
 }
 
 using member_reader = message::ServiceStatus::Member::Reader;
 
 /// To lead. A witness never does, whatever its file says; and some patterns choose nobody.
-std::string priority_of(const pattern_words& words, member_reader member) {
+std::string priority_of(const pattern_words& vocabulary, member_reader member) {
   const std::string_view kind = member.getKind().cStr();
-  const bool none = kind.find("witness") != kind.npos || !words.not_chosen.empty();
-  return none ? "-" : std::to_string(member.getPriority());
+  const bool never_leads = kind.find("witness") != kind.npos || !vocabulary.not_chosen.empty();
+  return never_leads ? "-" : std::to_string(member.getPriority());
 }
 
 /// Those that were in the configuration from the beginning have no address in the group.
@@ -58,65 +58,65 @@ std::string address_of(const cluster_config& config, member_reader member) {
   return to_string(node->address);
 }
 
-std::vector<std::string> row_of(const cluster_config& config, service_reader seen,
-                                member_reader member, bool leads) {
+std::vector<std::string> member_row(const cluster_config& config, service_reader status,
+                                member_reader member, bool has_leader) {
   const std::string name = member.getName();
-  const auto& words = words_of(config, seen.getName().cStr());
-  std::string state = leads ? "?" : "";
+  const auto& vocabulary = vocabulary_of(config, status.getName().cStr());
+  std::string state = has_leader ? "?" : "";
   std::string lag = "?";
-  if (leads && seen.getLeader() == member.getName()) {
-    state = words.leads;
+  if (has_leader && status.getLeader() == member.getName()) {
+    state = vocabulary.leads;
     lag = "-";
   }
-  for (auto replica : seen.getReplicas()) {
+  for (auto replica : status.getReplicas()) {
     if (replica.getNode() != member.getName()) continue;
-    const bool silent = !words.not_chosen.empty() && !replica.getInSync();
-    state = replica.getRecovering() ? "catches up" : silent ? "is not heard" : words.follows;
+    const bool unreachable = !vocabulary.not_chosen.empty() && !replica.getInSync();
+    state = replica.getRecovering() ? "catches up" : unreachable ? "is not heard" : vocabulary.follows;
     if (replica.getSnapshotPercent() > 0)
       state = "is sent a snapshot, " + std::to_string(replica.getSnapshotPercent()) + " %";
     lag = std::to_string(replica.getLagEntries()) + " entries, " +
           std::to_string(replica.getLagMillis()) + " ms";
   }
-  return {name, member.getKind(),          priority_of(words, member), state,
+  return {name, member.getKind(),          priority_of(vocabulary, member), state,
           lag,  address_of(config, member)};
 }
 
 /// Prints the members of one group; false: nobody says that it leads.
-bool list_group(const cluster_config& config, message::ClusterStatus::Reader cluster,
-                const std::string& service, const partition_id& which) {
-  auto seen = leader_of(cluster, service, which.index);
-  const bool leads = seen.has_value();
-  const auto name = group_name(service, which);
-  if (!leads) seen = anybody_of(cluster, service, which.index);
-  if (!seen) {
-    failed("no node that was reached knows the members of " + name);
+bool print_group(const cluster_config& config, message::ClusterStatus::Reader cluster,
+                const std::string& service, const partition_id& partition) {
+  auto status = leader_of(cluster, service, partition.index);
+  const bool has_leader = status.has_value();
+  const auto name = group_name(service, partition);
+  if (!has_leader) status = any_group_status(cluster, service, partition.index);
+  if (!status) {
+    report_failure("no node that was reached knows the members of " + name);
     return false;
   }
   text_table rows{{"MEMBER", "KIND", "PRIORITY", "STATE", "LAG", "ADDRESS"}};
-  for (auto member : seen->getMembers()) rows.push_back(row_of(config, *seen, member, leads));
-  if (!which.is_sole()) std::printf("%s\n", name.c_str());
+  for (auto member : status->getMembers()) rows.push_back(member_row(config, *status, member, has_leader));
+  if (!partition.is_sole()) std::printf("%s\n", name.c_str());
   print(rows);
-  if (!seen->getMembersCommitted()) std::puts("a change is under way");
-  if (!leads)
+  if (!status->getMembersCommitted()) std::puts("a change is under way");
+  if (!has_leader)
     std::printf("nobody %s it: this may be out of date\n",
-                std::string{words_of(config, service).leads}.c_str());
-  if (leads && seen->getLeader().size() > 0 && !was_asked(cluster, seen->getLeader()))
+                std::string{vocabulary_of(config, service).leads}.c_str());
+  if (has_leader && status->getLeader().size() > 0 && !was_queried(cluster, status->getLeader()))
     std::printf("%s leads, but is not in this configuration file: lags are not known\n",
-                seen->getLeader().cStr());
-  return leads;
+                status->getLeader().cStr());
+  return has_leader;
 }
 
 /// What a member is in all partitions together.
 struct member_summary {
   std::map<std::string, std::size_t> kinds;
-  std::size_t leads = 0;
+  std::size_t leader_count = 0;
   std::uint64_t lag_entries = 0;
   std::uint64_t lag_ms = 0;
   std::string address;
   std::string priority;
 };
 
-std::string text_of(const member_summary& member, std::size_t partitions) {
+std::string format_kinds(const member_summary& member, std::size_t partitions) {
   if (member.kinds.size() == 1 && member.kinds.begin()->second == partitions)
     return member.kinds.begin()->first;
   std::string text;
@@ -126,123 +126,123 @@ std::string text_of(const member_summary& member, std::size_t partitions) {
 }
 
 /// False: some partition has no leader.
-bool list_sum(const cluster_config& config, message::ClusterStatus::Reader cluster,
+bool print_summary(const cluster_config& config, message::ClusterStatus::Reader cluster,
               const std::string& service, std::uint32_t partitions) {
-  const auto& words = words_of(config, service);
-  const std::string leads{words.leads};
+  const auto& vocabulary = vocabulary_of(config, service);
+  const std::string verb{vocabulary.leads};
   std::map<std::string, member_summary> members;
   std::size_t led = 0;
-  std::size_t not_asked = 0;  // partitions whose leader the configuration file lacks
+  std::size_t unqueried = 0;  // partitions whose leader the configuration file lacks
   for (std::uint32_t i = 0; i < partitions; ++i) {
-    const auto seen = leader_of(cluster, service, i);
-    if (!seen) continue;
+    const auto status = leader_of(cluster, service, i);
+    if (!status) continue;
     ++led;
-    if (!was_asked(cluster, seen->getLeader())) ++not_asked;
-    for (auto member : seen->getMembers()) {
-      auto& sum = members[member.getName()];
-      ++sum.kinds[member.getKind()];
-      sum.address = address_of(config, member);
-      sum.priority = priority_of(words, member);
-      if (seen->getLeader() == member.getName()) ++sum.leads;
-      for (auto replica : seen->getReplicas())
+    if (!was_queried(cluster, status->getLeader())) ++unqueried;
+    for (auto member : status->getMembers()) {
+      auto& summary = members[member.getName()];
+      ++summary.kinds[member.getKind()];
+      summary.address = address_of(config, member);
+      summary.priority = priority_of(vocabulary, member);
+      if (status->getLeader() == member.getName()) ++summary.leader_count;
+      for (auto replica : status->getReplicas())
         if (replica.getNode() == member.getName()) {
-          sum.lag_entries = std::max(sum.lag_entries, replica.getLagEntries());
-          sum.lag_ms = std::max(sum.lag_ms, replica.getLagMillis());
+          summary.lag_entries = std::max(summary.lag_entries, replica.getLagEntries());
+          summary.lag_ms = std::max(summary.lag_ms, replica.getLagMillis());
         }
     }
   }
   text_table rows{{"MEMBER", "KIND", "PRIORITY", "STATE", "LAG AT MOST", "ADDRESS"}};
-  for (const auto& [name, sum] : members)
+  for (const auto& [name, summary] : members)
     rows.push_back(
-        {name, text_of(sum, partitions), sum.priority,
-         leads + " " + std::to_string(sum.leads) + " of " + std::to_string(partitions),
-         std::to_string(sum.lag_entries) + " entries, " + std::to_string(sum.lag_ms) + " ms",
-         sum.address});
+        {name, format_kinds(summary, partitions), summary.priority,
+         verb + " " + std::to_string(summary.leader_count) + " of " + std::to_string(partitions),
+         std::to_string(summary.lag_entries) + " entries, " + std::to_string(summary.lag_ms) + " ms",
+         summary.address});
   print(rows);
-  if (not_asked > 0)
+  if (unqueried > 0)
     std::printf(
         "the leaders of %zu partitions are not in this configuration file: lags are without them\n",
-        not_asked);
+        unqueried);
   if (led < partitions)
-    std::printf("nobody %s %zu of %u partitions: they are not in this list\n", leads.c_str(),
+    std::printf("nobody %s %zu of %u partitions: they are not in this list\n", verb.c_str(),
                 partitions - led, partitions);
   return led == partitions;
 }
 
 int list_members(const cluster_config& config, const std::string& service,
                  std::optional<std::uint32_t> partition, std::uint32_t partitions) {
-  capnp::MallocMessageBuilder memory;
-  auto cluster = memory.initRoot<message::ClusterStatus>();
+  capnp::MallocMessageBuilder arena;
+  auto cluster = arena.initRoot<message::ClusterStatus>();
   collect_cluster_status(config, cluster);
-  const bool one = partition || partitions == 1;
+  const bool single_group = partition || partitions == 1;
   const bool led =
-      one ? list_group(config, cluster.asReader(), service, {partition.value_or(0), partitions})
-          : list_sum(config, cluster.asReader(), service, partitions);
+      single_group ? print_group(config, cluster.asReader(), service, {partition.value_or(0), partitions})
+          : print_summary(config, cluster.asReader(), service, partitions);
   return led ? exit_ok : exit_failed;
 }
 
 /// What must not be asked of them: nodes of another cluster of the same name.
 void exclude_foreign_nodes(std::vector<const node_config*>& nodes,
                          message::ClusterStatus::Reader cluster) {
-  for (auto seen : cluster.getNodes())
-    if (seen.getForeign())
+  for (auto status : cluster.getNodes())
+    if (status.getForeign())
       std::erase_if(nodes,
-                    [&](const node_config* each) { return each->name == seen.getNode().cStr(); });
+                    [&](const node_config* each) { return each->name == status.getNode().cStr(); });
 }
 
 /// Where the node is, as this file says, unless the command does.
-std::string address_of(const cluster_config& config, const members_options& choice) {
-  if (!choice.address.empty() || choice.action != "add") return choice.address;
-  const auto* node = config.find_node(choice.node);
+std::string address_of(const cluster_config& config, const members_options& options) {
+  if (!options.address.empty() || options.action != "add") return options.address;
+  const auto* node = config.find_node(options.node);
   return node == nullptr ? "" : to_string(node->address);
 }
 
 }  // namespace
 
-int run_members_command(const cluster_config& config, const members_options& choice) {
-  const auto service = service_of(config, choice);
+int run_members_command(const cluster_config& config, const members_options& options) {
+  const auto service = select_service(config, options);
   if (service.empty()) return usage_error("name the service: --service NAME");
-  const auto* how = config.find_service(service);
-  if (how == nullptr) return usage_error(no_such_service(config, service));
-  const auto partitions = how->partitions;
-  if (choice.partition && *choice.partition >= partitions)
+  const auto* settings = config.find_service(service);
+  if (settings == nullptr) return usage_error(no_such_service(config, service));
+  const auto partitions = settings->partitions;
+  if (options.partition && *options.partition >= partitions)
     return usage_error(service + " has the partitions 0 to " + std::to_string(partitions - 1));
-  if (choice.action == "list") return list_members(config, service, choice.partition, partitions);
-  if (choice.node.empty()) return usage_error("name the node: --node NAME");
-  if (choice.witness && choice.action != "add")
+  if (options.action == "list") return list_members(config, service, options.partition, partitions);
+  if (options.node.empty()) return usage_error("name the node: --node NAME");
+  if (options.witness && options.action != "add")
     return usage_error("--witness goes with add: promote knows what it was added as");
-  auto nodes = nodes_to_call(config);
+  auto nodes = admin_nodes(config);
   if (nodes.empty()) return usage_error(config.file + ": no node has an admin address");
-  capnp::MallocMessageBuilder memory;
-  auto cluster = memory.initRoot<message::ClusterStatus>();
+  capnp::MallocMessageBuilder arena;
+  auto cluster = arena.initRoot<message::ClusterStatus>();
   collect_cluster_status(config, cluster);
   // Removing a node that nobody knows would go well, as every change that is asked for again does.
-  if (choice.action == "remove")
-    if (const auto reason = validate_node_name(config, cluster.asReader(), service, choice.node);
+  if (options.action == "remove")
+    if (const auto reason = validate_node_name(config, cluster.asReader(), service, options.node);
         !reason.empty())
       return usage_error(reason);
   exclude_foreign_nodes(nodes, cluster.asReader());
   if (nodes.empty())
     return usage_error(config.file + ": the nodes that were reached belong to several clusters");
-  auto body = "{\"action\":" + to_json(choice.action) + ",\"node\":" + to_json(choice.node);
-  if (const auto address = address_of(config, choice); !address.empty())
+  auto body = "{\"action\":" + to_json(options.action) + ",\"node\":" + to_json(options.node);
+  if (const auto address = address_of(config, options); !address.empty())
     body += ",\"address\":" + to_json(address);
-  if (choice.witness) body += ",\"witness\":true";
+  if (options.witness) body += ",\"witness\":true";
   http_request request{"POST", "/api/v1/services/" + service + "/members", body + "}"};
-  if (choice.partition) request.query.emplace("partition", std::to_string(*choice.partition));
+  if (options.partition) request.query.emplace("partition", std::to_string(*options.partition));
   // It may be asked for as often as one likes: a node that knows no leader is passed over.
   result<http_response> response = failure{errc::unreachable, ""};
-  bool may_be_done = false;
+  bool maybe_applied = false;
   for (const auto* node : nodes) {
     response = call_node(config, *node, request, call_timeout(config));
     if (response && response->status < 500) break;
-    may_be_done =
-        may_be_done || (response ? response->status == 504 : response.error().code != errc::unreachable);
+    maybe_applied =
+        maybe_applied || (response ? response->status == 504 : response.error().code != errc::unreachable);
   }
   if (!response)
-    return failed(
+    return report_failure(
         response.error().text +
-        (may_be_done ? "; it may or may not have been done: ask for the same again" : ""));
+        (maybe_applied ? "; it may or may not have been done: ask for the same again" : ""));
   return print_response(*response);
 }
 

@@ -1,7 +1,7 @@
 #include "actors/app/admin/admin_responses.hpp"
 #include "actors/app/commands/commands.hpp"
 #include "actors/app/commands/loss_list.hpp"
-#include "actors/app/commands/node_call.hpp"
+#include "actors/app/commands/admin_client.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_disk.hpp"
 
@@ -17,20 +17,20 @@ namespace us {
 
 namespace {
 
-constexpr std::uint64_t no_bound = UINT64_MAX;  // marks are small, and one a loss
+constexpr std::uint64_t unlimited_bytes = UINT64_MAX;  // marks are small, and one a loss
 
 /// Marks in a journal's directory, under its lock: two that replay the same journal would
 /// submit everything twice.
-class replay_marks {
+class replay_journal {
  public:
   status open(const std::string& directory) {
     auto locked = live_disk::open_directory(directory);
     if (!locked)
       return failure{locked.error().code, "another replay may be using it: " + locked.error().text};
-    writer_.emplace(*locked, ".", loss_file_kind::replays, no_bound);
+    writer_.emplace(*locked, ".", loss_file_kind::replays, unlimited_bytes);
     return writer_->open();
   }
-  status put(const loss_key& key, loss_state state) {
+  status append(const loss_key& key, loss_state state) {
     const std::vector<std::string> entry{encode(loss_update{key, state, wall_clock_ms()})};
     return writer_->append(entry);
   }
@@ -40,67 +40,67 @@ class replay_marks {
 };
 
 /// As --entry names it.
-std::string name_of(const listed_loss& one) {
-  return to_string(one.what.key.epoch) + "/" + to_string(one.what.key.index);
+std::string name_of(const listed_loss& entry) {
+  return to_string(entry.record.key.epoch) + "/" + to_string(entry.record.key.index);
 }
 
-bool chosen(const listed_loss& one, const losses_choice& choice) {
-  return choice.entries.empty() ||
-         std::ranges::find(choice.entries, name_of(one)) != choice.entries.end();
+bool is_selected(const listed_loss& entry, const losses_options& options) {
+  return options.entries.empty() ||
+         std::ranges::find(options.entries, name_of(entry)) != options.entries.end();
 }
 
-bool wanted(const listed_loss& one, const losses_choice& choice) {
-  if (!chosen(one, choice)) return false;
-  if (one.what.kind != loss_kind::ACKNOWLEDGED || one.what.body.empty()) return false;
-  if (one.copy() && !choice.copies) return false;
-  switch (one.state) {
+bool should_replay(const listed_loss& entry, const losses_options& options) {
+  if (!is_selected(entry, options)) return false;
+  if (entry.record.kind != loss_kind::ACKNOWLEDGED || entry.record.body.empty()) return false;
+  if (entry.is_copy() && !options.include_copies) return false;
+  switch (entry.state) {
     case loss_state::LOST:
     case loss_state::REPLAY_REJECTED: return true;
     case loss_state::WITHOUT_EFFECT:
-    case loss_state::UNCERTAIN: return choice.uncertain;
+    case loss_state::UNCERTAIN: return options.include_uncertain;
     default: return false;
   }
 }
 
 /// It would be submitted, were it known that it was not executed again.
-bool is_uncertain(const listed_loss& one, const losses_choice& choice) {
-  auto all = choice;
-  all.uncertain = true;
-  return one.state == loss_state::UNCERTAIN && !choice.uncertain && wanted(one, all);
+bool is_uncertain(const listed_loss& entry, const losses_options& options) {
+  auto with_uncertain = options;
+  with_uncertain.include_uncertain = true;
+  return entry.state == loss_state::UNCERTAIN && !options.include_uncertain && should_replay(entry, with_uncertain);
 }
 
 /// What the records are that a lost request changes, if nobody has written them since: as they were
 /// when it was lost, or as this command has left them. So several requests of one record are
 /// executed one after another, and nothing that others wrote is undone.
-class expected_records {
+class expected_etags {
  public:
   /// A digest; 0: not known.
-  std::uint64_t of(const loss& what) const {
-    const auto at = left_.find(name_of(what));
-    return at == left_.end() ? what.etag : at->second;
+  std::uint64_t get(const loss& lost) const {
+    const auto it = etags_.find(id_of(lost));
+    return it == etags_.end() ? lost.etag : it->second;
   }
   /// `digest`: 0: the request changed nothing.
-  void left(const loss& what, std::uint64_t digest) {
-    if (digest != 0) left_[name_of(what)] = digest;
+  void update(const loss& lost, std::uint64_t etag) {
+    if (etag != 0) etags_[id_of(lost)] = etag;
   }
 
  private:
-  using name = std::pair<std::string, std::vector<std::string>>;
-  static name name_of(const loss& what) {
-    return {group_name(what.service, what.partition), what.keys};
+  using record_set_id = std::pair<std::string, std::vector<std::string>>;
+  static record_set_id id_of(const loss& lost) {
+    return {group_name(lost.service, lost.partition), lost.keys};
   }
-  std::map<name, std::uint64_t> left_;
+  std::map<record_set_id, std::uint64_t> etags_;
 };
 
 /// One run of the command.
-struct replay_run {
+struct replay_state {
   const app& application;
   const cluster_config& config;
-  const losses_choice& choice;
-  expected_records expected{};
-  std::set<std::string> met{};  ///< the names of all that are listed
+  const losses_options& options;
+  expected_etags expected{};
+  std::set<std::string> listed_names{};  ///< the names of all that are listed
   std::size_t replayed = 0;
-  std::size_t others = 0;
+  std::size_t failed = 0;
   std::size_t uncertain = 0;  ///< left out: they may have been executed again
   std::size_t changed = 0;    ///< left out: their records were written since
 };
@@ -108,89 +108,89 @@ struct replay_run {
 struct replay_outcome {
   loss_state state = loss_state::REPLAYING;
   std::string text;
-  std::uint64_t records_are = 0;
+  std::uint64_t etag = 0;
   bool changed = false;  ///< refused: a record was written since
 };
 
 replay_outcome outcome_of(const http_response& response) {
   if (response.status == 200) {
-    const auto digest = response.headers.find(records_are_header);
-    const bool told = digest != response.headers.end();
-    const auto records = told ? std::strtoull(digest->second.c_str(), nullptr, 10) : 0;
-    return {loss_state::REPLAYED, response.body, records};
+    const auto etag = response.headers.find(etag_header);
+    const bool has_etag = etag != response.headers.end();
+    const auto value = has_etag ? std::strtoull(etag->second.c_str(), nullptr, 10) : 0;
+    return {loss_state::REPLAYED, response.body, value};
   }
   const bool changed = response.body.find("\"reason\":\"changed\"") != std::string::npos;
-  const bool certainly_not = changed || response.status == 503 || response.status == 400 ||
+  const bool not_executed = changed || response.status == 503 || response.status == 400 ||
                              response.status == 404 || response.status == 422;
-  return {certainly_not ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING, response.body, 0, changed};
+  return {not_executed ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING, response.body, 0, changed};
 }
 
 /// `records_were`: what it may change; 0: whatever is there.
-replay_outcome submit(const listed_loss& one, std::uint64_t records_were,
+replay_outcome submit(const listed_loss& entry, std::uint64_t if_match,
                       const cluster_config& config) {
-  const auto body = request_json(one);
+  const auto body = request_json(entry);
   if (body.empty()) return {loss_state::REPLAY_REJECTED, "this program has no such request"};
-  const std::string type = one.type->request.getShortDisplayName().cStr();
-  http_request request{"POST", "/api/v1/services/" + one.what.service + "/" + type, body};
+  const std::string type = entry.type->request.getShortDisplayName().cStr();
+  http_request request{"POST", "/api/v1/services/" + entry.record.service + "/" + type, body};
   // Should the marks be lost or set back, the group still knows what it has replayed lately.
   request.headers["Idempotency-Key"] =
-      fmt::format("replay of epoch {} entry {} request {} of {}", one.what.key.epoch.value,
-                  one.what.key.index.value, one.what.key.position,
-                  group_name(one.what.service, one.what.partition));
-  if (records_were != 0) request.headers[records_were_header] = std::to_string(records_were);
-  auto response = call_first(config, nodes_to_call(config), request, call_timeout(config));
+      fmt::format("replay of epoch {} entry {} request {} of {}", entry.record.key.epoch.value,
+                  entry.record.key.index.value, entry.record.key.position,
+                  group_name(entry.record.service, entry.record.partition));
+  if (if_match != 0) request.headers[if_match_header] = std::to_string(if_match);
+  auto response = call_first_reachable(config, admin_nodes(config), request, call_timeout(config));
   if (response) return outcome_of(*response);
   return {response.error().code == errc::unreachable ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING,
           response.error().text};
 }
 
-void tell(const listed_loss& one, const std::string& state, const std::string& reason) {
-  fmt::print("epoch {} entry {} of {}: {} ({})\n", one.what.key.epoch.value,
-             one.what.key.index.value, group_name(one.what.service, one.what.partition), state,
+void print_result(const listed_loss& entry, const std::string& state, const std::string& reason) {
+  fmt::print("epoch {} entry {} of {}: {} ({})\n", entry.record.key.epoch.value,
+             entry.record.key.index.value, group_name(entry.record.service, entry.record.partition), state,
              reason);
 }
 
 /// It is noted before it is submitted, so that whatever happens then nothing is submitted twice.
-status replay(const listed_loss& one, replay_marks& marks, replay_run& run) {
-  const bool any = run.choice.overwrite;
-  const auto records_were = any ? 0 : run.expected.of(one.what);
+status replay(const listed_loss& entry, replay_journal& journal, replay_state& progress) {
+  const bool overwrite = progress.options.overwrite;
+  const auto if_match = overwrite ? 0 : progress.expected.get(entry.record);
   replay_outcome outcome{loss_state::REPLAY_REJECTED, {}, 0, true};
-  if (any || records_were != 0) {
-    if (auto noted = marks.put(one.what.key, loss_state::REPLAYING); !noted) return noted;
-    outcome = submit(one, records_were, run.config);
+  if (overwrite || if_match != 0) {
+    if (auto appended = journal.append(entry.record.key, loss_state::REPLAYING); !appended) return appended;
+    outcome = submit(entry, if_match, progress.config);
     if (outcome.state != loss_state::REPLAYING)
-      if (auto noted = marks.put(one.what.key, outcome.state); !noted) return noted;
+      if (auto appended = journal.append(entry.record.key, outcome.state); !appended) return appended;
   }
   if (outcome.changed) {
-    ++run.changed;
-    tell(one, "left out", "written since, as far as is known: keys " + keys_text(one.what));
+    ++progress.changed;
+    print_result(entry, "left out", "written since, as far as is known: keys " + format_keys(entry.record));
     return done{};
   }
   const bool replayed = outcome.state == loss_state::REPLAYED;
-  ++(replayed ? run.replayed : run.others);
-  if (replayed) run.expected.left(one.what, outcome.records_are);
-  tell(one, to_string(outcome.state), outcome.text);
+  ++(replayed ? progress.replayed : progress.failed);
+  if (replayed) progress.expected.update(entry.record, outcome.etag);
+  print_result(entry, to_string(outcome.state), outcome.text);
   return done{};
 }
 
 /// The losses of one data directory, under the locks of its journals.
-status replay_directory(const std::string& data, replay_run& run) {
-  std::map<std::string, replay_marks> marks;
+status replay_directory(const std::string& data, replay_state& progress) {
+  std::map<std::string, replay_journal> journals;
   loss_list before;
-  if (auto added = add_losses(before, run.application, data); !added) return added;
-  for (const auto& one : before.losses)
-    if (!marks.contains(one.directory))
-      if (auto opened = marks[one.directory].open(one.directory); !opened) return opened;
+  if (auto added = load_losses(before, progress.application, data); !added) return added;
+  for (const auto& entry : before.losses)
+    if (!journals.contains(entry.directory))
+      if (auto opened = journals[entry.directory].open(entry.directory); !opened) return opened;
   loss_list list;  // as it is under the locks
-  if (auto added = add_losses(list, run.application, data); !added) return added;
-  for (const auto& one : list.losses) {
-    run.met.insert(name_of(one));
-    if (is_uncertain(one, run.choice)) {
-      ++run.uncertain;
-      tell(one, "left out", "uncertain: keys " + keys_text(one.what));
+  if (auto added = load_losses(list, progress.application, data); !added) return added;
+  for (const auto& entry : list.losses) {
+    progress.listed_names.insert(name_of(entry));
+    if (is_uncertain(entry, progress.options)) {
+      ++progress.uncertain;
+      print_result(entry, "left out", "uncertain: keys " + format_keys(entry.record));
     }
-    if (!wanted(one, run.choice) || !marks.contains(one.directory)) continue;
-    if (auto went = replay(one, marks[one.directory], run); !went) return went;
+    if (!should_replay(entry, progress.options) || !journals.contains(entry.directory)) continue;
+    if (auto result = replay(entry, journals[entry.directory], progress); !result) return result;
   }
   return done{};
 }
@@ -198,24 +198,24 @@ status replay_directory(const std::string& data, replay_run& run) {
 }  // namespace
 
 int replay_losses(const app& application, const cluster_config& config,
-                  const losses_choice& choice) {
-  replay_run run{application, config, choice};
-  for (const auto& data : choice.data) {
-    auto went = replay_directory(data, run);
-    if (!went)
-      return failed(went.error().text,
-                    went.error().code == errc::not_found ? exit_usage : exit_failed);
+                  const losses_options& options) {
+  replay_state progress{application, config, options};
+  for (const auto& data : options.data_directories) {
+    auto result = replay_directory(data, progress);
+    if (!result)
+      return report_failure(result.error().text,
+                    result.error().code == errc::not_found ? exit_usage : exit_failed);
   }
-  fmt::print("{} replayed, {} not\n", run.replayed, run.others);
-  for (const auto& each : choice.entries)
-    if (!run.met.contains(each)) return usage_error("there is no loss " + each);
-  if (run.uncertain > 0)
+  fmt::print("{} replayed, {} not\n", progress.replayed, progress.failed);
+  for (const auto& each : options.entries)
+    if (!progress.listed_names.contains(each)) return usage_error("there is no loss " + each);
+  if (progress.uncertain > 0)
     fmt::print("{} left out: they may have been executed again meanwhile; --uncertain takes them\n",
-               run.uncertain);
-  if (run.changed > 0)
+               progress.uncertain);
+  if (progress.changed > 0)
     fmt::print("{} left out: their records were written since; --overwrite takes them\n",
-               run.changed);
-  return run.others + run.uncertain + run.changed == 0 ? exit_ok : exit_failed;
+               progress.changed);
+  return progress.failed + progress.uncertain + progress.changed == 0 ? exit_ok : exit_failed;
 }
 
 }  // namespace us

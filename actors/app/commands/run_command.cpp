@@ -2,7 +2,7 @@
 #include "actors/app/admin/admin_actor.hpp"
 #include "actors/app/admin/admin_api.hpp"
 #include "actors/app/commands/commands.hpp"
-#include "actors/app/commands/node_ends.hpp"
+#include "actors/app/commands/shutdown_coordinator.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/live/http/http_server.hpp"
 #include "runtime/live/live_node.hpp"
@@ -28,10 +28,10 @@ struct running_node {
 };
 
 /// The nodes of this process, from their start to the end of the last.
-class node_host {
+class node_runner {
  public:
-  node_host(const app_maker& make, const cluster_config& config, const run_choice& choice)
-      : make_(make), config_(config), choice_(choice), ends_(choice.ready_fd >= 0) {}
+  node_runner(const app_factory& make_app, const cluster_config& config, const run_options& options)
+      : make_app_(make_app), config_(config), options_(options), shutdown_(options.ready_fd >= 0) {}
 
   status prepare(const node_config& node);
   int run();
@@ -40,10 +40,10 @@ class node_host {
   void start(running_node& n);
   bool all_up();
 
-  const app_maker& make_;
+  const app_factory& make_app_;
   const cluster_config& config_;
-  const run_choice& choice_;
-  node_ends ends_;  // before any thread starts
+  const run_options& options_;
+  shutdown_coordinator shutdown_;  // before any thread starts
   live_system system_;
   std::shared_ptr<local_network> local_ = std::make_shared<local_network>();
   std::deque<running_node> nodes_;
@@ -52,26 +52,26 @@ class node_host {
 // An edge is opened by its actor, which the supervisor would try again and again: what a person has
 // to mend is found out here, before anything runs.
 status check_frontend_ports(const node_config& node) {
-  for (const auto& [key, where] : node.frontends)
-    if (auto free = listen_on(where, key); !free) return free.error();
+  for (const auto& [key, address] : node.frontends)
+    if (auto available = listen_on(address, key); !available) return available.error();
   return done{};
 }
 
-status node_host::prepare(const node_config& node) {
+status node_runner::prepare(const node_config& node) {
   running_node n;
-  if (auto free = check_frontend_ports(node); !free) return free.error();
+  if (auto available = check_frontend_ports(node); !available) return available.error();
   if (node.admin.port != 0) {
     auto bound = http_server::bind(node.admin, {node.address.host});
     if (!bound) return bound.error();
     n.admin = std::move(*bound);
   }
   live_node_options options;
-  options.style = {choice_.log.json, choice_.log.least, node.name};
-  if (choice_.node.empty()) options.local = local_;
+  options.style = {options_.log.json, options_.log.level, node.name};
+  if (options_.node.empty()) options.local = local_;
   auto live = make_live_node(system_, config_, node, options);
   if (!live) return live.error();
   n.live = std::move(*live);
-  if (auto fits = check_data(config_, *n.live->node()->ports.disk); !fits) return fits.error();
+  if (auto valid = validate_data_directory(config_, *n.live->node()->ports.disk); !valid) return valid.error();
   for (const auto& service : config_.services) {
     if (!service.addresses) continue;
     auto vip = open_vip_manager(*n.live->node(), {node.interface, service.addresses->addresses,
@@ -83,24 +83,24 @@ status node_host::prepare(const node_config& node) {
   return done{};
 }
 
-void node_host::start(running_node& n) {
-  const auto make_vip_manager = [all = n.vip_managers](const node_ptr&, const std::string& service) {
-    return all.at(service);
+void node_runner::start(running_node& n) {
+  const auto make_vip_manager = [managers = n.vip_managers](const node_ptr&, const std::string& service) {
+    return managers.at(service);
   };
-  const auto application = make_();
-  ends_.add(n.live->node(),
+  const auto application = make_app_();
+  shutdown_.add(n.live->node(),
             make_program(application, config_, make_vip_manager)(system_.actors(), n.live->node()));
   if (!n.admin) return;
-  auto api = std::make_shared<admin_api>(n.live->node(), shown(application, config_),
+  auto api = std::make_shared<admin_api>(n.live->node(), reported_services(application, config_),
                                          config_.services, application.add_status);
   n.admin->serve([api](http_request request, const http_reply& reply) {
     api->handle(std::move(request), reply);
   });
 }
 
-int node_host::run() {
+int node_runner::run() {
   for (auto& n : nodes_) start(n);
-  const auto code = ends_.wait([this] { return !all_up(); });
+  const auto code = shutdown_.wait([this] { return !all_up(); });
   for (auto& n : nodes_) {
     n.admin.reset();
     n.vip_managers.clear();
@@ -110,7 +110,7 @@ int node_host::run() {
 }
 
 // The admin actor is the last that a node starts.
-bool node_host::all_up() {
+bool node_runner::all_up() {
   bool all = true;
   for (auto& n : nodes_) {
     if (!n.up && n.node().directory->find(admin_key())) {
@@ -120,27 +120,27 @@ bool node_host::all_up() {
     }
     all = all && n.up;
   }
-  if (!all || choice_.ready_fd < 0) return all;
+  if (!all || options_.ready_fd < 0) return all;
   line_output::shared({})->flush();  // who is told has its lines by then
-  [[maybe_unused]] auto told = write(choice_.ready_fd, "1", 1);
-  close(choice_.ready_fd);
+  [[maybe_unused]] auto written = write(options_.ready_fd, "1", 1);
+  close(options_.ready_fd);
   return true;
 }
 
 }  // namespace
 
-int run_nodes(const app_maker& make, const cluster_config& config, const run_choice& choice) {
-  if (!choice.node.empty() && config.find_node(choice.node) == nullptr)
-    return usage_error(no_such_node(config, choice.node));
-  if (choice.node.empty())
-    if (auto fits = fits_one_host(config); !fits) return usage_error(fits.error().text);
-  node_host host{make, config, choice};
+int run_nodes(const app_factory& make_app, const cluster_config& config, const run_options& options) {
+  if (!options.node.empty() && config.find_node(options.node) == nullptr)
+    return usage_error(no_such_node(config, options.node));
+  if (options.node.empty())
+    if (auto valid = validate_single_host(config); !valid) return usage_error(valid.error().text);
+  node_runner runner{make_app, config, options};
   for (const auto& node : config.nodes) {
-    if (!choice.node.empty() && node.name != choice.node) continue;
-    if (auto prepared = host.prepare(node); !prepared)
-      return failed("node " + node.name + ": " + prepared.error().text);
+    if (!options.node.empty() && node.name != options.node) continue;
+    if (auto prepared = runner.prepare(node); !prepared)
+      return report_failure("node " + node.name + ": " + prepared.error().text);
   }
-  return host.run();
+  return runner.run();
 }
 
 }  // namespace us

@@ -13,18 +13,18 @@ namespace us {
 
 namespace {
 
-constexpr int ready_number = 3;
-constexpr std::size_t chunk = 16384;
+constexpr int child_ready_fd = 3;
+constexpr std::size_t read_chunk_bytes = 16384;
 
-[[noreturn]] void fail_in_child(const char* what) {
+[[noreturn]] void fail_in_child(const char* step) {
   const char* reason = std::strerror(errno);
-  for (const char* text : {what, ": ", reason, "\n"})
+  for (const char* text : {step, ": ", reason, "\n"})
     if (write(STDERR_FILENO, text, std::strlen(text)) < 0) break;
   _exit(127);
 }
 
 // Between fork and exec: system calls only.
-[[noreturn]] void become(const char* path, char* const* arguments, pid_t parent, int output,
+[[noreturn]] void exec_child(const char* path, char* const* arguments, pid_t parent, int output,
                          int ready) {
   setpgid(0, 0);
   prctl(PR_SET_PDEATHSIG, SIGTERM);
@@ -32,9 +32,9 @@ constexpr std::size_t chunk = 16384;
   int null = open("/dev/null", O_RDONLY);
   if (null < 0 || dup2(null, STDIN_FILENO) < 0) fail_in_child("stdin");
   // dup2 drops close-on-exec; the ready end is moved out of the way of its own number first.
-  int away = fcntl(ready, F_DUPFD_CLOEXEC, ready_number + 1);
-  if (away < 0 || dup2(output, STDOUT_FILENO) < 0 || dup2(output, STDERR_FILENO) < 0 ||
-      dup2(away, ready_number) < 0)
+  int moved_fd = fcntl(ready, F_DUPFD_CLOEXEC, child_ready_fd + 1);
+  if (moved_fd < 0 || dup2(output, STDOUT_FILENO) < 0 || dup2(output, STDERR_FILENO) < 0 ||
+      dup2(moved_fd, child_ready_fd) < 0)
     fail_in_child("dup2");
   fcntl(STDOUT_FILENO, F_SETFL, 0);  // the child's writes may wait
   sigset_t none;
@@ -47,9 +47,9 @@ constexpr std::size_t chunk = 16384;
 }  // namespace
 
 child_process child_process::start(const std::vector<std::string>& arguments) {
-  auto words = arguments;
-  words.insert(words.end(), {"--ready-fd", std::to_string(ready_number)});
-  return start("/proc/self/exe", std::move(words));
+  auto argv = arguments;
+  argv.insert(argv.end(), {"--ready-fd", std::to_string(child_ready_fd)});
+  return start("/proc/self/exe", std::move(argv));
 }
 
 child_process child_process::start(const std::string& path, std::vector<std::string> arguments) {
@@ -62,30 +62,30 @@ child_process child_process::start(const std::string& path, std::vector<std::str
   child_process child;
   child.pid_ = fork();
   if (child.pid_ == 0)
-    become(path.c_str(), pointers.data(), parent, output_end.get(), ready_end.get());
+    exec_child(path.c_str(), pointers.data(), parent, output_end.get(), ready_end.get());
   if (child.pid_ < 0) throw std::system_error{errno, std::generic_category(), "fork"};
   child.output_ = std::move(output);
   child.ready_ = std::move(ready);
   return child;
 }
 
-bool child_process::read_output(std::string& into) {
-  auto size = into.size();
-  into.resize(size + chunk);
-  auto got = read(output_.get(), into.data() + size, chunk);
-  into.resize(size + static_cast<std::size_t>(got > 0 ? got : 0));
-  if (got > 0) return true;
-  if (got < 0 && (errno == EAGAIN || errno == EINTR)) return true;
+bool child_process::read_output(std::string& out) {
+  auto size = out.size();
+  out.resize(size + read_chunk_bytes);
+  auto bytes_read = read(output_.get(), out.data() + size, read_chunk_bytes);
+  out.resize(size + static_cast<std::size_t>(bytes_read > 0 ? bytes_read : 0));
+  if (bytes_read > 0) return true;
+  if (bytes_read < 0 && (errno == EAGAIN || errno == EINTR)) return true;
   output_.reset();
   return false;
 }
 
 bool child_process::read_ready() {
   char byte = 0;
-  auto got = read(ready_.get(), &byte, 1);
-  if (got < 0 && (errno == EAGAIN || errno == EINTR)) return false;
+  auto bytes_read = read(ready_.get(), &byte, 1);
+  if (bytes_read < 0 && (errno == EAGAIN || errno == EINTR)) return false;
   ready_.reset();
-  return got == 1;
+  return bytes_read == 1;
 }
 
 void child_process::signal(int number) const {
@@ -99,7 +99,7 @@ std::optional<int> child_process::reap() {
   return status;
 }
 
-std::string describe_end(int wait_status) {
+std::string describe_exit(int wait_status) {
   if (WIFSIGNALED(wait_status)) return signal_text(WTERMSIG(wait_status));
   return "exit code " + std::to_string(WEXITSTATUS(wait_status));
 }

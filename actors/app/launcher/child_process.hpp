@@ -24,13 +24,13 @@ class child_process {
   static child_process start(const std::string& path, std::vector<std::string> arguments);
 
   child_process() = default;
-  bool running() const { return pid_ > 0; }
+  bool is_running() const { return pid_ > 0; }
   pid_t pid() const { return pid_; }
   int output_fd() const { return output_.get(); }
   int ready_fd() const { return ready_.get(); }
 
   /// Appends what has been written to `into`. False: nothing more will come.
-  bool read_output(std::string& into);
+  bool read_output(std::string& out);
   /// True once it says that it is ready; reads the descriptor.
   bool read_ready();
   void signal(int number) const;
@@ -39,12 +39,12 @@ class child_process {
 
  private:
   pid_t pid_ = -1;
-  descriptor output_;
-  descriptor ready_;
+  unique_fd output_;
+  unique_fd ready_;
 };
 
 /// "exit code 1", "signal 9 (Killed)"
-std::string describe_end(int wait_status);
+std::string describe_exit(int wait_status);
 
 /// Cuts a stream of bytes into lines, at most line_max long.
 class line_splitter {

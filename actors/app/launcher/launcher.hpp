@@ -21,48 +21,48 @@ namespace us {
 
 class launcher {
  public:
-  launcher(const cluster_config& config, const log_choice& log);
+  launcher(const cluster_config& config, const logging_options& log);
   /// Returns the exit code once every child has ended.
   int run();
 
  private:
-  enum class phase { starting, up, waiting, ended };
+  enum class phase { starting, up, backing_off, exited };
   struct child {
     std::string node;
     std::vector<std::string> arguments;
     child_process process;
     line_splitter lines;
     timer alarm;  ///< starting, up: that it runs well; waiting: restart; stopping: kill
-    phase now = phase::ended;
+    phase state = phase::exited;
     bool was_ready = false;
     unsigned failures = 0;  ///< in a row
   };
 
-  void greet(const cluster_config& config);
-  void start(child& m);
-  void on_ready(child& m);
-  void on_alarm(child& m);
-  void on_end(child& m, int status);
-  void restart_later(child& m, int status);
-  void on_signal(const received_signal& came);
+  void print_banner(const cluster_config& config);
+  void start(child& c);
+  void on_ready(child& c);
+  void on_alarm(child& c);
+  void on_child_exit(child& c, int status);
+  void schedule_restart(child& c, int status);
+  void on_signal(const received_signal& received);
   void stop(int code);
   void stop_next();
-  bool all_ended() const;
-  void pass_lines(child& m);
-  void drain(child& m);
-  void collect_ends();
+  bool all_exited() const;
+  void forward_lines(child& c);
+  void drain(child& c);
+  void reap_children();
 
-  std::vector<pollfd> watched();
-  void handle(const std::vector<pollfd>& ready);
+  std::vector<pollfd> poll_set();
+  void handle_events(const std::vector<pollfd>& ready);
   void flush();
 
   signal_queue signals_;
   terminal terminal_;
-  timer second_signal_;  ///< went off: one more signal kills
+  timer second_signal_timer_;  ///< went off: one more signal kills
   std::deque<child> children_;
   bool stopping_ = false;
-  bool said_ready_ = false;
-  int code_ = exit_ok;
+  bool ready_announced_ = false;
+  int exit_code_ = exit_ok;
 };
 
 }  // namespace us

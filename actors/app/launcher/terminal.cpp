@@ -8,8 +8,8 @@
 
 namespace us {
 
-void terminal::line(std::string_view text) {
-  if (buffer_.size() + text.size() > waiting_max) {
+void terminal::print_line(std::string_view text) {
+  if (buffer_.size() + text.size() > buffer_bytes_max) {
     ++dropped_;
     return;
   }

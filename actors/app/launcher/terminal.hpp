@@ -12,11 +12,11 @@ namespace us {
 
 class terminal {
  public:
-  static constexpr std::size_t waiting_max = 1u << 20;
+  static constexpr std::size_t buffer_bytes_max = 1u << 20;
 
-  void line(std::string_view text);
+  void print_line(std::string_view text);
   /// Wants to be told that stdout takes bytes.
-  bool waiting() const { return !buffer_.empty(); }
+  bool has_pending_output() const { return !buffer_.empty(); }
   /// Call when poll() says that stdout takes bytes: writes what is certain not to block.
   void write_some();
 

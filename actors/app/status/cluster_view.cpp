@@ -1,7 +1,7 @@
 #include "actors/app/status/cluster_view.hpp"
 
 #include "actors/app/admin/json.hpp"
-#include "actors/app/commands/node_call.hpp"
+#include "actors/app/commands/admin_client.hpp"
 #include "actors/app/status/partition_status.hpp"
 
 #include <algorithm>
@@ -15,51 +15,51 @@ using cluster_status = message::ClusterStatus;
 
 constexpr std::chrono::milliseconds node_query_timeout{2500};
 
-status ask(const cluster_config& config, const node_config& node,
-           cluster_status::Node::Builder into) {
+status query_node(const cluster_config& config, const node_config& node,
+           cluster_status::Node::Builder out) {
   if (node.admin.port == 0) return failure{errc::not_found, "it has no admin address"};
   auto response = call_node(config, node, {"GET", "/api/v1/status", "", {{"partitions", "true"}}},
                           node_query_timeout);
   if (!response) return response.error();
   if (response->status != 200) return failure{errc::unreachable, "it answers " + response->body};
-  if (auto read = from_json(response->body, into.initStatus(), unknown_fields::skip); !read)
+  if (auto read = from_json(response->body, out.initStatus(), unknown_fields::skip); !read)
     return read;
   // One of a version before answers also when another is meant.
-  const auto told = into.getStatus().asReader();
-  if (told.getNode() != node.name || told.getCluster() != config.name)
-    return failure{errc::unreachable, std::string{"node "} + told.getNode().cStr() +
-                                          " of cluster " + told.getCluster().cStr() +
+  const auto reported = out.getStatus().asReader();
+  if (reported.getNode() != node.name || reported.getCluster() != config.name)
+    return failure{errc::unreachable, std::string{"node "} + reported.getNode().cStr() +
+                                          " of cluster " + reported.getCluster().cStr() +
                                           " answers at its address"};
   return done{};
 }
 
 /// A replica that answers for the group: that leads it, or follows one that was not asked itself.
 bool is_authoritative(cluster_status::Reader cluster, cluster_status::Node::Reader node,
-             message::ServiceStatus::Reader seen) {
-  if (seen.getRole() == "active" || is_led_by(seen, node.getNode())) return true;
-  return seen.getLeader().size() > 0 && !was_asked(cluster, seen.getLeader());
+             message::ServiceStatus::Reader group) {
+  if (group.getRole() == "active" || is_led_by(group, node.getNode())) return true;
+  return group.getLeader().size() > 0 && !was_queried(cluster, group.getLeader());
 }
 
 }  // namespace
 
-bool was_asked(cluster_status::Reader cluster, capnp::Text::Reader name) {
+bool was_queried(cluster_status::Reader cluster, capnp::Text::Reader name) {
   for (auto node : cluster.getNodes())
     if (node.getNode() == name) return true;
   return false;
 }
 
-void collect_cluster_status(const cluster_config& config, cluster_status::Builder into) {
-  into.setCluster(config.name);
-  auto nodes = into.initNodes(static_cast<unsigned>(config.nodes.size()));
+void collect_cluster_status(const cluster_config& config, cluster_status::Builder out) {
+  out.setCluster(config.name);
+  auto nodes = out.initNodes(static_cast<unsigned>(config.nodes.size()));
   for (unsigned i = 0; i < nodes.size(); ++i) {
     nodes[i].setNode(config.nodes[i].name);
-    auto asked = ask(config, config.nodes[i], nodes[i]);
-    nodes[i].setReachable(static_cast<bool>(asked));
-    if (asked) continue;
+    auto queried = query_node(config, config.nodes[i], nodes[i]);
+    nodes[i].setReachable(static_cast<bool>(queried));
+    if (queried) continue;
     nodes[i].disownStatus();
-    nodes[i].setError(asked.error().text);
+    nodes[i].setError(queried.error().text);
   }
-  exclude_foreign_nodes(into);
+  exclude_foreign_nodes(out);
 }
 
 void exclude_foreign_nodes(cluster_status::Builder cluster) {
@@ -69,13 +69,13 @@ void exclude_foreign_nodes(cluster_status::Builder cluster) {
       nodes_by_id[node.getStatus().getClusterId().cStr()].push_back(node.getNode().cStr());
   if (nodes_by_id.size() < 2) return;
   const auto size = [](const auto& each) { return each.second.size(); };
-  const auto most = std::ranges::max_element(nodes_by_id, {}, size);
-  const bool decided = std::ranges::count(nodes_by_id, size(*most), size) == 1;
+  const auto largest = std::ranges::max_element(nodes_by_id, {}, size);
+  const bool is_unique = std::ranges::count(nodes_by_id, size(*largest), size) == 1;
   for (auto node : cluster.getNodes()) {
     if (!node.getReachable() || !node.getStatus().hasClusterId()) continue;
     const std::string id = node.getStatus().getClusterId().cStr();
-    if (decided && id == most->first) continue;
-    const auto& [others_id, others] = id == most->first ? *nodes_by_id.rbegin() : *most;
+    if (is_unique && id == largest->first) continue;
+    const auto& [others_id, others] = id == largest->first ? *nodes_by_id.rbegin() : *largest;
     node.setForeign(true);
     node.setReachable(false);
     node.setError(
@@ -88,12 +88,12 @@ void exclude_foreign_nodes(cluster_status::Builder cluster) {
 }
 
 std::vector<message::ServiceStatus::Reader> groups_of(cluster_status::Node::Reader node) {
-  std::vector<message::ServiceStatus::Reader> all;
+  std::vector<message::ServiceStatus::Reader> groups;
   for (auto service : node.getStatus().getServices()) {
-    if (service.getPartitions() <= 1) all.push_back(service);
-    for (auto each : service.getEach()) all.push_back(each);
+    if (service.getPartitions() <= 1) groups.push_back(service);
+    for (auto each : service.getEach()) groups.push_back(each);
   }
-  return all;
+  return groups;
 }
 
 std::optional<message::ServiceStatus::Reader> leader_of(cluster_status::Reader cluster,
@@ -101,16 +101,16 @@ std::optional<message::ServiceStatus::Reader> leader_of(cluster_status::Reader c
                                                         std::uint32_t partition) {
   std::optional<message::ServiceStatus::Reader> newest;
   for (auto node : cluster.getNodes())
-    for (auto seen : groups_of(node))
-      if (std::string_view{seen.getName().cStr()} == service && seen.getPartition() == partition &&
-          is_authoritative(cluster, node, seen) && (!newest || newest->getEpoch() < seen.getEpoch()))
-        newest = seen;
+    for (auto group : groups_of(node))
+      if (std::string_view{group.getName().cStr()} == service && group.getPartition() == partition &&
+          is_authoritative(cluster, node, group) && (!newest || newest->getEpoch() < group.getEpoch()))
+        newest = group;
   return newest;
 }
 
-const pattern_words& words_of(const cluster_config& config, std::string_view service) {
-  const auto* how = config.find_service(service);
-  return traits_of(how == nullptr ? replication_pattern::leader_follower : how->replication).words;
+const pattern_words& vocabulary_of(const cluster_config& config, std::string_view service) {
+  const auto* settings = config.find_service(service);
+  return traits_of(settings == nullptr ? replication_pattern::leader_follower : settings->replication).words;
 }
 
 std::string validate_node_name(const cluster_config& config, cluster_status::Reader cluster,
@@ -122,9 +122,9 @@ std::string validate_node_name(const cluster_config& config, cluster_status::Rea
 
 bool has_member(cluster_status::Reader cluster, std::string_view service, std::string_view name) {
   for (auto node : cluster.getNodes())
-    for (auto seen : groups_of(node))
-      if (seen.getName().cStr() == service)
-        for (auto member : seen.getMembers())
+    for (auto group : groups_of(node))
+      if (group.getName().cStr() == service)
+        for (auto member : group.getMembers())
           if (member.getName().cStr() == name) return true;
   return false;
 }

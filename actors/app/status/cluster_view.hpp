@@ -16,7 +16,7 @@
 namespace us {
 
 /// Asks every node, one after another; one that does not answer is listed with the reason.
-void collect_cluster_status(const cluster_config& config, message::ClusterStatus::Builder into);
+void collect_cluster_status(const cluster_config& config, message::ClusterStatus::Builder out);
 
 /// Part of it: marks nodes of another cluster of the same name, at whose address the configuration
 /// file has one of this, and forgets what they said. Which cluster is meant most of the nodes
@@ -34,14 +34,14 @@ std::optional<message::ServiceStatus::Reader> leader_of(message::ClusterStatus::
                                                         std::uint32_t partition = 0);
 
 /// Whether that node is in the configuration file.
-bool was_asked(message::ClusterStatus::Reader cluster, capnp::Text::Reader name);
+bool was_queried(message::ClusterStatus::Reader cluster, capnp::Text::Reader name);
 
 /// Whether a node that was reached knows a member of that name in any group of the service.
 bool has_member(message::ClusterStatus::Reader cluster, std::string_view service,
                 std::string_view name);
 
 /// How people speak of the service's replicas.
-const pattern_words& words_of(const cluster_config& config, std::string_view service);
+const pattern_words& vocabulary_of(const cluster_config& config, std::string_view service);
 
 /// Why a command about a member is a mistake: neither the configuration file nor anybody who was
 /// reached knows the node. Empty: one does.

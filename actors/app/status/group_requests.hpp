@@ -16,11 +16,11 @@
 namespace us {
 
 /// `what`: of which partition is set here.
-void change_group_members(const node_context& node, const members_client::change_request& what,
+void change_group_members(const node_context& node, const members_client::change_request& change,
                        const std::vector<partition_id>& groups, const http_reply& reply);
 
 /// Groups that are led here.
-void change_leaders_of(const node_context& node, const std::string& service, const peer& to,
+void transfer_group_leaders(const node_context& node, const std::string& service, const peer& target,
                        const std::vector<partition_id>& groups, const http_reply& reply);
 
 }  // namespace us

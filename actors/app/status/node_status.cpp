@@ -15,96 +15,96 @@ namespace {
 
 using std::chrono::milliseconds;
 
-void fill_peer(message::NodeStatus::Peer::Builder into, const node_view& seen, const peer& subject,
-               const node_context& by) {
-  const bool self = subject.id == by.id;
-  into.setName(subject.name);
-  into.setState(self ? "alive" : "unknown");
-  into.setLastHeardMillis(self ? 0 : -1);
-  if (const auto reason = by.identity->foreign_reason(subject.id, seen.now); !reason.empty())
-    into.setForeign(reason);
-  for (const auto& heard : seen.peers) {
-    if (heard.node != subject.id) continue;
-    into.setState(to_string(heard.state));
-    if (!heard.last_heard) continue;
-    auto age = std::chrono::duration_cast<milliseconds>(seen.now - *heard.last_heard);
-    into.setLastHeardMillis(age.count());
+void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, const peer& subject,
+               const node_context& context) {
+  const bool self = subject.id == context.id;
+  out.setName(subject.name);
+  out.setState(self ? "alive" : "unknown");
+  out.setLastHeardMillis(self ? 0 : -1);
+  if (const auto reason = context.identity->foreign_reason(subject.id, view.now); !reason.empty())
+    out.setForeign(reason);
+  for (const auto& peer_status : view.peers) {
+    if (peer_status.node != subject.id) continue;
+    out.setState(to_string(peer_status.state));
+    if (!peer_status.last_heard) continue;
+    auto age = std::chrono::duration_cast<milliseconds>(view.now - *peer_status.last_heard);
+    out.setLastHeardMillis(age.count());
   }
 }
 
-void fill_services(message::NodeStatus::Builder into, const node_view& seen,
-                   const std::vector<shown_service>& services, const std::string& node, bool each) {
-  auto list = into.initServices(static_cast<unsigned>(services.size()));
+void fill_services(message::NodeStatus::Builder out, const node_view& view,
+                   const std::vector<reported_service>& services, const std::string& node, bool per_partition) {
+  auto list = out.initServices(static_cast<unsigned>(services.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
     const auto& service = services[i];
-    const auto at = seen.services.find(service.name);
-    const auto told = at == seen.services.end() ? service_view{} : at->second;
+    const auto it = view.services.find(service.name);
+    const auto statuses = it == view.services.end() ? service_view{} : it->second;
     if (service.partitions > 1) {
-      fill_partitioned(list[i], service, told, node, each);
+      fill_partitioned(list[i], service, statuses, node, per_partition);
       continue;
     }
-    if (told.empty()) {
+    if (statuses.empty()) {
       list[i].setName(service.name);
       list[i].setRole("unknown");
     } else {
-      opened_frame opened{told.begin()->second};
+      opened_frame opened{statuses.begin()->second};
       list.setWithCaveats(i, opened.body<message::ServiceStatus>());
     }
-    fill_missing(list[i]);
+    fill_defaults(list[i]);
   }
 }
 
 // Why this node's replicas of a service cannot answer now; empty when they can.
-std::string unready_service(const node_view& seen, const std::string& service,
+std::string service_unready_reason(const node_view& view, const std::string& service,
                             std::uint32_t partitions) {
-  const auto at = seen.services.find(service);
+  const auto it = view.services.find(service);
   for (std::uint32_t i = 0; i < partitions; ++i) {
     const auto name = group_name(service, {i, partitions});
-    if (at == seen.services.end() || !at->second.contains(i))
+    if (it == view.services.end() || !it->second.contains(i))
       return name + ": its seat does not answer";
-    opened_frame opened{at->second.at(i)};
-    if (auto reason = unready(name, opened.body<message::ServiceStatus>()); !reason.empty()) return reason;
+    opened_frame opened{it->second.at(i)};
+    if (auto reason = replica_unready_reason(name, opened.body<message::ServiceStatus>()); !reason.empty()) return reason;
   }
   return {};
 }
 
 }  // namespace
 
-std::string status_of(const node_context& node, const node_view& seen,
-                      const std::vector<shown_service>& services, bool each,
+std::string node_status_json(const node_context& node, const node_view& view,
+                      const std::vector<reported_service>& services, bool per_partition,
                       const status_extension& extension) {
-  capnp::MallocMessageBuilder memory;
-  auto status = memory.initRoot<message::NodeStatus>();
+  capnp::MallocMessageBuilder arena;
+  auto status = arena.initRoot<message::NodeStatus>();
   status.setNode(node.name);
   status.setCluster(node.cluster);
   status.setVersion(std::string{version()});
   if (const auto id = node.identity->id(); !id.none()) status.setClusterId(shown(id));
   status.setUptimeMillis(
-      static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(seen.uptime).count()));
+      static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(view.uptime).count()));
   auto peers = node.nodes;
-  for (const auto& learnt : seen.peers)
-    if (!node.has_node(learnt.node)) peers.push_back({learnt.node, learnt.name});
+  for (const auto& peer_status : view.peers)
+    if (!node.has_node(peer_status.node)) peers.push_back({peer_status.node, peer_status.name});
   auto nodes = status.initNodes(static_cast<unsigned>(peers.size()));
   for (unsigned i = 0; i < nodes.size(); ++i) {
-    fill_peer(nodes[i], seen, peers[i], node);
+    fill_peer(nodes[i], view, peers[i], node);
     nodes[i].setClockAheadMillis(node.clock_ahead_ms(peers[i].id));
   }
-  fill_services(status, seen, services, node.name, each);
+  fill_services(status, view, services, node.name, per_partition);
   if (extension) extension(node, status);
   return to_json(status.asReader());
 }
 
-std::string node_unready_reason(const node_view& seen, const std::vector<shown_service>& services) {
+std::string node_unready_reason(const node_view& view, const std::vector<reported_service>& services) {
   for (const auto& service : services)
-    if (auto reason = unready_service(seen, service.name, service.partitions); !reason.empty())
+    if (auto reason = service_unready_reason(view, service.name, service.partitions); !reason.empty())
       return reason;
   return {};
 }
 
-std::string full_disks(const node_view& seen) {
+std::string services_with_full_disk(const node_view& view) {
   std::string names;
-  for (const auto& [service, told] : seen.services) {
-    const bool full = std::ranges::any_of(told, [](const auto& each) {
+  for (const auto& [service, statuses] : view.services) {
+    const bool full = std::ranges::any_of(statuses, [](const auto& each) {
       opened_frame opened{each.second};
       const auto status = opened.body<message::ServiceStatus>();
       return status.getDiskFull() || status.getOthersFull();
@@ -114,11 +114,11 @@ std::string full_disks(const node_view& seen) {
   return names;
 }
 
-bool has_member(const node_view& seen, const std::string& service, std::string_view name) {
-  const auto at = seen.services.find(service);
-  if (at == seen.services.end()) return false;
-  for (const auto& [partition, told] : at->second) {
-    opened_frame opened{told};
+bool has_member(const node_view& view, const std::string& service, std::string_view name) {
+  const auto it = view.services.find(service);
+  if (it == view.services.end()) return false;
+  for (const auto& [partition, status_frame] : it->second) {
+    opened_frame opened{status_frame};
     for (auto group_member : opened.body<message::ServiceStatus>().getMembers())
       if (group_member.getName().cStr() == name) return true;
   }

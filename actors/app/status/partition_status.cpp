@@ -11,7 +11,7 @@ namespace {
 using service_status = message::ServiceStatus;
 
 /// Of a follower, over the partitions that are led here.
-struct follower_sum {
+struct follower_summary {
   std::uint64_t match = 0;
   std::uint64_t lag_entries = 0;
   std::uint64_t lag_ms = 0;
@@ -19,113 +19,113 @@ struct follower_sum {
   bool in_sync = true;
   bool recovering = false;
 
-  void add(service_status::Replica::Reader one) {
-    match += one.getMatchIndex();
-    lag_entries += one.getLagEntries();
-    lag_ms = std::max(lag_ms, one.getLagMillis());
-    snapshot_percent = std::max(snapshot_percent, one.getSnapshotPercent());
-    in_sync = in_sync && one.getInSync();
-    recovering = recovering || one.getRecovering();
+  void add_to_summary(service_status::Replica::Reader status) {
+    match += status.getMatchIndex();
+    lag_entries += status.getLagEntries();
+    lag_ms = std::max(lag_ms, status.getLagMillis());
+    snapshot_percent = std::max(snapshot_percent, status.getSnapshotPercent());
+    in_sync = in_sync && status.getInSync();
+    recovering = recovering || status.getRecovering();
   }
 };
 
-void add(service_status::Builder sum, service_status::Reader one, const std::string& node) {
-  sum.setEpoch(std::max(sum.getEpoch(), one.getEpoch()));
-  sum.setCommitIndex(sum.getCommitIndex() + one.getCommitIndex());
-  sum.setAppliedIndex(sum.getAppliedIndex() + one.getAppliedIndex());
-  sum.setLastIndex(sum.getLastIndex() + one.getLastIndex());
-  sum.setRecords(sum.getRecords() + one.getRecords());
-  sum.setLogBytes(sum.getLogBytes() + one.getLogBytes());
-  sum.setLosses(sum.getLosses() + one.getLosses());
-  sum.setLossesUnacknowledged(sum.getLossesUnacknowledged() + one.getLossesUnacknowledged());
-  sum.setLossesDropped(sum.getLossesDropped() + one.getLossesDropped());
-  sum.setMembersCommitted(sum.getMembersCommitted() && one.getMembersCommitted());
-  sum.setDiskFull(sum.getDiskFull() || one.getDiskFull());
-  sum.setOthersFull(sum.getOthersFull() || one.getOthersFull());
-  if (is_led_by(one, node)) sum.setLed(sum.getLed() + 1);
-  if (one.getLeader().size() > 0) sum.setLeaderless(sum.getLeaderless() - 1);
-  if (!sum.hasReason() && one.getReason().size() > 0) sum.setReason(one.getReason());
+void add_to_summary(service_status::Builder summary, service_status::Reader status, const std::string& node) {
+  summary.setEpoch(std::max(summary.getEpoch(), status.getEpoch()));
+  summary.setCommitIndex(summary.getCommitIndex() + status.getCommitIndex());
+  summary.setAppliedIndex(summary.getAppliedIndex() + status.getAppliedIndex());
+  summary.setLastIndex(summary.getLastIndex() + status.getLastIndex());
+  summary.setRecords(summary.getRecords() + status.getRecords());
+  summary.setLogBytes(summary.getLogBytes() + status.getLogBytes());
+  summary.setLosses(summary.getLosses() + status.getLosses());
+  summary.setLossesUnacknowledged(summary.getLossesUnacknowledged() + status.getLossesUnacknowledged());
+  summary.setLossesDropped(summary.getLossesDropped() + status.getLossesDropped());
+  summary.setMembersCommitted(summary.getMembersCommitted() && status.getMembersCommitted());
+  summary.setDiskFull(summary.getDiskFull() || status.getDiskFull());
+  summary.setOthersFull(summary.getOthersFull() || status.getOthersFull());
+  if (is_led_by(status, node)) summary.setLed(summary.getLed() + 1);
+  if (status.getLeader().size() > 0) summary.setLeaderless(summary.getLeaderless() - 1);
+  if (!summary.hasReason() && status.getReason().size() > 0) summary.setReason(status.getReason());
 }
 
-void begin_like(service_status::Builder sum, service_status::Reader one) {
-  sum.setAcknowledge(one.getAcknowledge());
-  sum.setDurability(one.getDurability());
-  sum.setSyncIntervalMillis(one.getSyncIntervalMillis());
-  sum.setMembers(one.getMembers());
+void copy_common_fields(service_status::Builder summary, service_status::Reader status) {
+  summary.setAcknowledge(status.getAcknowledge());
+  summary.setDurability(status.getDurability());
+  summary.setSyncIntervalMillis(status.getSyncIntervalMillis());
+  summary.setMembers(status.getMembers());
 }
 
-void fill_followers(service_status::Builder into,
-                    const std::map<std::string, follower_sum>& followers) {
-  auto list = into.initReplicas(static_cast<unsigned>(followers.size()));
-  unsigned at = 0;
-  for (const auto& [node, sum] : followers) {
-    auto one = list[at++];
-    one.setNode(node);
-    one.setMatchIndex(sum.match);
-    one.setLagEntries(sum.lag_entries);
-    one.setLagMillis(sum.lag_ms);
-    one.setSnapshotPercent(sum.snapshot_percent);
-    one.setInSync(sum.in_sync);
-    one.setRecovering(sum.recovering);
+void fill_followers(service_status::Builder out,
+                    const std::map<std::string, follower_summary>& followers) {
+  auto list = out.initReplicas(static_cast<unsigned>(followers.size()));
+  unsigned index = 0;
+  for (const auto& [node, summary] : followers) {
+    auto entry = list[index++];
+    entry.setNode(node);
+    entry.setMatchIndex(summary.match);
+    entry.setLagEntries(summary.lag_entries);
+    entry.setLagMillis(summary.lag_ms);
+    entry.setSnapshotPercent(summary.snapshot_percent);
+    entry.setInSync(summary.in_sync);
+    entry.setRecovering(summary.recovering);
   }
 }
 
 }  // namespace
 
-bool is_led_by(service_status::Reader seen, const std::string& node) {
-  return !node.empty() && seen.getLeader() == node;
+bool is_led_by(service_status::Reader status, const std::string& node) {
+  return !node.empty() && status.getLeader() == node;
 }
 
-void fill_partitioned(service_status::Builder into, const shown_service& of,
-                      const service_view& seen, const std::string& node, bool each) {
-  into.setName(of.name);
-  into.setRole("partitioned");
-  into.setPartitions(of.partitions);
-  into.setLeaderless(of.partitions);
-  into.setMembersCommitted(true);
-  std::map<std::string, follower_sum> followers;
-  auto all = each ? into.initEach(static_cast<unsigned>(seen.size()))
+void fill_partitioned(service_status::Builder out, const reported_service& service,
+                      const service_view& view, const std::string& node, bool per_partition) {
+  out.setName(service.name);
+  out.setRole("partitioned");
+  out.setPartitions(service.partitions);
+  out.setLeaderless(service.partitions);
+  out.setMembersCommitted(true);
+  std::map<std::string, follower_summary> followers;
+  auto list = per_partition ? out.initEach(static_cast<unsigned>(view.size()))
                   : capnp::List<service_status>::Builder{};
-  unsigned at = 0;
-  for (const auto& [partition, status_frame] : seen) {
+  unsigned index = 0;
+  for (const auto& [partition, status_frame] : view) {
     opened_frame opened{status_frame};
-    auto one = opened.body<service_status>();
-    if (at == 0) begin_like(into, one);
-    add(into, one, node);
-    for (auto follower : one.getReplicas()) followers[follower.getNode()].add(follower);
-    if (each) {
-      all.setWithCaveats(at, one);
-      fill_missing(all[at]);
+    auto status = opened.body<service_status>();
+    if (index == 0) copy_common_fields(out, status);
+    add_to_summary(out, status, node);
+    for (auto follower : status.getReplicas()) followers[follower.getNode()].add_to_summary(follower);
+    if (per_partition) {
+      list.setWithCaveats(index, status);
+      fill_defaults(list[index]);
     }
-    ++at;
+    ++index;
   }
-  fill_followers(into, followers);
-  fill_missing(into);
+  fill_followers(out, followers);
+  fill_defaults(out);
 }
 
-void fill_missing(service_status::Builder into) {
-  if (!into.hasLeader()) into.setLeader("");
-  if (!into.hasReplicas()) into.initReplicas(0);
-  if (!into.hasMembers()) into.initMembers(0);
+void fill_defaults(service_status::Builder out) {
+  if (!out.hasLeader()) out.setLeader("");
+  if (!out.hasReplicas()) out.initReplicas(0);
+  if (!out.hasMembers()) out.initMembers(0);
 }
 
-std::string unready(const std::string& name, service_status::Reader status) {
+std::string replica_unready_reason(const std::string& name, service_status::Reader status) {
   const std::string role = status.getRole();
   const std::string reason = status.getReason();
-  const bool led = status.getLeader().size() > 0;
+  const bool has_leader = status.getLeader().size() > 0;
   if (role == "active" || role == "passive") return {};  // it answers, or stands by, by itself
-  if (role == "removed" || role == "refusing" || (!led && !reason.empty())) return name + ": " + reason;
+  if (role == "removed" || role == "refusing" || (!has_leader && !reason.empty())) return name + ": " + reason;
   constexpr std::array<std::string_view, 7> serving_roles{"leader", "follower", "witness",  "executing",
                                                     "owner",  "no owner", "candidate"};
-  const bool stands = role == "candidate";  // while somebody else is known to lead
-  if (std::ranges::find(serving_roles, role) == serving_roles.end() || (led && stands))
+  const bool is_candidate = role == "candidate";  // while somebody else is known to lead
+  if (std::ranges::find(serving_roles, role) == serving_roles.end() || (has_leader && is_candidate))
     return name + ": this replica is " + role;
-  return led ? std::string{} : name + ": no leader is known";
+  return has_leader ? std::string{} : name + ": no leader is known";
 }
 
-std::vector<std::uint32_t> led_here(const service_view& seen, const std::string& node) {
+std::vector<std::uint32_t> partitions_led_by(const service_view& view, const std::string& node) {
   std::vector<std::uint32_t> led;
-  for (const auto& [partition, status_frame] : seen) {
+  for (const auto& [partition, status_frame] : view) {
     opened_frame opened{status_frame};
     if (is_led_by(opened.body<service_status>(), node)) led.push_back(partition);
   }

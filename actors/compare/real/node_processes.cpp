@@ -68,7 +68,7 @@ void node_processes::kill_all() {
   for (std::size_t i = 0; i < nodes_.size(); ++i) signal(i, SIGKILL);
   for (auto& each : nodes_)
     for (auto& proc : each.processes)
-      while (proc.child.running() && !proc.child.reap()) ::poll(nullptr, 0, 1);
+      while (proc.child.is_running() && !proc.child.reap()) ::poll(nullptr, 0, 1);
 }
 
 bool node_processes::start(std::size_t node) {
@@ -98,7 +98,7 @@ void node_processes::signal(std::size_t node, int signal_number) {
 }
 
 bool node_processes::is_alive(process& proc) {
-  if (!proc.child.running()) return false;
+  if (!proc.child.is_running()) return false;
   pollfd output{proc.child.output_fd(), POLLIN, 0};
   while (output.fd >= 0 && ::poll(&output, 1, 0) > 0 && proc.child.read_output(proc.output_tail))
     if (proc.output_tail.size() > output_tail_bytes_max) proc.output_tail.erase(0, proc.output_tail.size() - output_tail_bytes_max);

@@ -60,7 +60,7 @@ bool tcp_client::run_until(const std::function<bool()>& done, duration limit) {
     if (now() >= deadline) return false;
     poll_once(deadline);
     fire_timers();
-    if (const auto pending_signal = signals_.next(); pending_signal && pending_signal->ends)
+    if (const auto pending_signal = signals_.next(); pending_signal && pending_signal->requests_shutdown)
       throw std::runtime_error{"ended by " + signal_text(pending_signal->number)};
   }
   return true;

@@ -17,30 +17,30 @@
 namespace us {
 
 /// To be made before any thread starts: it takes the process's signals.
-class node_ends {
+class shutdown_coordinator {
  public:
   /// `launched`: by a launcher, which kills what must end at once. Its signal may follow one of
   /// systemd's, so that a second one means nothing.
-  explicit node_ends(bool launched = false) : launched_(launched) {}
+  explicit shutdown_coordinator(bool launched = false) : launched_(launched) {}
 
   /// `root`: of the node's actors.
   void add(node_ptr node, const caf::actor& root);
   /// Until all have ended. Calls `starting`, if it is given, every 10 ms until it returns false.
   /// The process's exit code: 0 when they have ended in order, else 1.
-  int wait(const std::function<bool()>& starting = {});
+  int wait(const std::function<bool()>& is_starting = {});
 
  private:
-  struct running;
+  struct watched_node;
 
-  void on_signal(const received_signal& came);
+  void on_signal(const received_signal& received);
   void on_timer();
-  void end_all(caf::exit_reason how);
-  bool all_ended();
+  void stop_all(caf::exit_reason reason);
+  bool all_exited();
 
   signal_queue signals_;
   timer timer_;
-  timer second_signal_;  ///< went off: one more signal ends the process at once
-  std::vector<std::shared_ptr<running>> nodes_;
+  timer second_signal_timer_;  ///< went off: one more signal ends the process at once
+  std::vector<std::shared_ptr<watched_node>> nodes_;
   bool launched_;
   bool signalled_ = false;
   bool stopping_ = false;

@@ -18,8 +18,8 @@ namespace us {
 std::optional<http_response> reject_if_misdirected(const node_context& node, const http_request& request);
 
 /// The nodes that have an admin address; `only`: no other than this one, unless empty.
-std::vector<const node_config*> nodes_to_call(const cluster_config& config,
-                                              const std::string& only = {});
+std::vector<const node_config*> admin_nodes(const cluster_config& config,
+                                              const std::string& only_node = {});
 
 /// unreachable: it certainly did not get the request; other errors: it may have.
 result<http_response> call_node(const cluster_config& config, const node_config& node,
@@ -27,7 +27,7 @@ result<http_response> call_node(const cluster_config& config, const node_config&
 
 /// Asks one node after another, but only while it is certain that none executed the request. Errors
 /// are those of call_node.
-result<http_response> call_first(const cluster_config& config,
+result<http_response> call_first_reachable(const cluster_config& config,
                                  const std::vector<const node_config*>& nodes,
                                  const http_request& request, std::chrono::milliseconds timeout);
 

@@ -14,11 +14,11 @@ namespace us {
 
 /// Of a text that the schema does not take: the first place where it is no JSON; else the first
 /// member that is no field, or has a value of another type. Empty: none of that.
-std::string mistake_in(std::string_view json, capnp::StructSchema schema);
+std::string diagnose_json(std::string_view json, capnp::StructSchema schema);
 
 /// Of a request that was read from `json`: the member that is left out and says which record the
 /// request is about. Empty: none is.
-std::string missing_key(std::string_view json, const service::request_type& type,
+std::string find_missing_key_field(std::string_view json, const service::request_type& type,
                         capnp::AnyPointer::Reader request);
 
 }  // namespace us

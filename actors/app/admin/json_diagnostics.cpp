@@ -1,4 +1,4 @@
-#include "actors/app/admin/json_mistakes.hpp"
+#include "actors/app/admin/json_diagnostics.hpp"
 
 #include "actors/app/admin/json_syntax.hpp"
 
@@ -27,7 +27,7 @@ std::string name_of(capnp::StructSchema::Field field) {
 }
 
 /// "has name and amount"
-std::string fields_of(capnp::StructSchema schema) {
+std::string describe_fields(capnp::StructSchema schema) {
   std::string text;
   const auto fields = schema.getFields();
   for (unsigned i = 0; i < fields.size(); ++i)
@@ -35,7 +35,7 @@ std::string fields_of(capnp::StructSchema schema) {
   return text.empty() ? "has no fields" : "has " + text;
 }
 
-std::string shown(capnp::StructSchema schema) {
+std::string display_name(capnp::StructSchema schema) {
   return schema.getShortDisplayName().cStr();
 }
 
@@ -43,7 +43,7 @@ constexpr double number_max = 9007199254740992.0;  // 2^53
 
 /// The lowest and the highest number that a JSON number may give an integer of the type; nullopt:
 /// it is of another type.
-std::optional<std::pair<double, double>> range_of(capnp::Type type) {
+std::optional<std::pair<double, double>> integer_range(capnp::Type type) {
   const auto of_signed = [](double end) { return std::pair{-end, end - 1}; };
   switch (type.which()) {
     case capnp::schema::Type::INT8: return of_signed(0x1p7);
@@ -58,18 +58,18 @@ std::optional<std::pair<double, double>> range_of(capnp::Type type) {
   }
 }
 
-std::string wanted_integer(capnp::Type type) {
-  const auto [least, most] = *range_of(type);
-  if (most == number_max)
-    return std::string{"an integer"} + (least < 0 ? "" : " from 0 on") +
+std::string describe_integer_type(capnp::Type type) {
+  const auto [low, high] = *integer_range(type);
+  if (high == number_max)
+    return std::string{"an integer"} + (low < 0 ? "" : " from 0 on") +
            " (beyond 2^53 in double quotes)";
-  return "an integer from " + std::to_string(static_cast<std::int64_t>(least)) + " to " +
-         std::to_string(static_cast<std::int64_t>(most));
+  return "an integer from " + std::to_string(static_cast<std::int64_t>(low)) + " to " +
+         std::to_string(static_cast<std::int64_t>(high));
 }
 
 /// What a field of the type takes, for a person.
-std::string wanted(capnp::Type type) {
-  if (range_of(type)) return wanted_integer(type);
+std::string describe_type(capnp::Type type) {
+  if (integer_range(type)) return describe_integer_type(type);
   switch (type.which()) {
     case capnp::schema::Type::VOID: return "null";
     case capnp::schema::Type::BOOL: return "true or false";
@@ -93,15 +93,15 @@ bool is_byte(JsonValue::Reader value) {
 }
 
 /// Whether a text may stand for a value of the type: a number or a name in quotes.
-bool may_be(std::string_view text, capnp::Type type) {
+bool is_valid_string_for(std::string_view text, capnp::Type type) {
   if (type.isEnum()) return type.asEnum().findEnumerantByName(std::string{text}.c_str()) != nullptr;
-  const auto range = range_of(type);
+  const auto range = integer_range(type);
   if (!range) return true;
   if (text.starts_with('-') && range->first < 0) text.remove_prefix(1);
   return !text.empty() && text.find_first_not_of("0123456789") == text.npos;
 }
 
-bool fits(JsonValue::Reader value, capnp::Type type) {
+bool matches_type(JsonValue::Reader value, capnp::Type type) {
   if (type.isVoid()) return value.isNull();
   if (type.isStruct()) return value.isObject();
   if (type.isList()) return value.isArray();
@@ -113,9 +113,9 @@ bool fits(JsonValue::Reader value, capnp::Type type) {
       if (!is_byte(each)) return false;
     return true;
   }
-  if (value.isString()) return may_be(value.getString().cStr(), type);
+  if (value.isString()) return is_valid_string_for(value.getString().cStr(), type);
   if (!value.isNumber()) return false;
-  const auto range = range_of(type);
+  const auto range = integer_range(type);
   const auto number = value.getNumber();
   return !range ||
          (number == std::trunc(number) && number >= range->first && number <= range->second);
@@ -131,42 +131,42 @@ std::string excerpt(JsonValue::Reader value) {
   return all.substr(0, end) + "...";
 }
 
-std::string wrong_in(JsonValue::Reader value, capnp::Type type, const std::string& path);
+std::string find_schema_error(JsonValue::Reader value, capnp::Type type, const std::string& path);
 
-std::string wrong_in(JsonValue::Reader value, capnp::StructSchema schema, const std::string& path) {
+std::string find_schema_error(JsonValue::Reader value, capnp::StructSchema schema, const std::string& path) {
   for (auto member : value.getObject()) {
     const std::string name = member.getName().cStr();
-    std::optional<capnp::StructSchema::Field> known;
+    std::optional<capnp::StructSchema::Field> match;
     for (auto field : schema.getFields())
-      if (name_of(field) == name) known = field;
-    if (!known) return shown(schema) + " has no field " + name + ": it " + fields_of(schema);
-    const auto deeper =
-        wrong_in(member.getValue(), known->getType(), path.empty() ? name : path + "." + name);
-    if (!deeper.empty()) return deeper;
+      if (name_of(field) == name) match = field;
+    if (!match) return display_name(schema) + " has no field " + name + ": it " + describe_fields(schema);
+    const auto nested_error =
+        find_schema_error(member.getValue(), match->getType(), path.empty() ? name : path + "." + name);
+    if (!nested_error.empty()) return nested_error;
   }
   return {};
 }
 
-std::string wrong_in(JsonValue::Reader value, capnp::Type type, const std::string& path) {
-  if (!fits(value, type)) return path + ": must be " + wanted(type) + ", is " + excerpt(value);
-  if (type.isStruct()) return wrong_in(value, type.asStruct(), path);
+std::string find_schema_error(JsonValue::Reader value, capnp::Type type, const std::string& path) {
+  if (!matches_type(value, type)) return path + ": must be " + describe_type(type) + ", is " + excerpt(value);
+  if (type.isStruct()) return find_schema_error(value, type.asStruct(), path);
   if (!type.isList()) return {};
   unsigned i = 0;
   for (auto each : value.getArray()) {
-    const auto place = path + "[" + std::to_string(i++) + "]";
-    if (auto deeper = wrong_in(each, type.asList().getElementType(), place); !deeper.empty())
-      return deeper;
+    const auto element_path = path + "[" + std::to_string(i++) + "]";
+    if (auto nested_error = find_schema_error(each, type.asList().getElementType(), element_path); !nested_error.empty())
+      return nested_error;
   }
   return {};
 }
 
 /// Calls f(JsonValue::Reader); not when the text is no JSON.
 template <class F>
-std::string with_value(std::string_view json, F f) try {
+std::string with_parsed_json(std::string_view json, F f) try {
   capnp::JsonCodec codec;
   codec.setMaxNestingDepth(32);
-  capnp::MallocMessageBuilder memory;
-  auto value = memory.initRoot<JsonValue>();
+  capnp::MallocMessageBuilder arena;
+  auto value = arena.initRoot<JsonValue>();
   codec.decodeRaw({json.data(), json.size()}, value);
   return f(value.asReader());
 } catch (const std::exception&) {
@@ -181,14 +181,14 @@ bool has_member(JsonValue::Reader object, const std::string& name) {
 }
 
 /// False: it is of a type that no key is made of.
-bool set_another(capnp::DynamicStruct::Builder in, capnp::StructSchema::Field field) {
+bool set_probe_value(capnp::DynamicStruct::Builder builder, capnp::StructSchema::Field field) {
   const auto type = field.getType();
   if (type.isText())
-    in.set(field, "another");
+    builder.set(field, "another");
   else if (type.isData())
-    in.set(field, capnp::Data::Reader{reinterpret_cast<const kj::byte*>("another"), 7});
-  else if (range_of(type))
-    in.set(field, 7);
+    builder.set(field, capnp::Data::Reader{reinterpret_cast<const kj::byte*>("another"), 7});
+  else if (integer_range(type))
+    builder.set(field, 7);
   else
     return false;
   return true;
@@ -196,28 +196,28 @@ bool set_another(capnp::DynamicStruct::Builder in, capnp::StructSchema::Field fi
 
 }  // namespace
 
-std::string mistake_in(std::string_view json, capnp::StructSchema schema) {
-  if (auto where = syntax_mistake(json); !where.empty()) return where;
-  return with_value(json, [&](JsonValue::Reader value) {
-    return value.isObject() ? wrong_in(value, schema, "")
-                            : wrong_in(value, capnp::Type{schema}, "the request");
+std::string diagnose_json(std::string_view json, capnp::StructSchema schema) {
+  if (auto syntax_error = find_syntax_error(json); !syntax_error.empty()) return syntax_error;
+  return with_parsed_json(json, [&](JsonValue::Reader value) {
+    return value.isObject() ? find_schema_error(value, schema, "")
+                            : find_schema_error(value, capnp::Type{schema}, "the request");
   });
 }
 
-std::string missing_key(std::string_view json, const service::request_type& type,
+std::string find_missing_key_field(std::string_view json, const service::request_type& type,
                         capnp::AnyPointer::Reader request) {
   if (!type.keys_of) return {};
   const auto keys = type.keys_of(request).keys;
-  return with_value(json, [&](JsonValue::Reader value) -> std::string {
+  return with_parsed_json(json, [&](JsonValue::Reader value) -> std::string {
     for (auto field : type.request.getNonUnionFields()) {
       const auto name = name_of(field);
       if (has_member(value, name)) continue;
       capnp::MallocMessageBuilder other;
       other.setRoot(request);
-      if (!set_another(other.getRoot<capnp::DynamicStruct>(type.request), field)) continue;
+      if (!set_probe_value(other.getRoot<capnp::DynamicStruct>(type.request), field)) continue;
       if (type.keys_of(other.getRoot<capnp::AnyPointer>().asReader()).keys == keys) continue;
-      return name + " is missing: it says what the request is about. " + shown(type.request) + " " +
-             fields_of(type.request);
+      return name + " is missing: it says what the request is about. " + display_name(type.request) + " " +
+             describe_fields(type.request);
     }
     return {};
   });

@@ -17,7 +17,7 @@ status claim_placement(const cluster_config& config, const service_config& servi
 
 /// The records of one pattern are none of another's. With replication "none" the service would look
 /// empty.
-status check_service_data(const service_config& service, disk& data) {
+status validate_service_data(const service_config& service, disk& data) {
   for (const auto& other : all_patterns()) {
     if (!other.files || other.pattern == service.replication) continue;
     const auto partitions = stored_partition_count(data, other.directory(service.name));
@@ -36,12 +36,12 @@ status check_service_data(const service_config& service, disk& data) {
 
 }  // namespace
 
-status check_data(const cluster_config& config, disk& data) {
+status validate_data_directory(const cluster_config& config, disk& data) {
   for (const auto& service : config.services) {
-    auto fits = check_service_data(service, data);
-    if (fits && service.replication == replication_pattern::leaderless)
-      fits = claim_placement(config, service, data);
-    if (!fits) return failure{fits.error().code, config.file + ": " + fits.error().text};
+    auto valid = validate_service_data(service, data);
+    if (valid && service.replication == replication_pattern::leaderless)
+      valid = claim_placement(config, service, data);
+    if (!valid) return failure{valid.error().code, config.file + ": " + valid.error().text};
   }
   return done{};
 }

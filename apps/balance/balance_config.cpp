@@ -14,7 +14,7 @@ namespace {
 constexpr std::int64_t day_s = 86'400;
 constexpr std::size_t backends_max = 1000;
 
-bool is_address(const std::string& text) {
+bool is_ip_address(const std::string& text) {
   in6_addr parsed{};
   return inet_pton(AF_INET, text.c_str(), &parsed) == 1 ||
          inet_pton(AF_INET6, text.c_str(), &parsed) == 1;
@@ -28,52 +28,52 @@ std::string read_name(const us::toml_reader& from, const char* key, const std::s
   return name;
 }
 
-std::uint32_t read_seconds(const us::toml_reader& from, const char* key, std::uint32_t otherwise) {
-  return static_cast<std::uint32_t>(from.integer_or(key, 0, day_s, otherwise));
+std::uint32_t read_seconds(const us::toml_reader& from, const char* key, std::uint32_t fallback) {
+  return static_cast<std::uint32_t>(from.integer_or(key, 0, day_s, fallback));
 }
 
-void read_zone(const us::toml_reader& file, us::dns::zone& into) {
+void read_zone(const us::toml_reader& file, us::dns::zone& out) {
   auto from = file.table("zone");
   if (!from) file.fail("zone", "missing; add a table [zone] with the name of the zone");
   from->allow({"name", "ttl_s", "negative_ttl_s", "static_ttl_s", "all_down", "answers_max", "ns"});
-  into.name = from->text("name");
-  if (!us::dns::valid_name(into.name))
-    from->fail("name", "\"" + into.name + "\" is no name of a zone, such as \"example.test\"");
-  into.ttl_s = read_seconds(*from, "ttl_s", into.ttl_s);
-  into.negative_ttl_s = read_seconds(*from, "negative_ttl_s", into.negative_ttl_s);
-  into.static_ttl_s = read_seconds(*from, "static_ttl_s", into.static_ttl_s);
-  into.all_down = from->choice_or("all_down", {"open", "servfail"}, "open") == "open"
+  out.name = from->text("name");
+  if (!us::dns::valid_name(out.name))
+    from->fail("name", "\"" + out.name + "\" is no name of a zone, such as \"example.test\"");
+  out.ttl_s = read_seconds(*from, "ttl_s", out.ttl_s);
+  out.negative_ttl_s = read_seconds(*from, "negative_ttl_s", out.negative_ttl_s);
+  out.static_ttl_s = read_seconds(*from, "static_ttl_s", out.static_ttl_s);
+  out.all_down = from->choice_or("all_down", {"open", "servfail"}, "open") == "open"
                       ? us::dns::all_down::answer_all
                       : us::dns::all_down::servfail;
-  into.answers_max = static_cast<std::size_t>(from->integer_or(
-      "answers_max", 1, backends_max, static_cast<std::int64_t>(into.answers_max)));
+  out.answers_max = static_cast<std::size_t>(from->integer_or(
+      "answers_max", 1, backends_max, static_cast<std::int64_t>(out.answers_max)));
 }
 
 // Where strangers reach a node's responder: what [zone.ns] says, else where it listens.
 void read_name_servers(const us::toml_reader& file, const us::cluster_config& cluster,
-                       us::dns::zone& into) {
+                       us::dns::zone& out) {
   const auto zone = *file.table("zone");
-  const auto given = zone.table("ns");
-  std::vector<std::string> known;
+  const auto ns_table = zone.table("ns");
+  std::vector<std::string> dns_nodes;
   for (const auto& node : cluster.nodes)
-    if (node.frontends.contains("dns")) known.push_back(node.name);
-  if (known.empty()) file.fail("node", "no node has a key dns: nobody would answer");
-  if (given) given->allow(known);
-  for (const auto& name : known) {
+    if (node.frontends.contains("dns")) dns_nodes.push_back(node.name);
+  if (dns_nodes.empty()) file.fail("node", "no node has a key dns: nobody would answer");
+  if (ns_table) ns_table->allow(dns_nodes);
+  for (const auto& name : dns_nodes) {
     auto address = cluster.find_node(name)->frontends.at("dns").host;
-    if (given) address = given->text_or(name, address);
+    if (ns_table) address = ns_table->text_or(name, address);
     if (address == "localhost") address = "127.0.0.1";
-    if (address == "0.0.0.0" || address == "::" || !is_address(address))
+    if (address == "0.0.0.0" || address == "::" || !is_ip_address(address))
       zone.fail("ns", "node " + name + " listens at " + address +
                           "; say where clients reach it: ns = { " + name + " = \"192.0.2.1\" }");
-    into.name_servers.push_back({"ns-" + name, address});
+    out.name_servers.push_back({"ns-" + name, address});
   }
 }
 
 /// Refuses backends that share a name or a place.
-class backend_checks {
+class backend_validator {
  public:
-  explicit backend_checks(const us::dns::zone& zone) {
+  explicit backend_validator(const us::dns::zone& zone) {
     for (const auto& server : zone.name_servers) hosts_.insert(server.name);
   }
   void add(const us::toml_reader& from, const us::dns::backend& b) {
@@ -85,14 +85,14 @@ class backend_checks {
         from.fail("name", "\"" + service +
                               "\" is the name of a backend and of what is served; choose another "
                               "for one of them");
-    auto place = b.serves + " at " + b.address + " port " + std::to_string(b.port);
-    if (!places_.insert(place).second) from.fail("address", "another backend serves " + place);
+    auto description = b.serves + " at " + b.address + " port " + std::to_string(b.port);
+    if (!endpoints_.insert(description).second) from.fail("address", "another backend serves " + description);
   }
 
  private:
   std::set<std::string> hosts_;
   std::set<std::string> services_;
-  std::set<std::string> places_;
+  std::set<std::string> endpoints_;
 };
 
 us::dns::backend read_backend(const us::toml_reader& from, const us::dns::zone& zone) {
@@ -108,13 +108,13 @@ us::dns::backend read_backend(const us::toml_reader& from, const us::dns::zone& 
   for (const auto& name :
        {us::dns::absolute(zone, b.name), b.srv + "." + us::dns::absolute(zone, b.serves)})
     if (name.size() > 253) from.fail("name", "\"" + name + "\" is longer than a name may be (253)");
-  auto where = us::parse_endpoint(from.text("address"));
-  if (!where) from.fail("address", where.error().text);
-  if (!is_address(where->host))
+  auto address = us::parse_endpoint(from.text("address"));
+  if (!address) from.fail("address", address.error().text);
+  if (!is_ip_address(address->host))
     from.fail("address",
-              "\"" + where->host + "\" must be an IP address: it is what clients are answered");
-  b.address = where->host;
-  b.port = where->port;
+              "\"" + address->host + "\" must be an IP address: it is what clients are answered");
+  b.address = address->host;
+  b.port = address->port;
   b.weight = static_cast<std::uint16_t>(from.integer_or("weight", 1, 65535, 1));
   return b;
 }
@@ -124,42 +124,42 @@ us::check_config with_target(us::check_config check, const us::dns::backend& b) 
   return check;
 }
 
-void read_backends(const us::toml_reader& file, config& into) {
-  us::check_config otherwise;
-  if (auto from = file.table("check")) otherwise = us::read_check(*from, otherwise);
-  backend_checks checks{into.zone};
+void read_backends(const us::toml_reader& file, config& out) {
+  us::check_config fallback;
+  if (auto from = file.table("check")) fallback = us::read_check(*from, fallback);
+  backend_validator validator{out.zone};
   for (const auto& from : file.elements_of("backend")) {
-    auto b = read_backend(from, into.zone);
-    checks.add(from, b);
-    auto check = with_target(otherwise, b);
-    if (auto own = from.table("check")) check = us::read_check(*own, check);
-    into.checks.push_back({b.name, check});
-    into.zone.backends.push_back(std::move(b));
-    if (into.checks.size() > backends_max)
+    auto b = read_backend(from, out.zone);
+    validator.add(from, b);
+    auto check = with_target(fallback, b);
+    if (auto check_table = from.table("check")) check = us::read_check(*check_table, check);
+    out.checks.push_back({b.name, check});
+    out.zone.backends.push_back(std::move(b));
+    if (out.checks.size() > backends_max)
       from.fail("name", "more than " + std::to_string(backends_max) + " backends");
   }
-  if (into.checks.empty()) file.fail("backend", "missing; add a table [[backend]] for each server");
+  if (out.checks.empty()) file.fail("backend", "missing; add a table [[backend]] for each server");
 }
 
 }  // namespace
 
-std::vector<std::string> table_names() {
+std::vector<std::string> config_table_names() {
   return {"zone", "check", "backend", "limits"};
 }
 
 config read_config(const us::toml_reader& file, const us::cluster_config& cluster) {
-  config made;
-  read_zone(file, made.zone);
-  read_name_servers(file, cluster, made.zone);
-  read_backends(file, made);
+  config result;
+  read_zone(file, result.zone);
+  read_name_servers(file, cluster, result.zone);
+  read_backends(file, result);
   if (auto limits = file.table("limits")) {
     limits->allow({"responses_per_second", "tcp_connections_max"});
-    made.responses_per_second = static_cast<std::uint32_t>(
-        limits->integer_or("responses_per_second", 0, 1'000'000'000, made.responses_per_second));
-    made.tcp_connections_max = static_cast<std::size_t>(limits->integer_or(
-        "tcp_connections_max", 1, 10'000, static_cast<std::int64_t>(made.tcp_connections_max)));
+    result.responses_per_second = static_cast<std::uint32_t>(
+        limits->integer_or("responses_per_second", 0, 1'000'000'000, result.responses_per_second));
+    result.tcp_connections_max = static_cast<std::size_t>(limits->integer_or(
+        "tcp_connections_max", 1, 10'000, static_cast<std::int64_t>(result.tcp_connections_max)));
   }
-  return made;
+  return result;
 }
 
 }  // namespace balance

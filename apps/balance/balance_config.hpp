@@ -19,7 +19,7 @@ struct config {
 };
 
 /// The names of its tables.
-std::vector<std::string> table_names();
+std::vector<std::string> config_table_names();
 
 /// Throws us::config_error.
 config read_config(const us::toml_reader& file, const us::cluster_config& cluster);

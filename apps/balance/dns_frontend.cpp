@@ -15,7 +15,7 @@ namespace balance {
 namespace {
 
 /// What the functions of the app share.
-struct shared {
+struct shared_state {
   config settings;
   std::mutex mutex;
   std::map<us::node_id, std::shared_ptr<us::dns::backend_table>> tables;
@@ -27,36 +27,36 @@ struct shared {
     return table;
   }
 };
-using shared_ptr = std::shared_ptr<shared>;
+using shared_state_ptr = std::shared_ptr<shared_state>;
 
 struct responders {
   std::unique_ptr<us::dns_udp> udp;
   std::unique_ptr<us::dns_tcp> tcp;
 };
 
-us::result<caf::actor> start(const shared_ptr& app, caf::actor_system& system,
-                             const us::node_ptr& node, const us::endpoint& where) {
+us::result<caf::actor> start_frontend(const shared_state_ptr& app, caf::actor_system& system,
+                             const us::node_ptr& node, const us::endpoint& address) {
   const auto& settings = app->settings;
   const auto answers = std::make_shared<us::dns::answer_table_holder>();
   const us::dns_udp_options udp_options{settings.responses_per_second, node->ports.random->next()};
-  auto udp = us::dns_udp::open(where, udp_options, answers, node->metrics);
+  auto udp = us::dns_udp::open(address, udp_options, answers, node->metrics);
   if (!udp) return udp.error();
   const us::dns_tcp_options tcp_options{.connections_max = settings.tcp_connections_max};
-  auto tcp = us::dns_tcp::open(where, tcp_options, answers, node->metrics);
+  auto tcp = us::dns_tcp::open(address, tcp_options, answers, node->metrics);
   if (!tcp) return tcp.error();
-  auto serving = std::make_shared<responders>(std::move(*udp), std::move(*tcp));
+  auto listeners = std::make_shared<responders>(std::move(*udp), std::move(*tcp));
   node->ports.log->write(us::severity::info, "dns_listens",
-                         {{"at", us::to_string(where)}, {"zone", settings.zone.name}});
+                         {{"at", us::to_string(address)}, {"zone", settings.zone.name}});
   return us::dns::spawn_zone_actor(
       system, node,
       {settings.zone, settings.checks, std::make_shared<us::live_prober>(), answers,
-       app->table_of(node->id), std::move(serving)});
+       app->table_of(node->id), std::move(listeners)});
 }
 
-void add_status(const shared_ptr& app, const us::node_context& node,
-                us::message::NodeStatus::Builder into) {
+void add_status(const shared_state_ptr& app, const us::node_context& node,
+                us::message::NodeStatus::Builder out) {
   const auto backends = app->table_of(node.id)->snapshot();
-  auto list = into.initBackends(static_cast<unsigned>(backends.size()));
+  auto list = out.initBackends(static_cast<unsigned>(backends.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
     const auto& each = backends[i];
     list[i].setName(each.name);
@@ -71,21 +71,21 @@ void add_status(const shared_ptr& app, const us::node_context& node,
 }  // namespace
 
 us::app make_app() {
-  auto app = std::make_shared<shared>();
+  auto app = std::make_shared<shared_state>();
   us::frontend dns{"dns", "",
-               [app](caf::actor_system& system, const us::node_ptr& node, const us::endpoint& where,
-                     const us::service_config&) { return start(app, system, node, where); },
+               [app](caf::actor_system& system, const us::node_ptr& node, const us::endpoint& address,
+                     const us::service_config&) { return start_frontend(app, system, node, address); },
                true};
-  us::app made{"balance", {}, {std::move(dns)}};
-  made.description = "a DNS zone for any servers, which names only those that live";
-  made.config_tables = table_names();
-  made.read_config = [app](const us::toml_reader& file, const us::cluster_config& cluster) {
+  us::app result{"balance", {}, {std::move(dns)}};
+  result.description = "a DNS zone for any servers, which names only those that live";
+  result.config_tables = config_table_names();
+  result.read_config = [app](const us::toml_reader& file, const us::cluster_config& cluster) {
     app->settings = read_config(file, cluster);
   };
-  made.add_status = [app](const us::node_context& node, us::message::NodeStatus::Builder into) {
-    add_status(app, node, into);
+  result.add_status = [app](const us::node_context& node, us::message::NodeStatus::Builder out) {
+    add_status(app, node, out);
   };
-  return made;
+  return result;
 }
 
 }  // namespace balance

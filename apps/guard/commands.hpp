@@ -22,8 +22,8 @@ int show_status(const config& settings, bool json);
 int hand_over(const config& settings);
 /// Asks one node; exit_usage when the file has none of that name, or no way to ask it. `path`: of
 /// the HTTP interface.
-int ask(const config& settings, const std::string& node, const std::string& path);
+int post_to_node(const config& settings, const std::string& node, const std::string& path);
 /// Says what a file has in which nothing is wrong.
-int tell_checked(const config& settings);
+int print_config_summary(const config& settings);
 
 }  // namespace guard

@@ -18,88 +18,88 @@ using us::active_passive::safety;
 
 constexpr std::int64_t day_ms = 86'400'000;
 
-milliseconds read_ms(const toml_reader& from, const char* key, us::duration otherwise,
+milliseconds read_ms(const toml_reader& from, const char* key, us::duration fallback,
                      std::int64_t low = 1) {
   return milliseconds{from.integer_or(key, low, day_ms,
-                                      std::chrono::duration_cast<milliseconds>(otherwise).count())};
+                                      std::chrono::duration_cast<milliseconds>(fallback).count())};
 }
 
-std::vector<std::string> words_of(const toml_reader& from, const char* key) {
+std::vector<std::string> read_command(const toml_reader& from, const char* key) {
   return from.has(key) ? from.texts(key) : std::vector<std::string>{};
 }
 
-void read_cluster(const toml_reader& file, us::cluster_config& into) {
+void read_cluster(const toml_reader& file, us::cluster_config& out) {
   const auto from = file.table("cluster");
   if (!from) file.fail("cluster", "missing; a configuration begins with [cluster]");
   from->allow({"name", "profile", "insecure"});
-  into.name = from->text("name");
-  us::check_name(from->place("name"), into.name);
-  into.profile = from->choice_or("profile", {"local", "lan", "wan"}, into.profile);
-  into.timing = *us::timing::profile(into.profile);
-  into.insecure = from->boolean_or("insecure", false);
+  out.name = from->text("name");
+  us::check_name(from->place("name"), out.name);
+  out.profile = from->choice_or("profile", {"local", "lan", "wan"}, out.profile);
+  out.timing = *us::timing::profile(out.profile);
+  out.insecure = from->boolean_or("insecure", false);
 }
 
 /// The profile's heartbeat, by which an active is replaced within 100 ms, 600 ms or 3 s.
-us::active_passive::group_timing timing_of(const std::string& profile) {
+us::active_passive::group_timing profile_timing(const std::string& profile) {
   us::active_passive::group_timing timing;
   if (profile == "lan") timing.heartbeat = milliseconds{150};
   if (profile == "wan") timing.heartbeat = milliseconds{800};
   return timing;
 }
 
-void read_vip(const toml_reader& file, config& into) {
+void read_vip(const toml_reader& file, config& out) {
   const auto from = file.table("vip");
   if (!from) file.fail("vip", "missing; add a table [vip] with the addresses");
   from->allow({"addresses", "safety", "heartbeat_ms", "missed", "lease_ms", "drift_ppm", "preempt",
                "preempt_delay_ms", "announce_every_s", "kernel_lifetime_s", "flap_max",
                "flap_window_s"});
-  into.addresses = us::read_addresses(*from);
-  into.safety = from->choice_or("safety", {"heartbeat", "lease"}, "heartbeat") == "lease"
+  out.addresses = us::read_addresses(*from);
+  out.safety = from->choice_or("safety", {"heartbeat", "lease"}, "heartbeat") == "lease"
                     ? safety::lease
                     : safety::heartbeat;
-  auto& t = into.timing = timing_of(into.cluster.profile);
-  t.heartbeat = read_ms(*from, "heartbeat_ms", t.heartbeat, 5);
-  t.missed_heartbeats = static_cast<unsigned>(from->integer_or("missed", 2, 100, t.missed_heartbeats));
-  t.lease = read_ms(*from, "lease_ms", t.heartbeat * 5);
-  t.drift_ppm = from->integer_or("drift_ppm", 0, 100'000, t.drift_ppm);
-  t.preempt_delay = read_ms(*from, "preempt_delay_ms", t.preempt_delay, 0);
-  t.announce_interval = seconds{from->integer_or("announce_every_s", 1, 86'400, 60)};
-  t.flap_max = static_cast<unsigned>(from->integer_or("flap_max", 0, 1000, t.flap_max));
-  t.flap_window = seconds{from->integer_or("flap_window_s", 1, 86'400, 60)};
-  into.preempt = from->boolean_or("preempt", false);
-  into.kernel_lifetime_s = static_cast<unsigned>(from->integer_or("kernel_lifetime_s", 0, 3600, 2));
-  if (t.lease < 3 * t.heartbeat)
+  auto& timing = out.timing = profile_timing(out.cluster.profile);
+  timing.heartbeat = read_ms(*from, "heartbeat_ms", timing.heartbeat, 5);
+  timing.missed_heartbeats = static_cast<unsigned>(from->integer_or("missed", 2, 100, timing.missed_heartbeats));
+  timing.lease = read_ms(*from, "lease_ms", timing.heartbeat * 5);
+  timing.drift_ppm = from->integer_or("drift_ppm", 0, 100'000, timing.drift_ppm);
+  timing.preempt_delay = read_ms(*from, "preempt_delay_ms", timing.preempt_delay, 0);
+  timing.announce_interval = seconds{from->integer_or("announce_every_s", 1, 86'400, 60)};
+  timing.flap_max = static_cast<unsigned>(from->integer_or("flap_max", 0, 1000, timing.flap_max));
+  timing.flap_window = seconds{from->integer_or("flap_window_s", 1, 86'400, 60)};
+  out.preempt = from->boolean_or("preempt", false);
+  out.kernel_lifetime_s = static_cast<unsigned>(from->integer_or("kernel_lifetime_s", 0, 3600, 2));
+  if (timing.lease < 3 * timing.heartbeat)
     from->fail("lease_ms",
                "must be at least three times heartbeat_ms, so that two renewals may fail");
 }
 
 /// [server.NAME]: what must live on a node for it to be active.
-void read_servers(const toml_reader& file, config& into) {
+void read_servers(const toml_reader& file, config& out) {
   for (const auto& [name, from] : file.tables_of("server")) {
     from.allow({"address", "check"});
-    us::check_config otherwise;
+    us::check_config fallback;
     if (from.has("address"))
-      otherwise.probe.where = us::read_endpoint(from.place("address"), from.text("address"));
-    const auto how = from.table("check");
-    const auto check = how ? us::read_check(*how, otherwise) : otherwise;
+      fallback.probe.where = us::read_endpoint(from.place("address"), from.text("address"));
+    const auto check_table = from.table("check");
+    const auto check = check_table ? us::read_check(*check_table, fallback) : fallback;
     if (check.probe.kind != us::probe_kind::command && !from.has("address"))
       from.fail("address", "missing; the check asks there");
-    into.checks.push_back({name, check});
+    out.checks.push_back({name, check});
   }
 }
 
-void read_hooks(const toml_reader& file, hook_settings& into) {
+void read_hooks(const toml_reader& file, hook_settings& out) {
   const auto from = file.table("hook");
   if (!from) return;
   from->allow({"active", "passive", "fault", "fence", "timeout_ms"});
-  into.active = words_of(*from, "active");
-  into.passive = words_of(*from, "passive");
-  into.fault = words_of(*from, "fault");
-  into.fence = words_of(*from, "fence");
-  into.timeout = read_ms(*from, "timeout_ms", into.timeout);
+  out.active = read_command(*from, "active");
+  out.passive = read_command(*from, "passive");
+  out.fault = read_command(*from, "fault");
+  out.fence = read_command(*from, "fence");
+  out.timeout = read_ms(*from, "timeout_ms", out.timeout);
 }
 
-void read_node(const toml_reader& from, us::node_checks& checks, config& into) {
+void read_node(const toml_reader& from, us::node_checks& checks, config& out) {
   from.allow(
       {"name", "address", "second_address", "admin", "data", "interface", "priority", "witness"});
   us::node_config node;
@@ -109,29 +109,29 @@ void read_node(const toml_reader& from, us::node_checks& checks, config& into) {
   if (from.has("admin")) node.admin = us::read_endpoint(from.place("admin"), from.text("admin"));
   node.data = from.text("data");
   if (node.data.empty()) from.fail("data", "must be a directory, is empty");
-  node_settings own;
-  own.paths.push_back(node.address);
+  node_settings local;
+  local.paths.push_back(node.address);
   if (from.has("second_address")) {
     node.frontends["second_address"] =
         us::read_endpoint(from.place("second_address"), from.text("second_address"));
-    own.paths.push_back(node.frontends["second_address"]);
+    local.paths.push_back(node.frontends["second_address"]);
   }
   checks.add(from, node);
-  own.witness = from.boolean_or("witness", false);
-  if (own.witness && from.has("interface"))
+  local.witness = from.boolean_or("witness", false);
+  if (local.witness && from.has("interface"))
     from.fail("interface", "a witness holds no address; remove this key or witness = true");
-  if (!own.witness) own.interface = from.text("interface");
-  own.priority = static_cast<unsigned>(from.integer_or("priority", 1, 254, 100));
-  into.nodes[node.name] = own;
-  into.cluster.nodes.push_back(std::move(node));
+  if (!local.witness) local.interface = from.text("interface");
+  local.priority = static_cast<unsigned>(from.integer_or("priority", 1, 254, 100));
+  out.nodes[node.name] = local;
+  out.cluster.nodes.push_back(std::move(node));
 }
 
-void check_nodes(const toml_reader& file, const config& read) {
-  if (read.cluster.nodes.empty()) file.fail("node", "missing; add a table [[node]] for each node");
-  const auto able = std::count_if(read.nodes.begin(), read.nodes.end(),
+void validate_nodes(const toml_reader& file, const config& parsed) {
+  if (parsed.cluster.nodes.empty()) file.fail("node", "missing; add a table [[node]] for each node");
+  const auto eligible = std::count_if(parsed.nodes.begin(), parsed.nodes.end(),
                                   [](const auto& node) { return !node.second.witness; });
-  if (able == 0) file.fail("node", "every node is a witness; who should be active?");
-  if (read.safety == safety::lease && read.cluster.nodes.size() < 3)
+  if (eligible == 0) file.fail("node", "every node is a witness; who should be active?");
+  if (parsed.safety == safety::lease && parsed.cluster.nodes.size() < 3)
     file.fail("vip.safety",
               "\"lease\" needs three nodes, so that a majority is left when one fails; the third "
               "may be a witness");
@@ -139,17 +139,17 @@ void check_nodes(const toml_reader& file, const config& read) {
 
 config read_file(const toml_reader& from, const std::string& file) {
   from.allow({"cluster", "vip", "server", "hook", "node"});
-  config read;
-  read.cluster.file = file;
-  read_cluster(from, read.cluster);
-  read_vip(from, read);
-  read_servers(from, read);
-  read_hooks(from, read.hooks);
-  us::node_checks checks{read.cluster.insecure, {}};
-  for (const auto& node : from.elements_of("node")) read_node(node, checks, read);
-  check_nodes(from, read);
-  us::check_virtual(*from.table("vip"), read.addresses, read.cluster.nodes);
-  return read;
+  config parsed;
+  parsed.cluster.file = file;
+  read_cluster(from, parsed.cluster);
+  read_vip(from, parsed);
+  read_servers(from, parsed);
+  read_hooks(from, parsed.hooks);
+  us::node_checks checks{parsed.cluster.insecure, {}};
+  for (const auto& node : from.elements_of("node")) read_node(node, checks, parsed);
+  validate_nodes(from, parsed);
+  us::check_virtual(*from.table("vip"), parsed.addresses, parsed.cluster.nodes);
+  return parsed;
 }
 
 }  // namespace

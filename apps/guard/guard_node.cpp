@@ -5,7 +5,7 @@
 #include "actors/app/admin/admin_responses.hpp"
 #include "actors/app/commands/admin_client.hpp"
 #include "actors/client/service_client.hpp"
-#include "apps/guard/guardian.hpp"
+#include "apps/guard/hook_runner.hpp"
 #include "runtime/live/probes/live_prober.hpp"
 
 #include <utility>
@@ -16,15 +16,15 @@ us::result<std::unique_ptr<guard_node>> guard_node::open(us::live_system& system
                                                          const config& settings,
                                                          const std::string& name,
                                                          us::log_style style) {
-  std::unique_ptr<guard_node> made{new guard_node{system, settings, name}};
-  if (auto prepared = made->prepare(std::move(style)); !prepared) return prepared.error();
-  return made;
+  std::unique_ptr<guard_node> result{new guard_node{system, settings, name}};
+  if (auto prepared = result->prepare(std::move(style)); !prepared) return prepared.error();
+  return result;
 }
 
 us::status guard_node::prepare(us::log_style style) {
-  const auto& own = *settings_.cluster.find_node(name_);
-  if (own.admin.port != 0) {
-    auto bound = us::http_server::bind(own.admin, {own.address.host});
+  const auto& local = *settings_.cluster.find_node(name_);
+  if (local.admin.port != 0) {
+    auto bound = us::http_server::bind(local.admin, {local.address.host});
     if (!bound) return bound.error();
     admin_ = std::move(*bound);
   }
@@ -32,20 +32,20 @@ us::status guard_node::prepare(us::log_style style) {
   us::live_node_options options;
   options.style = std::move(style);
   options.network = network_;
-  auto live = us::make_live_node(system_, settings_.cluster, own, options);
+  auto live = us::make_live_node(system_, settings_.cluster, local, options);
   if (!live) return live.error();
   live_ = std::move(*live);
   return open_vip_manager();
 }
 
 us::status guard_node::open_network() {
-  const auto& own = settings_.nodes.at(name_);
+  const auto& local = settings_.nodes.at(name_);
   std::vector<us::datagram_path> paths;
-  for (std::size_t i = 0; i < own.paths.size(); ++i) {
-    us::datagram_path path{own.paths[i], {}};
-    for (const auto& [other, theirs] : settings_.nodes)
-      if (other != name_ && i < theirs.paths.size())
-        path.peers[us::node_id_of(other)] = theirs.paths[i];
+  for (std::size_t i = 0; i < local.paths.size(); ++i) {
+    us::datagram_path path{local.paths[i], {}};
+    for (const auto& [other, peer_settings] : settings_.nodes)
+      if (other != name_ && i < peer_settings.paths.size())
+        path.peers[us::node_id_of(other)] = peer_settings.paths[i];
     paths.push_back(std::move(path));
   }
   auto opened = us::datagram_network::open(paths);
@@ -55,10 +55,10 @@ us::status guard_node::open_network() {
 }
 
 us::status guard_node::open_vip_manager() {
-  const auto& own = settings_.nodes.at(name_);
-  if (own.witness) return us::done{};
+  const auto& local = settings_.nodes.at(name_);
+  if (local.witness) return us::done{};
   auto opened = us::open_vip_manager(
-      *node(), {own.interface, settings_.addresses, settings_.kernel_lifetime_s});
+      *node(), {local.interface, settings_.addresses, settings_.kernel_lifetime_s});
   if (!opened) return opened.error();
   vip_ = *opened;
   return us::done{};
@@ -73,7 +73,7 @@ caf::actor guard_node::start() {
     if (auto group_supervisor = node->directory->find(us::replica_key(group_name)))
       us::post(group_supervisor, us::active_passive::peer_connection_refused{peer});
   });
-  auto root = make_program(settings_, name_, {vip_, hooks_, std::make_shared<us::live_prober>()})(
+  auto root = make_program(settings_, name_, {vip_, hook_executor_, std::make_shared<us::live_prober>()})(
       system_.actors(), node());
   api_ = std::make_unique<us::admin_api>(node(), std::vector{us::service{group_name}});
   if (admin_)
@@ -87,18 +87,18 @@ void guard_node::stop() {
   admin_.reset();
   if (network_) network_->stop();
   vip_.reset();
-  if (hooks_) hooks_->finish();
-  hooks_.reset();
+  if (hook_executor_) hook_executor_->finish();
+  hook_executor_.reset();
   if (live_) live_->stop();
 }
 
 void guard_node::handle_http(us::http_request request, const us::http_reply& reply) const {
   if (request.method != "POST") return api_->handle(std::move(request), reply);
   const auto rejection = us::reject_if_misdirected(*node(), request);
-  reply.give(rejection ? *rejection : change(request.path));
+  reply.give(rejection ? *rejection : handle_post(request.path));
 }
 
-us::http_response guard_node::change(const std::string& path) const {
+us::http_response guard_node::handle_post(const std::string& path) const {
   namespace ap = us::active_passive;
   const auto group_supervisor = node()->directory->find(us::replica_key(group_name));
   if (!group_supervisor) return us::error_response(503, "the node is not serving");

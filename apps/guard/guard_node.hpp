@@ -43,7 +43,7 @@ class guard_node {
   us::status open_vip_manager();
   void handle_http(us::http_request request, const us::http_reply& reply) const;
   /// `path`: POST.
-  us::http_response change(const std::string& path) const;
+  us::http_response handle_post(const std::string& path) const;
 
   us::live_system& system_;
   const config& settings_;
@@ -51,7 +51,7 @@ class guard_node {
   std::unique_ptr<us::http_server> admin_;
   std::shared_ptr<us::datagram_network> network_;
   std::shared_ptr<us::live_vip_manager> vip_;
-  std::shared_ptr<us::live_executor> hooks_ = std::make_shared<us::live_executor>();
+  std::shared_ptr<us::live_executor> hook_executor_ = std::make_shared<us::live_executor>();
   std::unique_ptr<us::live_node> live_;
   std::unique_ptr<us::admin_api> api_;
 };
@@ -59,11 +59,11 @@ class guard_node {
 /// What a node is made from, beside its configuration.
 struct node_dependencies {
   std::shared_ptr<us::vip_manager> vip;  ///< null: witness
-  std::shared_ptr<us::executor> hooks;
+  std::shared_ptr<us::executor> hook_executor;
   std::shared_ptr<us::prober> prober;
 };
 
 /// What the node runs: checker, guardian, seat and status, under one supervisor.
-us::node_program make_program(const config& settings, const std::string& name, node_dependencies made_from);
+us::node_program make_program(const config& settings, const std::string& name, node_dependencies dependencies);
 
 }  // namespace guard

@@ -1,7 +1,7 @@
 #include "actors/active_passive/role_supervisor.hpp"
 #include "actors/app/admin/admin_actor.hpp"
 #include "apps/guard/guard_node.hpp"
-#include "apps/guard/guardian.hpp"
+#include "apps/guard/hook_runner.hpp"
 #include "runtime/health/checker.hpp"
 #include "runtime/health/node_status.hpp"
 #include "runtime/node/id_keeper.hpp"
@@ -18,47 +18,47 @@ namespace {
 using namespace us::active_passive;
 
 /// What the actors of the node are made from.
-struct plan {
+struct node_plan {
   config settings;
   std::string name;
-  node_dependencies made_from;
+  node_dependencies dependencies;
   std::shared_ptr<us::node_status_table> node_table = std::make_shared<us::node_status_table>();
-  caf::actor guardian;  ///< the current one: who depends on it is started after it
+  caf::actor hook_runner;  ///< the current one: who depends on it is started after it
 };
-using plan_ptr = std::shared_ptr<plan>;
+using plan_ptr = std::shared_ptr<node_plan>;
 
-group make_group(const us::node_ptr& node, const plan& from) {
-  const auto& own = from.settings.nodes.at(from.name);
-  group made;
-  made.name = group_name;
-  made.safety = from.settings.safety;
-  made.timing = from.settings.timing;
-  made.priority = own.priority;
-  made.preempt = from.settings.preempt;
-  made.witness = own.witness;
-  made.vip = from.made_from.vip;
-  made.fence = make_fence(node, from.settings, from.made_from.hooks);
-  made.listener = from.guardian;
-  made.node_table = from.node_table;
-  return made;
+group make_vip_group(const us::node_ptr& node, const node_plan& from) {
+  const auto& local = from.settings.nodes.at(from.name);
+  group result;
+  result.name = group_name;
+  result.safety = from.settings.safety;
+  result.timing = from.settings.timing;
+  result.priority = local.priority;
+  result.preempt = from.settings.preempt;
+  result.witness = local.witness;
+  result.vip = from.dependencies.vip;
+  result.fence = make_fence(node, from.settings, from.dependencies.hook_executor);
+  result.listener = from.hook_runner;
+  result.node_table = from.node_table;
+  return result;
 }
 
-us::supervisor_spec spec_of(const us::node_ptr& node, const plan_ptr& plan) {
+us::supervisor_spec root_spec(const us::node_ptr& node, const plan_ptr& plan) {
   us::supervisor_spec spec;
   spec.name = "node " + node->name;
   spec.strategy = us::strategy::rest_for_one;
   spec.children.push_back({.name = "guardian", .start = [node, plan](caf::actor_system& system) {
-                             plan->guardian = spawn_guardian(system, node, plan->settings,
-                                                             plan->made_from.hooks);
-                             return plan->guardian;
+                             plan->hook_runner = spawn_hook_runner(system, node, plan->settings,
+                                                             plan->dependencies.hook_executor);
+                             return plan->hook_runner;
                            }});
   if (!plan->settings.checks.empty())
     spec.children.push_back({.name = "checker", .start = [node, plan](caf::actor_system& system) {
-                               return us::spawn_checker(system, node, plan->made_from.prober,
-                                                        plan->settings.checks, plan->guardian);
+                               return us::spawn_checker(system, node, plan->dependencies.prober,
+                                                        plan->settings.checks, plan->hook_runner);
                              }});
   spec.children.push_back({.name = "seat", .start = [node, plan](caf::actor_system& system) {
-                             return spawn_role_supervisor(system, node, make_group(node, *plan));
+                             return spawn_role_supervisor(system, node, make_vip_group(node, *plan));
                            }});
   spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
                              return us::spawn_id_keeper(system, node);
@@ -72,15 +72,15 @@ us::supervisor_spec spec_of(const us::node_ptr& node, const plan_ptr& plan) {
 
 }  // namespace
 
-us::node_program make_program(const config& settings, const std::string& name, node_dependencies made_from) {
-  auto made = std::make_shared<plan>();
-  made->settings = settings;
-  made->name = name;
-  made->made_from = std::move(made_from);
+us::node_program make_program(const config& settings, const std::string& name, node_dependencies dependencies) {
+  auto plan = std::make_shared<node_plan>();
+  plan->settings = settings;
+  plan->name = name;
+  plan->dependencies = std::move(dependencies);
   // A witness checks nothing: it holds no address.
-  if (settings.nodes.at(name).witness) made->settings.checks.clear();
-  return [made](caf::actor_system& system, const us::node_ptr& node) {
-    return us::spawn_supervisor(system, node, spec_of(node, made)).root;
+  if (settings.nodes.at(name).witness) plan->settings.checks.clear();
+  return [plan](caf::actor_system& system, const us::node_ptr& node) {
+    return us::spawn_supervisor(system, node, root_spec(node, plan)).root;
   };
 }
 

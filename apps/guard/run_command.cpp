@@ -10,16 +10,16 @@ namespace guard {
 int run(const config& settings, const std::string& name, us::log_style style) {
   if (settings.cluster.find_node(name) == nullptr)
     return us::usage_error(us::no_such_node(settings.cluster, name));
-  us::shutdown_coordinator ends;  // before any thread starts
+  us::shutdown_coordinator shutdown;  // before any thread starts
   us::live_system system;
   style.node = name;
   auto guard = guard_node::open(system, settings, name, style);
   if (!guard) return us::report_failure("node " + name + ": " + guard.error().text);
   const auto node = (*guard)->node();
-  ends.add(node, (*guard)->start());
+  shutdown.add(node, (*guard)->start());
   node->ports.log->write(us::severity::event,
                          name + " is up, process " + std::to_string(::getpid()));
-  const auto code = ends.wait();
+  const auto code = shutdown.wait();
   (*guard)->stop();
   return code;
 }

@@ -20,10 +20,10 @@ namespace {
 
 constexpr std::chrono::milliseconds admin_timeout{2500};
 /// How long a hand-over may take before it counts as failed, and how often is asked.
-constexpr std::chrono::milliseconds hand_over_max{3000};
-constexpr std::chrono::milliseconds ask_again{50};
+constexpr std::chrono::milliseconds handover_timeout{3000};
+constexpr std::chrono::milliseconds handover_poll_interval{50};
 
-us::result<std::string> status_of(const config& settings, const us::node_config& node) {
+us::result<std::string> fetch_status(const config& settings, const us::node_config& node) {
   if (node.admin.port == 0) return us::failure{us::errc::not_found, "it has no admin address"};
   auto response = us::call_node(settings.cluster, node, {"GET", "/api/v1/status", ""}, admin_timeout);
   if (!response) return response.error();
@@ -39,11 +39,11 @@ struct group_row {
   std::string active;
 };
 
-us::result<std::vector<group_row>> groups_in(const us::node_config& node, const std::string& body) {
-  capnp::MallocMessageBuilder memory;
-  auto status = memory.initRoot<us::message::NodeStatus>();
-  if (auto read = us::from_json(body, status, us::unknown_fields::skip); !read)
-    return read.error();
+us::result<std::vector<group_row>> parse_groups(const us::node_config& node, const std::string& body) {
+  capnp::MallocMessageBuilder arena;
+  auto status = arena.initRoot<us::message::NodeStatus>();
+  if (auto parsed = us::from_json(body, status, us::unknown_fields::skip); !parsed)
+    return parsed.error();
   const std::string responder = status.asReader().getNode();
   if (responder != node.name)
     return us::failure{us::errc::unreachable, "node " + responder + " answers at its address"};
@@ -53,10 +53,10 @@ us::result<std::vector<group_row>> groups_in(const us::node_config& node, const 
   return rows;
 }
 
-us::result<std::vector<group_row>> groups_of(const config& settings, const us::node_config& node) {
-  const auto body = status_of(settings, node);
+us::result<std::vector<group_row>> fetch_groups(const config& settings, const us::node_config& node) {
+  const auto body = fetch_status(settings, node);
   if (!body) return body.error();
-  return groups_in(node, *body);
+  return parse_groups(node, *body);
 }
 
 bool has_active(const std::vector<group_row>& rows) {
@@ -77,9 +77,9 @@ bool print_rows(const std::string& name, const us::result<std::vector<group_row>
 }
 
 /// The node that is active now; null when none says so.
-const us::node_config* active_node(const config& settings) {
+const us::node_config* find_active_node(const config& settings) {
   for (const auto& node : settings.cluster.nodes)
-    if (const auto rows = groups_of(settings, node); rows && has_active(*rows)) return &node;
+    if (const auto rows = fetch_groups(settings, node); rows && has_active(*rows)) return &node;
   return nullptr;
 }
 
@@ -90,9 +90,9 @@ int show_status(const config& settings, bool json) {
   if (!json) std::printf("%-12s  %-11s  %-6s  %s\n", "NODE", "ROLE", "EPOCH", "ACTIVE");
   std::string objects;
   for (const auto& node : settings.cluster.nodes) {
-    const auto body = status_of(settings, node);
+    const auto body = fetch_status(settings, node);
     const auto rows =
-        body ? groups_in(node, *body) : us::result<std::vector<group_row>>{body.error()};
+        body ? parse_groups(node, *body) : us::result<std::vector<group_row>>{body.error()};
     if (json) {
       objects += (objects.empty() ? "" : ",") +
                  (rows ? *body
@@ -109,23 +109,23 @@ int show_status(const config& settings, bool json) {
 
 // Only the active is asked: its successor, asked in its turn, would hand back.
 int hand_over(const config& settings) {
-  const auto* before = active_node(settings);
-  if (before == nullptr) return us::report_failure("no node says that it is active");
-  if (const auto asked = ask(settings, before->name, "/api/v1/handover"); asked != exit_ok)
-    return asked;
-  const auto end = std::chrono::steady_clock::now() + hand_over_max;
-  while (std::chrono::steady_clock::now() < end) {
-    if (const auto* now = active_node(settings); now != nullptr && now != before) {
-      std::printf("%s took over from %s\n", now->name.c_str(), before->name.c_str());
+  const auto* previous = find_active_node(settings);
+  if (previous == nullptr) return us::report_failure("no node says that it is active");
+  if (const auto exit_code = post_to_node(settings, previous->name, "/api/v1/handover"); exit_code != exit_ok)
+    return exit_code;
+  const auto deadline = std::chrono::steady_clock::now() + handover_timeout;
+  while (std::chrono::steady_clock::now() < deadline) {
+    if (const auto* current = find_active_node(settings); current != nullptr && current != previous) {
+      std::printf("%s took over from %s\n", current->name.c_str(), previous->name.c_str());
       return exit_ok;
     }
-    std::this_thread::sleep_for(ask_again);
+    std::this_thread::sleep_for(handover_poll_interval);
   }
-  return us::report_failure("nobody took over from " + before->name +
+  return us::report_failure("nobody took over from " + previous->name +
                     "; guard status tells what the others are");
 }
 
-int ask(const config& settings, const std::string& name, const std::string& path) {
+int post_to_node(const config& settings, const std::string& name, const std::string& path) {
   const auto* node = settings.cluster.find_node(name);
   if (node == nullptr) return us::usage_error(us::no_such_node(settings.cluster, name));
   if (node->admin.port == 0)
@@ -136,7 +136,7 @@ int ask(const config& settings, const std::string& name, const std::string& path
   return us::report_failure(name + ": " + (response ? response->body : response.error().text));
 }
 
-int tell_checked(const config& settings) {
+int print_config_summary(const config& settings) {
   std::string names;
   for (const auto& node : settings.cluster.nodes)
     names += (names.empty() ? "" : ", ") + node.name +

@@ -11,12 +11,12 @@ struct Command {
 
 struct Transaction {         # from MULTI to EXEC: all of it is executed, one command after another, or nothing
   commands @0 :List(Command);
-  watched @1 :List(Watched); # nothing is executed if one of these keys was changed since
+  watched @1 :List(WatchedKey); # nothing is executed if one of these keys was changed since
 }
 
-struct Watched {
+struct WatchedKey {
   key @0 :Data;
-  mark @1 :Int64;            # what WATCH answered for it
+  revision @1 :Int64;            # what WATCH answered for it
 }
 
 struct Reply {              # what a Redis server would reply; it is logged with the change, so it is small

@@ -11,10 +11,10 @@ using tags::Tag;
 
 namespace {
 
-void fill(Item::Builder item, const std::set<std::string>& all) {
-  auto list = item.initTags(static_cast<unsigned>(all.size()));
-  unsigned at = 0;
-  for (const auto& tag : all) list.set(at++, tag.c_str());
+void set_tags(Item::Builder item, const std::set<std::string>& tag_set) {
+  auto list = item.initTags(static_cast<unsigned>(tag_set.size()));
+  unsigned index = 0;
+  for (const auto& tag : tag_set) list.set(index++, tag.c_str());
 }
 
 }  // namespace
@@ -23,12 +23,12 @@ us::service tags_service() {
   us::service s{"tags"};
   s.on<Tag, Item>([](Tag::Reader change) { return change.getName(); },
                   [](us::record<Item>& item, Tag::Reader change, Item::Builder reply) {
-                    std::set<std::string> all;
-                    for (const auto tag : item.read().getTags()) all.insert(tag.cStr());
-                    for (const auto tag : change.getAdd()) all.insert(tag.cStr());
-                    for (const auto tag : change.getRemove()) all.erase(tag.cStr());
-                    fill(item.edit(), all);
-                    fill(reply, all);
+                    std::set<std::string> tag_set;
+                    for (const auto tag : item.read().getTags()) tag_set.insert(tag.cStr());
+                    for (const auto tag : change.getAdd()) tag_set.insert(tag.cStr());
+                    for (const auto tag : change.getRemove()) tag_set.erase(tag.cStr());
+                    set_tags(item.edit(), tag_set);
+                    set_tags(reply, tag_set);
                   });
   s.on<Look, Item>([](Look::Reader look) { return look.getName(); },
                    [](us::record<Item>& item, Look::Reader, Item::Builder reply) {

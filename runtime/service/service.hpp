@@ -51,7 +51,7 @@ class paginator {
   /// Writes the next one to be sent. False: there is none, or none before an answer comes.
   virtual bool next_request(capnp::AnyPointer::Builder request) = 0;
   /// The reply to any that was sent. One that is not executed ends the series.
-  virtual void take(capnp::AnyPointer::Reader reply) = 0;
+  virtual void on_reply(capnp::AnyPointer::Reader reply) = 0;
   /// The client's reply, as a Cap'n Proto stream message, when nothing is to be sent any more.
   virtual std::string final_reply() = 0;
 };

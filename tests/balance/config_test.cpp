@@ -24,7 +24,7 @@ outcome read(const std::string& more, const std::string& begin = nodes) {
   outcome read;
   us::config_language language;
   language.frontend_keys = language.public_frontend_keys = {"dns"};
-  language.tables = table_names();
+  language.tables = config_table_names();
   language.read_tables = [&](const us::toml_reader& file, const us::cluster_config& cluster) {
     read.made = read_config(file, cluster);
   };

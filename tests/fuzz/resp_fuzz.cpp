@@ -28,7 +28,7 @@ bool parse(kv::resp_parser& parser, std::string& received, outcome& into) {
     }
     if (result == kv::resp_parser::result::command) {
       auto& command = into.commands.emplace_back();
-      for (std::size_t i = 0; i < parser.count(); ++i)
+      for (std::size_t i = 0; i < parser.argument_count(); ++i)
         command.emplace_back(parser.argument(received, i));
     }
     received.erase(0, parser.consumed());

@@ -210,7 +210,7 @@ TEST(Connection, ATransactionAfterAWatchThatFailedIsNotExecuted) {
   ASSERT_EQ(c.transactions.size(), 1u);
   const auto watched = c.transactions[0].getWatched();
   ASSERT_EQ(watched.size(), 1u);
-  EXPECT_EQ(watched[0].getMark(), 0) << "which holds nowhere";
+  EXPECT_EQ(watched[0].getRevision(), 0) << "which holds nowhere";
 }
 
 TEST(Connection, BoundsWhatATransactionHolds) {
@@ -235,7 +235,7 @@ TEST(Connection, BoundsWhatIsWatched) {
   EXPECT_EQ(c.advance(), std::vector<std::string>{"EXEC"});
   EXPECT_EQ(c.said(), "-ERR too many keys are watched\r\n+OK\r\n");
   ASSERT_EQ(c.transactions[0].getWatched().size(), 1u);
-  EXPECT_EQ(c.transactions[0].getWatched()[0].getMark(), 0);
+  EXPECT_EQ(c.transactions[0].getWatched()[0].getRevision(), 0);
 }
 
 // Only later is what was handed out copied into a request.

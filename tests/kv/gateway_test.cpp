@@ -1,6 +1,6 @@
 // What clients of HTTP ask of kv: a command about all keys is many requests there too.
 #include "actors/app/admin/gateway.hpp"
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_random.hpp"
 #include "tests/kv/fake_replica.hpp"

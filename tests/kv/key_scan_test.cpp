@@ -1,5 +1,5 @@
 // KEYS and RANDOMKEY as an edge makes them of SCANs: what they list, and how little each SCAN does.
-#include "apps/kv/commands/placing.hpp"
+#include "apps/kv/commands/routing.hpp"
 #include "apps/kv/walks/key_scan.hpp"
 #include "tests/kv/in_process_kv.hpp"
 #include "tests/kv/keys_in.hpp"
@@ -23,7 +23,7 @@ class KeyWalk : public testing::TestWithParam<std::uint32_t> {
   }
   std::uint32_t partitions() const { return GetParam(); }
   in_process_kv& at(const std::vector<std::string_view>& command) {
-    const auto place = partitions() > 1 ? place_of(command, partitions()) : us::request_route{};
+    const auto place = partitions() > 1 ? route_of(command, partitions()) : us::request_route{};
     return parts[place.partition];
   }
   void set(const std::string& key, const std::string& expiry = "9000000") {
@@ -38,7 +38,7 @@ class KeyWalk : public testing::TestWithParam<std::uint32_t> {
                    const std::function<void()>& during = {}, std::size_t bytes_max = 1u << 30) {
     key_scan tested{command, {partitions(), chance, bytes_max}};
     scans = 0;
-    while (!tested.over()) {
+    while (!tested.is_done()) {
       std::deque<std::vector<std::string>> sent;
       while (const auto scan = tested.next()) sent.emplace_back(scan->begin(), scan->end());
       for (const auto& scan : sent) {
@@ -48,7 +48,7 @@ class KeyWalk : public testing::TestWithParam<std::uint32_t> {
         const auto answer = part.answer(scan);
         EXPECT_LE(part.view.walked - before, shown_max);
         capnp::FlatArrayMessageReader reader{us::as_words(answer)};
-        tested.take(reader.getRoot<Reply>());
+        tested.handle_reply(reader.getRoot<Reply>());
         ++scans;
       }
     }
@@ -122,10 +122,10 @@ TEST(KeyWalkOf, OneScanWithoutAnAnswerHasThatErrorAsItsReply) {
   while (tested.next()) {
   }
   tested.fail("TRYAGAIN no leader");
-  EXPECT_FALSE(tested.over()) << "two are under way";
+  EXPECT_FALSE(tested.is_done()) << "two are under way";
   tested.fail("BUSY");
   tested.fail("BUSY");
-  ASSERT_TRUE(tested.over());
+  ASSERT_TRUE(tested.is_done());
   std::string out;
   resp_writer writer{out, false};
   EXPECT_FALSE(tested.write_chunk(writer));

@@ -1,5 +1,5 @@
 // Which partition executes a command, and what commands about all keys make of all partitions.
-#include "apps/kv/commands/placing.hpp"
+#include "apps/kv/commands/routing.hpp"
 #include "tests/kv/in_process_kv.hpp"
 
 #include <gtest/gtest.h>
@@ -14,7 +14,7 @@ constexpr std::uint32_t partitions = 4;
 
 us::request_route place(const std::vector<std::string>& command) {
   const std::vector<std::string_view> views{command.begin(), command.end()};
-  return place_of(views, partitions);
+  return route_of(views, partitions);
 }
 
 /// A key in the same partition as another, or in another one.

@@ -29,7 +29,7 @@ parsed parse(const std::vector<std::string>& pieces, std::size_t bytes_max = 1u 
       const auto got = parser.next(input);
       if (got == resp_parser::result::command) {
         auto& into = result.commands.emplace_back();
-        for (std::size_t i = 0; i < parser.count(); ++i)
+        for (std::size_t i = 0; i < parser.argument_count(); ++i)
           into.emplace_back(parser.argument(input, i));
       }
       input.erase(0, parser.consumed());
@@ -126,7 +126,7 @@ TEST(RespParser, TellsHowLongALargeCommandWillBe) {
   const auto expected = [](std::string input) {
     resp_parser parser{10u << 20};
     EXPECT_EQ(parser.next(input), resp_parser::result::incomplete);
-    return parser.expected();
+    return parser.expected_size();
   };
   const std::string set = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\n";
   EXPECT_EQ(expected(set + "begun"), set.size() + 1'000'002);

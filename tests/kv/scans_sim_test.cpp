@@ -1,7 +1,7 @@
 // Work on all keys is done in pieces. Nodes crash, disks fail and networks split between the
 // pieces.
 #include "actors/simulation/gtest.hpp"
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/walks/key_scan.hpp"
 #include "tests/kv/keys_in.hpp"
 
@@ -62,12 +62,12 @@ class lister {
     if (!walk_) walk_.emplace(keys_, key_scan::options{});
     std::erase_if(open_, [&](const reply& each) {
       if (!each.completed()) return false;
-      each.done() ? walk_->take(each.reply()) : walk_->fail("ERR " + each.error_message());
+      each.done() ? walk_->handle_reply(each.reply()) : walk_->fail("ERR " + each.error_message());
       return true;
     });
     while (const auto scan = walk_->next())
       open_.push_back(ask(cluster_, at_, {scan->begin(), scan->end()}));
-    if (walk_->over()) end();
+    if (walk_->is_done()) end();
     return true;
   }
   void end() {

@@ -26,14 +26,14 @@ TEST(Sha1, OfKnownTexts) {
 }
 
 TEST(KnownScripts, AreKnownHoweverTheyAreLaidOut) {
-  const auto* known = script_with_text(release);
+  const auto* known = find_script_by_text(release);
   ASSERT_NE(known, nullptr);
-  EXPECT_EQ(script_with_text("-- releases a lock\n  if redis.call('GET', KEYS[1]) == ARGV[1]\r\n"
+  EXPECT_EQ(find_script_by_text("-- releases a lock\n  if redis.call('GET', KEYS[1]) == ARGV[1]\r\n"
                              "then\n\treturn redis.call('del', KEYS[1]);\nelse return 0 end -- ok"),
             known);
-  EXPECT_EQ(script_with_text("return 1"), nullptr);
-  EXPECT_EQ(script_with_text(std::string{release} + " return 1"), nullptr);
-  EXPECT_EQ(script_with_text("--[[ x\n]] " + std::string{release}), nullptr);
+  EXPECT_EQ(find_script_by_text("return 1"), nullptr);
+  EXPECT_EQ(find_script_by_text(std::string{release} + " return 1"), nullptr);
+  EXPECT_EQ(find_script_by_text("--[[ x\n]] " + std::string{release}), nullptr);
 }
 
 struct Scripts : testing::Test {

@@ -136,7 +136,7 @@ class gateway final : public node_actor {
     try {
       if (o.kind == outcome_kind::done) {
         capnp::FlatArrayMessageReader reply{as_words(o.reply), record_reader_options()};
-        call->series->take(reply.getRoot<capnp::AnyPointer>());
+        call->series->on_reply(reply.getRoot<capnp::AnyPointer>());
         send_next_pages(call);
         if (call->in_flight > 0 || !call->request.callback) return;
         o.reply = call->series->final_reply();

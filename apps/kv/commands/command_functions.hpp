@@ -1,70 +1,70 @@
 #pragma once
 /// The functions behind the table of commands.cpp; each named as its command.
 
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 
 namespace kv {
 /// None of these keys was changed since WATCH gave its mark.
-bool unchanged(us::records<Value>& records, capnp::List<Watched>::Reader watched);
+bool watched_keys_unchanged(us::records<Value>& records, capnp::List<WatchedKey>::Reader watched);
 }  // namespace kv
 
 namespace kv::run {
 
 // strings: commands_strings.cpp, commands_set.cpp
-void get(call& c);
-void set(call& c);
-void setnx(call& c);
-void setex(call& c);
-void psetex(call& c);
-void getset(call& c);
-void getdel(call& c);
-void getex(call& c);
-void mget(call& c);
-void mset(call& c);
-void msetnx(call& c);
-void append(call& c);
-void strlen(call& c);
-void getrange(call& c);
-void setrange(call& c);
+void get(command_context& c);
+void set(command_context& c);
+void setnx(command_context& c);
+void setex(command_context& c);
+void psetex(command_context& c);
+void getset(command_context& c);
+void getdel(command_context& c);
+void getex(command_context& c);
+void mget(command_context& c);
+void mset(command_context& c);
+void msetnx(command_context& c);
+void append(command_context& c);
+void strlen(command_context& c);
+void getrange(command_context& c);
+void setrange(command_context& c);
 
 // numbers: commands_numbers.cpp
-void incr(call& c);
-void decr(call& c);
-void incrby(call& c);
-void decrby(call& c);
-void incrbyfloat(call& c);
+void incr(command_context& c);
+void decr(command_context& c);
+void incrby(command_context& c);
+void decrby(command_context& c);
+void incrbyfloat(command_context& c);
 
 // keys: commands_keys.cpp
-void del(call& c);
-void exists(call& c);
-void type(call& c);
-void copy(call& c);
-void rename(call& c);
-void renamenx(call& c);
+void del(command_context& c);
+void exists(command_context& c);
+void type(command_context& c);
+void copy(command_context& c);
+void rename(command_context& c);
+void renamenx(command_context& c);
 
 // time to live: commands_expiry.cpp
-void expire(call& c);
-void pexpire(call& c);
-void expireat(call& c);
-void pexpireat(call& c);
-void ttl(call& c);
-void pttl(call& c);
-void expiretime(call& c);
-void pexpiretime(call& c);
-void persist(call& c);
+void expire(command_context& c);
+void pexpire(command_context& c);
+void expireat(command_context& c);
+void pexpireat(command_context& c);
+void ttl(command_context& c);
+void pttl(command_context& c);
+void expiretime(command_context& c);
+void pexpiretime(command_context& c);
+void persist(command_context& c);
 
 // transactions: commands_transaction.cpp
-void watch(call& c);
+void watch(command_context& c);
 
 // known scripts: commands_scripts.cpp
-void eval(call& c);
-void evalsha(call& c);
+void eval(command_context& c);
+void evalsha(command_context& c);
 
 // all keys: commands_scan.cpp
-void keys(call& c);
-void scan(call& c);
-void dbsize(call& c);
-void randomkey(call& c);
-void flush(call& c);
+void keys(command_context& c);
+void scan(command_context& c);
+void dbsize(command_context& c);
+void randomkey(command_context& c);
+void flush(command_context& c);
 
 }  // namespace kv::run

@@ -14,7 +14,7 @@
 
 namespace kv {
 
-struct call;
+struct command_context;
 
 /// Bounds that Redis has at 512 MB; here what fits a frame with room to spare.
 struct limits {
@@ -36,24 +36,24 @@ struct command {
     denyoom = 8,
     full_scan = 16,
     partial_scan = 32,
-    at_once = 64,
+    not_queued = 64,
     counted_keys = 128,
   };
 
   std::string_view name;  ///< lower case
   int arity;              ///< with the name; negative: at least that many
-  void (*run)(call&);     ///< null for a local command
+  void (*run)(command_context&);     ///< null for a local command
   unsigned flags;
   int first_key, last_key, key_step;  ///< as COMMAND INFO counts them
   std::string_view since;             ///< the Redis version that brought it
   std::string_view summary;
 
-  bool takes(std::size_t arguments) const {
+  bool accepts_argument_count(std::size_t arguments) const {
     const auto count = static_cast<std::int64_t>(arguments);
     return arity >= 0 ? count == arity : count >= -arity;
   }
   /// Where its last key is among the arguments, as many as it takes; before the first: it has none.
-  int last_key_in(std::span<const std::string_view> arguments) const;
+  int last_key_index(std::span<const std::string_view> arguments) const;
 };
 
 std::span<const command> commands();

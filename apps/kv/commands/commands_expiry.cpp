@@ -5,41 +5,41 @@ namespace kv::run {
 
 namespace {
 
-struct conditions {
-  bool none = false;     // NX: only without an expiry
-  bool some = false;     // XX: only with one
-  bool later = false;    // GT; a key without an expiry counts as never expiring
-  bool earlier = false;  // LT
+struct expire_conditions {
+  bool only_without_expiry = false;     // NX: only without an expiry
+  bool only_with_expiry = false;     // XX: only with one
+  bool only_later = false;    // GT; a key without an expiry counts as never expiring
+  bool only_earlier = false;  // LT
 
-  bool allow(std::int64_t current, std::int64_t wanted) const {
-    const bool has = current != never;
-    return !(none && has) && !(some && !has) && !(later && (!has || wanted <= current)) &&
-           !(earlier && has && wanted >= current);
+  bool allows(std::int64_t current, std::int64_t requested) const {
+    const bool has_expiry = current != no_expiry;
+    return !(only_without_expiry && has_expiry) && !(only_with_expiry && !has_expiry) && !(only_later && (!has_expiry || requested <= current)) &&
+           !(only_earlier && has_expiry && requested >= current);
   }
 };
 
-std::optional<conditions> parse_conditions(call& c) {
-  conditions result;
-  for (unsigned i = 3; i < c.count(); ++i) {
-    if (c.option(i, "NX")) {
-      result.none = true;
-    } else if (c.option(i, "XX")) {
-      result.some = true;
-    } else if (c.option(i, "GT")) {
-      result.later = true;
-    } else if (c.option(i, "LT")) {
-      result.earlier = true;
+std::optional<expire_conditions> parse_conditions(command_context& c) {
+  expire_conditions result;
+  for (unsigned i = 3; i < c.argument_count(); ++i) {
+    if (c.is_option(i, "NX")) {
+      result.only_without_expiry = true;
+    } else if (c.is_option(i, "XX")) {
+      result.only_with_expiry = true;
+    } else if (c.is_option(i, "GT")) {
+      result.only_later = true;
+    } else if (c.is_option(i, "LT")) {
+      result.only_earlier = true;
     } else {
       const std::string given{c.argument(i).substr(0, c.argument(i).find('\0'))};
       c.error("ERR Unsupported option " + given);
       return std::nullopt;
     }
   }
-  if (result.none && (result.some || result.later || result.earlier)) {
+  if (result.only_without_expiry && (result.only_with_expiry || result.only_later || result.only_earlier)) {
     c.error("ERR NX and XX, GT or LT options at the same time are not compatible");
     return std::nullopt;
   }
-  if (result.later && result.earlier) {
+  if (result.only_later && result.only_earlier) {
     c.error("ERR GT and LT options at the same time are not compatible");
     return std::nullopt;
   }
@@ -47,73 +47,73 @@ std::optional<conditions> parse_conditions(call& c) {
 }
 
 // The base is 0 for points in time, now for durations.
-void expire_at(call& c, std::int64_t base, std::int64_t milliseconds_each) {
+void expire_at(command_context& c, std::int64_t base, std::int64_t unit_ms) {
   const auto allowed = parse_conditions(c);
   if (!allowed) return;
   const auto amount = c.integer_argument(2);
   if (!amount) return;
-  const auto when = add_time(base, *amount, milliseconds_each);
-  if (!when) return c.invalid_expiry();
+  const auto expires_at = checked_add_time(base, *amount, unit_ms);
+  if (!expires_at) return c.invalid_expiry();
   auto* record = c.find(c.argument(1));
-  if (record == nullptr || !allowed->allow(expiry_of(*record), *when))
+  if (record == nullptr || !allowed->allows(expiry_of(*record), *expires_at))
     return c.integer(std::int64_t{0});
-  if (*when <= c.now_ms)
+  if (*expires_at <= c.now_ms)
     c.erase(c.argument(1));
   else
-    record->edit().setExpiresAtMillis(*when);
+    record->edit().setExpiresAtMillis(*expires_at);
   c.integer(std::int64_t{1});
 }
 
 // -2: no such key, -1: no expiry; else milliseconds since `base`, rounded to the unit.
-void time_left(call& c, std::int64_t base, std::int64_t milliseconds_each) {
+void reply_time_left(command_context& c, std::int64_t base, std::int64_t unit_ms) {
   auto* record = c.find(c.argument(1));
   if (record == nullptr) return c.integer(std::int64_t{-2});
-  const auto when = expiry_of(*record);
-  if (when == never) return c.integer(std::int64_t{-1});
-  const auto left = when - base;
-  const auto half = milliseconds_each - milliseconds_each / 2;
-  c.integer(left / milliseconds_each + (left % milliseconds_each >= half ? 1 : 0));
+  const auto expires_at = expiry_of(*record);
+  if (expires_at == no_expiry) return c.integer(std::int64_t{-1});
+  const auto remaining = expires_at - base;
+  const auto half = unit_ms - unit_ms / 2;
+  c.integer(remaining / unit_ms + (remaining % unit_ms >= half ? 1 : 0));
 }
 
 }  // namespace
 
-void expire(call& c) {
+void expire(command_context& c) {
   expire_at(c, c.now_ms, 1000);
 }
 
-void pexpire(call& c) {
+void pexpire(command_context& c) {
   expire_at(c, c.now_ms, 1);
 }
 
-void expireat(call& c) {
+void expireat(command_context& c) {
   expire_at(c, 0, 1000);
 }
 
-void pexpireat(call& c) {
+void pexpireat(command_context& c) {
   expire_at(c, 0, 1);
 }
 
-void ttl(call& c) {
-  time_left(c, c.now_ms, 1000);
+void ttl(command_context& c) {
+  reply_time_left(c, c.now_ms, 1000);
 }
 
-void pttl(call& c) {
-  time_left(c, c.now_ms, 1);
+void pttl(command_context& c) {
+  reply_time_left(c, c.now_ms, 1);
 }
 
-void expiretime(call& c) {
-  time_left(c, 0, 1000);
+void expiretime(command_context& c) {
+  reply_time_left(c, 0, 1000);
 }
 
-void pexpiretime(call& c) {
-  time_left(c, 0, 1);
+void pexpiretime(command_context& c) {
+  reply_time_left(c, 0, 1);
 }
 
-void persist(call& c) {
+void persist(command_context& c) {
   auto* record = c.find(c.argument(1));
-  const bool had = record != nullptr && expiry_of(*record) != never;
-  if (had) record->edit().setExpiresAtMillis(never);
-  c.integer(std::int64_t{had});
+  const bool had_expiry = record != nullptr && expiry_of(*record) != no_expiry;
+  if (had_expiry) record->edit().setExpiresAtMillis(no_expiry);
+  c.integer(std::int64_t{had_expiry});
 }
 
 }  // namespace kv::run

@@ -9,12 +9,12 @@ namespace kv::run {
 namespace {
 
 // Copies a record with its expiry. Distinct keys.
-void copy_record(call& c, us::record<Value>& from, std::string_view to) {
+void copy_record(command_context& c, us::record<Value>& from, std::string_view to) {
   c.put(to, value_of(from), expiry_of(from));
 }
 
 // RENAME and RENAMENX; true when the source exists and the destination may be written.
-bool move_record(call& c, bool only_absent) {
+bool move_record(command_context& c, bool only_absent) {
   const auto from = c.argument(1);
   const auto to = c.argument(2);
   auto* source = c.find(from);
@@ -33,7 +33,7 @@ bool move_record(call& c, bool only_absent) {
 }
 
 // "DB 0" is the only database. False: answered with an error.
-bool check_database(call& c, unsigned i) {
+bool check_database(command_context& c, unsigned i) {
   const auto number = c.integer_argument(i);
   if (!number) return false;
   if (*number > std::numeric_limits<int>::max() || *number < std::numeric_limits<int>::min())
@@ -47,9 +47,9 @@ bool check_database(call& c, unsigned i) {
 
 }  // namespace
 
-void del(call& c) {
+void del(command_context& c) {
   std::int64_t erased = 0;
-  for (unsigned i = 1; i < c.count(); ++i) {
+  for (unsigned i = 1; i < c.argument_count(); ++i) {
     if (c.find(c.argument(i)) == nullptr) continue;
     c.erase(c.argument(i));
     ++erased;
@@ -57,22 +57,22 @@ void del(call& c) {
   c.integer(erased);
 }
 
-void exists(call& c) {
+void exists(command_context& c) {
   std::int64_t found = 0;
-  for (unsigned i = 1; i < c.count(); ++i) found += c.find(c.argument(i)) != nullptr;
+  for (unsigned i = 1; i < c.argument_count(); ++i) found += c.find(c.argument(i)) != nullptr;
   c.integer(found);
 }
 
-void type(call& c) {
+void type(command_context& c) {
   c.reply.setSimple(c.find(c.argument(1)) != nullptr ? "string" : "none");
 }
 
-void copy(call& c) {
+void copy(command_context& c) {
   bool replace = false;
-  for (unsigned i = 3; i < c.count(); ++i) {
-    if (c.option(i, "REPLACE")) {
+  for (unsigned i = 3; i < c.argument_count(); ++i) {
+    if (c.is_option(i, "REPLACE")) {
       replace = true;
-    } else if (c.option(i, "DB") && i + 1 < c.count()) {
+    } else if (c.is_option(i, "DB") && i + 1 < c.argument_count()) {
       if (!check_database(c, ++i)) return;
     } else {
       return c.error(text::syntax);
@@ -81,16 +81,16 @@ void copy(call& c) {
   if (c.argument(1) == c.argument(2))
     return c.error("ERR source and destination objects are the same");
   auto* source = c.find(c.argument(1));
-  const bool copies = source != nullptr && (replace || c.find(c.argument(2)) == nullptr);
-  if (copies) copy_record(c, *source, c.argument(2));
-  c.integer(std::int64_t{copies});
+  const bool should_copy = source != nullptr && (replace || c.find(c.argument(2)) == nullptr);
+  if (should_copy) copy_record(c, *source, c.argument(2));
+  c.integer(std::int64_t{should_copy});
 }
 
-void rename(call& c) {
+void rename(command_context& c) {
   if (move_record(c, false)) c.ok();
 }
 
-void renamenx(call& c) {
+void renamenx(command_context& c) {
   if (move_record(c, true)) c.integer(std::int64_t{1});
 }
 

@@ -11,15 +11,15 @@ namespace {
 
 /// Changes the value in place, where there is one: so a difference of numbers is an addition where
 /// several nodes write (messages/merge.capnp), and no replacement as SET's is.
-void change(us::record<Value>& record, std::string_view value) {
-  auto changed = record.edit();
-  if (changed.getData().size() == value.size())
-    std::memcpy(changed.getData().begin(), value.data(), value.size());
+void update_in_place(us::record<Value>& record, std::string_view value) {
+  auto editor = record.edit();
+  if (editor.getData().size() == value.size())
+    std::memcpy(editor.getData().begin(), value.data(), value.size());
   else
-    changed.setData(as_data(value));
+    editor.setData(as_data(value));
 }
 
-void add(call& c, std::int64_t amount) {
+void increment_by(command_context& c, std::int64_t amount) {
   auto* old = c.find(c.argument(1));
   const auto before = old != nullptr ? parse_integer(value_of(*old)) : 0;
   if (!before) return c.error(text::not_integer);
@@ -28,35 +28,35 @@ void add(call& c, std::int64_t amount) {
     return c.error("ERR increment or decrement would overflow");
   auto& record = c.records[c.argument(1)];
   if (old == nullptr && record.exists())  // expired
-    c.put(c.argument(1), std::to_string(after), never);
+    c.put(c.argument(1), std::to_string(after), no_expiry);
   else
-    change(record, std::to_string(after));
+    update_in_place(record, std::to_string(after));
   c.integer(after);
 }
 
 }  // namespace
 
-void incr(call& c) {
-  add(c, 1);
+void incr(command_context& c) {
+  increment_by(c, 1);
 }
 
-void decr(call& c) {
-  add(c, -1);
+void decr(command_context& c) {
+  increment_by(c, -1);
 }
 
-void incrby(call& c) {
-  if (auto amount = c.integer_argument(2)) add(c, *amount);
+void incrby(command_context& c) {
+  if (auto amount = c.integer_argument(2)) increment_by(c, *amount);
 }
 
-void decrby(call& c) {
+void decrby(command_context& c) {
   const auto amount = c.integer_argument(2);
   if (!amount) return;
   if (*amount == std::numeric_limits<std::int64_t>::min())
     return c.error("ERR decrement would overflow");
-  add(c, -*amount);
+  increment_by(c, -*amount);
 }
 
-void incrbyfloat(call& c) {
+void incrbyfloat(command_context& c) {
   auto* old = c.find(c.argument(1));
   const auto before = old != nullptr ? parse_float(value_of(*old)) : 0;
   const auto amount = before ? parse_float(c.argument(2)) : std::nullopt;
@@ -65,7 +65,7 @@ void incrbyfloat(call& c) {
   if (std::isnan(after) || std::isinf(after))
     return c.error("ERR increment would produce NaN or Infinity");
   const auto printed = format_float(after);
-  c.put(c.argument(1), printed, old != nullptr ? expiry_of(*old) : never);
+  c.put(c.argument(1), printed, old != nullptr ? expiry_of(*old) : no_expiry);
   c.bulk(printed);
 }
 

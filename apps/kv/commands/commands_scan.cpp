@@ -21,13 +21,13 @@ class key_list {
     ends_.push_back(bytes_.size());
   }
   unsigned size() const { return static_cast<unsigned>(ends_.size()); }
-  bool fits() const { return bytes_.size() + 24 * ends_.size() <= limits::reply_bytes; }
+  bool fits_in_reply() const { return bytes_.size() + 24 * ends_.size() <= limits::reply_bytes; }
   std::string_view operator[](unsigned i) const {
     const auto from = i == 0 ? 0 : ends_[i - 1];
     return std::string_view{bytes_}.substr(from, ends_[i] - from);
   }
-  void write(capnp::List<Reply>::Builder into) const {
-    for (unsigned i = 0; i < size(); ++i) into[i].setBulk(as_data((*this)[i]));
+  void write(capnp::List<Reply>::Builder out) const {
+    for (unsigned i = 0; i < size(); ++i) out[i].setBulk(as_data((*this)[i]));
   }
 
  private:
@@ -35,8 +35,8 @@ class key_list {
   std::vector<std::size_t> ends_;
 };
 
-bool live(const call& c, Value::Reader value) {
-  return value.getExpiresAtMillis() == never || value.getExpiresAtMillis() > c.now_ms;
+bool is_live(const command_context& c, Value::Reader value) {
+  return value.getExpiresAtMillis() == no_expiry || value.getExpiresAtMillis() > c.now_ms;
 }
 
 /// Of KEYS and RANDOMKEY in one request, which clients of the Redis protocol never see: their edge
@@ -47,25 +47,25 @@ constexpr char too_many_keys[] = "ERR too many keys to look at in one request: u
 struct scan_options {
   std::string_view pattern = "*";
   std::int64_t count = 10;
-  bool strings = true;  // a TYPE other than string has no keys
+  bool type_matches = true;  // a TYPE other than string has no keys
 
-  bool want(std::string_view key) const {
-    return strings && (pattern == "*" || glob_match(pattern, key));
+  bool matches(std::string_view key) const {
+    return type_matches && (pattern == "*" || glob_match(pattern, key));
   }
 };
 
-std::optional<scan_options> parse_scan_options(call& c) {
+std::optional<scan_options> parse_scan_options(command_context& c) {
   scan_options options;
-  for (unsigned i = 2; i < c.count(); i += 2) {
-    const bool has_value = i + 1 < c.count();
-    if (has_value && c.option(i, "COUNT")) {
+  for (unsigned i = 2; i < c.argument_count(); i += 2) {
+    const bool has_value = i + 1 < c.argument_count();
+    if (has_value && c.is_option(i, "COUNT")) {
       const auto count = c.integer_argument(i + 1);
       if (!count) return std::nullopt;
       options.count = *count;
-    } else if (has_value && c.option(i, "MATCH")) {
+    } else if (has_value && c.is_option(i, "MATCH")) {
       options.pattern = c.argument(i + 1);
-    } else if (has_value && c.option(i, "TYPE")) {
-      options.strings = c.option(i + 1, "STRING");
+    } else if (has_value && c.is_option(i, "TYPE")) {
+      options.type_matches = c.is_option(i + 1, "STRING");
     } else {
       options.count = 0;
     }
@@ -83,71 +83,71 @@ std::uint64_t mix(std::uint64_t x) {
 
 }  // namespace
 
-void keys(call& c) {
+void keys(command_context& c) {
   const scan_options options{.pattern = c.argument(1)};
   key_list found;
   us::scan_budget budget{full_scan_steps};
   const auto next = c.records.scan(0, budget, [&](std::string_view key, Value::Reader value) {
-    if (live(c, value) && options.want(key)) found.add(key);
+    if (is_live(c, value) && options.matches(key)) found.add(key);
   });
   if (next != 0) return c.error(too_many_keys);
-  if (!found.fits()) return c.error(text::reply_too_long);
+  if (!found.fits_in_reply()) return c.error(text::reply_too_long);
   found.write(c.reply.initArray(found.size()));
 }
 
-void scan(call& c) {
+void scan(command_context& c) {
   const auto cursor = parse_cursor(c.argument(1));
   if (!cursor) return c.error("ERR invalid cursor");
   const auto options = parse_scan_options(c);
   if (!options) return;
   key_list found;
   std::int64_t visited = 0;
-  const auto own = c.records.partition();
-  const auto before = std::uint64_t{own.index} * us::state::slot_count;
-  const auto from = std::max(*cursor, before) - before;
-  const bool beyond = from >= us::state::slot_count;  // all partitions: it has come to the first
+  const auto partition = c.records.partition();
+  const auto first_slot = std::uint64_t{partition.index} * us::state::slot_count;
+  const auto from = std::max(*cursor, first_slot) - first_slot;
+  const bool past_end = from >= us::state::slot_count;  // all partitions: it has come to the first
   std::uint32_t next = 0;
   us::scan_budget budget;
-  if (!beyond && !c.records.empty())
+  if (!past_end && !c.records.empty())
     next = c.records.scan(static_cast<std::uint32_t>(from), budget,
                           [&](std::string_view key, Value::Reader value) {
-                            if (!live(c, value)) return;
-                            if (options->want(key)) found.add(key);
-                            if (++visited >= options->count || !found.fits()) budget.exhaust();
+                            if (!is_live(c, value)) return;
+                            if (options->matches(key)) found.add(key);
+                            if (++visited >= options->count || !found.fits_in_reply()) budget.exhaust();
                           });
   auto reply = c.reply.initArray(2);
-  const bool last = own.index + 1 == own.count || beyond;
-  const auto end = last ? 0 : before + us::state::slot_count;
-  reply[0].setBulk(as_data(std::to_string(next == 0 ? end : before + next)));
+  const bool last = partition.index + 1 == partition.count || past_end;
+  const auto end = last ? 0 : first_slot + us::state::slot_count;
+  reply[0].setBulk(as_data(std::to_string(next == 0 ? end : first_slot + next)));
   found.write(reply[1].initArray(found.size()));
 }
 
-void dbsize(call& c) {
+void dbsize(command_context& c) {
   c.integer(static_cast<std::int64_t>(c.records.size()));
 }
 
-void randomkey(call& c) {
+void randomkey(command_context& c) {
   if (c.records.empty()) return c.nil();
-  const auto number = mix(c.chance ^ static_cast<std::uint64_t>(c.now_ms));
+  const auto number = mix(c.random_seed ^ static_cast<std::uint64_t>(c.now_ms));
   key_list found;
   us::scan_budget budget{full_scan_steps};
-  const auto look = [&](std::string_view key, Value::Reader value) {
-    if (!live(c, value)) return;
+  const auto visit = [&](std::string_view key, Value::Reader value) {
+    if (!is_live(c, value)) return;
     found.add(key);
     budget.exhaust();
   };
   const auto begin = static_cast<std::uint32_t>(number % us::state::slot_count);
-  auto next = c.records.scan(begin, budget, look);
-  if (next == 0 && found.size() == 0) next = c.records.scan(0, budget, look);
+  auto next = c.records.scan(begin, budget, visit);
+  if (next == 0 && found.size() == 0) next = c.records.scan(0, budget, visit);
   if (found.size() > 0) return c.bulk(found[static_cast<unsigned>(mix(number) % found.size())]);
   if (next != 0) return c.error(too_many_keys);
   c.nil();
 }
 
-void flush(call& c) {
-  const bool known =
-      c.count() == 1 || (c.count() == 2 && (c.option(1, "SYNC") || c.option(1, "ASYNC")));
-  if (!known) return c.error(text::syntax);
+void flush(command_context& c) {
+  const bool is_valid =
+      c.argument_count() == 1 || (c.argument_count() == 2 && (c.is_option(1, "SYNC") || c.is_option(1, "ASYNC")));
+  if (!is_valid) return c.error(text::syntax);
   c.records.clear();
   c.ok();
 }

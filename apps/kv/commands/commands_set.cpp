@@ -20,11 +20,11 @@ struct set_options {
 
 constexpr std::array<std::string_view, 4> units{"EX", "PX", "EXAT", "PXAT"};
 
-bool take_unit(const call& c, unsigned& i, set_options& options) {
+bool parse_expiry_option(const command_context& c, unsigned& i, set_options& options) {
   for (auto unit : units) {
-    if (!c.option(i, unit)) continue;
-    const bool other = !options.unit.empty() && options.unit != unit;
-    if (other || options.keep_expiry || options.persist || i + 1 == c.count()) return false;
+    if (!c.is_option(i, unit)) continue;
+    const bool conflicts = !options.unit.empty() && options.unit != unit;
+    if (conflicts || options.keep_expiry || options.persist || i + 1 == c.argument_count()) return false;
     options.unit = unit;
     options.amount = c.argument(++i);
     return true;
@@ -32,23 +32,23 @@ bool take_unit(const call& c, unsigned& i, set_options& options) {
   return false;
 }
 
-bool take_set_flag(const call& c, unsigned i, set_options& options) {
-  if (c.option(i, "NX")) return options.only_absent = !options.only_present;
-  if (c.option(i, "XX")) return options.only_present = !options.only_absent;
-  if (c.option(i, "GET")) return options.get_old = true;
-  if (c.option(i, "KEEPTTL")) return options.keep_expiry = options.unit.empty();
+bool parse_set_flag(const command_context& c, unsigned i, set_options& options) {
+  if (c.is_option(i, "NX")) return options.only_absent = !options.only_present;
+  if (c.is_option(i, "XX")) return options.only_present = !options.only_absent;
+  if (c.is_option(i, "GET")) return options.get_old = true;
+  if (c.is_option(i, "KEEPTTL")) return options.keep_expiry = options.unit.empty();
   return false;
 }
 
-bool take_getex_flag(const call& c, unsigned i, set_options& options) {
-  return c.option(i, "PERSIST") && (options.persist = options.unit.empty());
+bool parse_getex_flag(const command_context& c, unsigned i, set_options& options) {
+  return c.is_option(i, "PERSIST") && (options.persist = options.unit.empty());
 }
 
-template <class TakeFlag>
-std::optional<set_options> parse_options(call& c, unsigned from, TakeFlag take_flag) {
+template <class ParseFlag>
+std::optional<set_options> parse_options(command_context& c, unsigned from, ParseFlag parse_flag) {
   set_options options;
-  for (auto i = from; i < c.count(); ++i) {
-    if (take_flag(c, i, options) || take_unit(c, i, options)) continue;
+  for (auto i = from; i < c.argument_count(); ++i) {
+    if (parse_flag(c, i, options) || parse_expiry_option(c, i, options)) continue;
     c.error(text::syntax);
     return std::nullopt;
   }
@@ -56,8 +56,8 @@ std::optional<set_options> parse_options(call& c, unsigned from, TakeFlag take_f
 }
 
 // When the value expires; nullopt: answered with an error.
-std::optional<std::int64_t> expiry_from(call& c, std::string_view unit, std::string_view amount) {
-  if (unit.empty()) return never;
+std::optional<std::int64_t> parse_expiry(command_context& c, std::string_view unit, std::string_view amount) {
+  if (unit.empty()) return no_expiry;
   const auto number = parse_integer(amount);
   if (!number) {
     c.error(text::not_integer);
@@ -65,15 +65,15 @@ std::optional<std::int64_t> expiry_from(call& c, std::string_view unit, std::str
   }
   const bool seconds = unit == "EX" || unit == "EXAT";
   const bool relative = unit == "EX" || unit == "PX";
-  auto when =
-      *number > 0 ? add_time(relative ? c.now_ms : 0, *number, seconds ? 1000 : 1) : std::nullopt;
-  if (!when) c.invalid_expiry();
-  return when;
+  auto expires_at =
+      *number > 0 ? checked_add_time(relative ? c.now_ms : 0, *number, seconds ? 1000 : 1) : std::nullopt;
+  if (!expires_at) c.invalid_expiry();
+  return expires_at;
 }
 
 // SETEX and PSETEX: key, amount, value.
-void set_with_expiry(call& c, std::string_view unit) {
-  const auto expires_at = expiry_from(c, unit, c.argument(2));
+void set_with_expiry(command_context& c, std::string_view unit) {
+  const auto expires_at = parse_expiry(c, unit, c.argument(2));
   if (!expires_at) return;
   c.put(c.argument(1), c.argument(3), *expires_at);
   c.ok();
@@ -81,14 +81,14 @@ void set_with_expiry(call& c, std::string_view unit) {
 
 }  // namespace
 
-void set(call& c) {
-  if (c.count() == 3) {
-    c.put(c.argument(1), c.argument(2), never);
+void set(command_context& c) {
+  if (c.argument_count() == 3) {
+    c.put(c.argument(1), c.argument(2), no_expiry);
     return c.ok();
   }
-  const auto options = parse_options(c, 3, take_set_flag);
+  const auto options = parse_options(c, 3, parse_set_flag);
   if (!options) return;
-  auto expires_at = expiry_from(c, options->unit, options->amount);
+  auto expires_at = parse_expiry(c, options->unit, options->amount);
   if (!expires_at) return;
   auto* old = c.find(c.argument(1));
   if (options->get_old) get(c);
@@ -102,31 +102,31 @@ void set(call& c) {
   if (!options->get_old) c.ok();
 }
 
-void setnx(call& c) {
+void setnx(command_context& c) {
   const bool absent = c.find(c.argument(1)) == nullptr;
-  if (absent) c.put(c.argument(1), c.argument(2), never);
+  if (absent) c.put(c.argument(1), c.argument(2), no_expiry);
   c.integer(std::int64_t{absent});
 }
 
-void setex(call& c) {
+void setex(command_context& c) {
   set_with_expiry(c, "EX");
 }
 
-void psetex(call& c) {
+void psetex(command_context& c) {
   set_with_expiry(c, "PX");
 }
 
-void getex(call& c) {
-  const auto options = parse_options(c, 2, take_getex_flag);
+void getex(command_context& c) {
+  const auto options = parse_options(c, 2, parse_getex_flag);
   if (!options) return;
   auto* record = c.find(c.argument(1));
   if (record == nullptr) return c.nil();
-  const auto expires_at = expiry_from(c, options->unit, options->amount);
+  const auto expires_at = parse_expiry(c, options->unit, options->amount);
   if (!expires_at) return;
   get(c);
-  if (*expires_at != never && *expires_at <= c.now_ms) return c.erase(c.argument(1));
-  const bool drops = options->persist && expiry_of(*record) != never;
-  if (*expires_at != never || drops) record->edit().setExpiresAtMillis(*expires_at);
+  if (*expires_at != no_expiry && *expires_at <= c.now_ms) return c.erase(c.argument(1));
+  const bool clears_expiry = options->persist && expiry_of(*record) != no_expiry;
+  if (*expires_at != no_expiry || clears_expiry) record->edit().setExpiresAtMillis(*expires_at);
 }
 
 }  // namespace kv::run

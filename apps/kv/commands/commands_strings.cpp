@@ -9,41 +9,41 @@ namespace {
 
 // Builds a value from an old one's bytes changed in place by `change(bytes)`; keeps the expiry.
 template <class Change>
-void rebuild(call& c, us::record<Value>* old, std::size_t size, Change change) {
+void rewrite_value(command_context& c, us::record<Value>* old, std::size_t size, Change change) {
   const auto before = old != nullptr ? value_of(*old) : std::string_view{};
-  const auto expires_at = old != nullptr ? expiry_of(*old) : never;
-  c.records.put(c.argument(1), words_for(size), [&](Value::Builder fresh) {
-    auto bytes = fresh.initData(static_cast<unsigned>(size));
+  const auto expires_at = old != nullptr ? expiry_of(*old) : no_expiry;
+  c.records.put(c.argument(1), words_for(size), [&](Value::Builder record) {
+    auto bytes = record.initData(static_cast<unsigned>(size));
     if (!before.empty()) std::memcpy(bytes.begin(), before.data(), std::min(before.size(), size));
     change(bytes);
-    fresh.setExpiresAtMillis(expires_at);
+    record.setExpiresAtMillis(expires_at);
   });
   c.integer(size);
 }
 
 }  // namespace
 
-void get(call& c) {
+void get(command_context& c) {
   if (auto* record = c.find(c.argument(1)))
     c.bulk(value_of(*record));
   else
     c.nil();
 }
 
-void getset(call& c) {
+void getset(command_context& c) {
   get(c);
-  c.put(c.argument(1), c.argument(2), never);
+  c.put(c.argument(1), c.argument(2), no_expiry);
 }
 
-void getdel(call& c) {
+void getdel(command_context& c) {
   get(c);
   if (c.find(c.argument(1)) != nullptr) c.erase(c.argument(1));
 }
 
-void mget(call& c) {
-  auto values = c.reply.initArray(c.count() - 1);
+void mget(command_context& c) {
+  auto values = c.reply.initArray(c.argument_count() - 1);
   std::size_t bytes = 0;
-  for (unsigned i = 1; i < c.count(); ++i) {
+  for (unsigned i = 1; i < c.argument_count(); ++i) {
     auto* record = c.find(c.argument(i));
     if (record == nullptr) continue;  // an answer is nil from the start
     bytes += value_of(*record).size();
@@ -52,36 +52,36 @@ void mget(call& c) {
   }
 }
 
-void mset(call& c) {
-  if (c.count() % 2 == 0) return c.error(wrong_arity_text(c.what.name));
-  for (unsigned i = 1; i < c.count(); i += 2) c.put(c.argument(i), c.argument(i + 1), never);
+void mset(command_context& c) {
+  if (c.argument_count() % 2 == 0) return c.error(wrong_arity_text(c.spec.name));
+  for (unsigned i = 1; i < c.argument_count(); i += 2) c.put(c.argument(i), c.argument(i + 1), no_expiry);
   c.ok();
 }
 
-void msetnx(call& c) {
-  if (c.count() % 2 == 0) return c.error(wrong_arity_text(c.what.name));
-  for (unsigned i = 1; i < c.count(); i += 2)
+void msetnx(command_context& c) {
+  if (c.argument_count() % 2 == 0) return c.error(wrong_arity_text(c.spec.name));
+  for (unsigned i = 1; i < c.argument_count(); i += 2)
     if (c.find(c.argument(i)) != nullptr) return c.integer(std::int64_t{0});
   mset(c);
   c.integer(std::int64_t{1});
 }
 
-void append(call& c) {
+void append(command_context& c) {
   auto* old = c.find(c.argument(1));
   const auto extra = c.argument(2);
   const auto size = (old != nullptr ? value_of(*old).size() : 0) + extra.size();
   if (size > limits::value_bytes) return c.error(text::too_long);
-  rebuild(c, old, size, [&](capnp::Data::Builder bytes) {
+  rewrite_value(c, old, size, [&](capnp::Data::Builder bytes) {
     if (!extra.empty()) std::memcpy(bytes.end() - extra.size(), extra.data(), extra.size());
   });
 }
 
-void strlen(call& c) {
+void strlen(command_context& c) {
   auto* record = c.find(c.argument(1));
   c.integer(record != nullptr ? value_of(*record).size() : std::size_t{0});
 }
 
-void getrange(call& c) {
+void getrange(command_context& c) {
   const auto first = c.integer_argument(2);
   const auto last = first ? c.integer_argument(3) : std::nullopt;
   if (!last) return;
@@ -98,7 +98,7 @@ void getrange(call& c) {
   c.bulk(value.substr(static_cast<std::size_t>(from), static_cast<std::size_t>(to - from + 1)));
 }
 
-void setrange(call& c) {
+void setrange(command_context& c) {
   const auto offset = c.integer_argument(2);
   if (!offset) return;
   if (*offset < 0) return c.error("ERR offset is out of range");
@@ -106,12 +106,12 @@ void setrange(call& c) {
   const auto patch = c.argument(3);
   const auto before = old != nullptr ? value_of(*old).size() : std::size_t{0};
   if (patch.empty()) return c.integer(before);
-  const auto at = static_cast<std::uint64_t>(*offset);
-  if (at > limits::value_bytes || at + patch.size() > limits::value_bytes)
+  const auto start = static_cast<std::uint64_t>(*offset);
+  if (start > limits::value_bytes || start + patch.size() > limits::value_bytes)
     return c.error(text::too_long);
-  rebuild(c, old, std::max<std::size_t>(before, at + patch.size()),
+  rewrite_value(c, old, std::max<std::size_t>(before, start + patch.size()),
           [&](capnp::Data::Builder bytes) {
-            std::memcpy(bytes.begin() + at, patch.data(), patch.size());
+            std::memcpy(bytes.begin() + start, patch.data(), patch.size());
           });
 }
 

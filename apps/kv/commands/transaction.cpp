@@ -1,7 +1,7 @@
 #include "apps/kv/commands/transaction.hpp"
 
-#include "apps/kv/commands/call.hpp"
-#include "apps/kv/commands/placing.hpp"
+#include "apps/kv/commands/command_context.hpp"
+#include "apps/kv/commands/routing.hpp"
 
 #include <numeric>
 
@@ -12,34 +12,34 @@ namespace {
 constexpr std::size_t word = sizeof(capnp::word);
 
 // What a text takes in a message.
-std::size_t bytes_of(std::string_view text) {
+std::size_t encoded_bytes(std::string_view text) {
   return word + (text.size() + word - 1) / word * word;
 }
 
 }  // namespace
 
 bool watched_keys::add(std::string_view key) {
-  if (marks_.contains(key)) return true;
-  bytes_ += bytes_of(key) + 8 * word;  // and about what it takes here
+  if (revisions_.contains(key)) return true;
+  bytes_ += encoded_bytes(key) + 8 * word;  // and about what it takes here
   if (bytes_ > bytes_max) {
-    marks_ = {{std::string{}, 0}};
+    revisions_ = {{std::string{}, 0}};
     return false;
   }
-  marks_.emplace(key, 0);
+  revisions_.emplace(key, 0);
   return true;
 }
 
-void watched_keys::mark(std::string_view key, std::int64_t number) {
-  const auto at = marks_.find(key);
-  if (at != marks_.end() && at->second == 0) at->second = number;
+void watched_keys::set_revision(std::string_view key, std::int64_t revision) {
+  const auto it = revisions_.find(key);
+  if (it != revisions_.end() && it->second == 0) it->second = revision;
 }
 
-bool transaction::keep(std::span<const std::string_view> texts) {
+bool transaction::append(std::span<const std::string_view> texts) {
   const auto sum = std::accumulate(
-      texts.begin(), texts.end(), sum_ + 2 * word,
-      [](std::size_t so_far, std::string_view text) { return so_far + bytes_of(text); });
+      texts.begin(), texts.end(), encoded_bytes_ + 2 * word,
+      [](std::size_t so_far, std::string_view text) { return so_far + encoded_bytes(text); });
   if (sum > limits::command_bytes) return false;
-  sum_ = sum;
+  encoded_bytes_ = sum;
   for (const auto text : texts) {
     bytes_.append(text);
     ends_.push_back(static_cast<std::uint32_t>(bytes_.size()));
@@ -48,75 +48,75 @@ bool transaction::keep(std::span<const std::string_view> texts) {
 }
 
 bool transaction::add(std::span<const std::string_view> arguments) {
-  if (!keep(arguments)) return false;
-  counts_.push_back(static_cast<std::uint32_t>(arguments.size()));
-  ++waiting_;
+  if (!append(arguments)) return false;
+  argument_counts_.push_back(static_cast<std::uint32_t>(arguments.size()));
+  ++queued_;
   return true;
 }
 
 bool transaction::add_reply(std::string_view reply) {
-  if (!keep({&reply, 1})) return false;
-  counts_.push_back(0);
+  if (!append({&reply, 1})) return false;
+  argument_counts_.push_back(0);
   return true;
 }
 
-template <class OnCommand, class OnReplied>
-void transaction::each(OnCommand command, OnReplied replied) const {
+template <class OnCommand, class OnReply>
+void transaction::for_each(OnCommand on_command, OnReply on_reply) const {
   std::vector<std::string_view> arguments;
-  std::size_t at = 0;
+  std::size_t index = 0;
   std::size_t begin = 0;
   const auto next = [&] {
-    const auto text = std::string_view{bytes_}.substr(begin, ends_[at] - begin);
-    begin = ends_[at++];
+    const auto text = std::string_view{bytes_}.substr(begin, ends_[index] - begin);
+    begin = ends_[index++];
     return text;
   };
-  for (const auto count : counts_) {
+  for (const auto count : argument_counts_) {
     if (count == 0) {
-      replied(next());
+      on_reply(next());
       continue;
     }
     arguments.clear();
     while (arguments.size() < count) arguments.push_back(next());
-    command(std::span<const std::string_view>{arguments});
+    on_command(std::span<const std::string_view>{arguments});
   }
 }
 
-us::request_route transaction::place(std::uint32_t partitions) const {
-  us::key_set all;
-  for (const auto& [key, mark] : watched_) all.keys.push_back(key);
-  each([&](std::span<const std::string_view> arguments) { all.merge(touched_by(arguments)); },
+us::request_route transaction::route(std::uint32_t partitions) const {
+  us::key_set keys;
+  for (const auto& [key, revision] : watched_) keys.keys.push_back(key);
+  for_each([&](std::span<const std::string_view> arguments) { keys.merge(key_set_of(arguments)); },
        [](std::string_view) {});
-  return us::route_of(all, partitions, hash_tag);
+  return us::route_of(keys, partitions, hash_tag);
 }
 
-std::size_t transaction::words() const {
+std::size_t transaction::size_in_words() const {
   return 16 + bytes() / word;
 }
 
-void transaction::fill(Transaction::Builder into) const {
-  auto commands = into.initCommands(waiting_);
-  unsigned at = 0;
-  each(
+void transaction::fill(Transaction::Builder out) const {
+  auto commands = out.initCommands(queued_);
+  unsigned index = 0;
+  for_each(
       [&](std::span<const std::string_view> arguments) {
-        auto words = commands[at++].initArguments(static_cast<unsigned>(arguments.size()));
-        for (unsigned i = 0; i < words.size(); ++i) words.set(i, as_data(arguments[i]));
+        auto list = commands[index++].initArguments(static_cast<unsigned>(arguments.size()));
+        for (unsigned i = 0; i < list.size(); ++i) list.set(i, as_data(arguments[i]));
       },
       [](std::string_view) {});
-  auto watched = into.initWatched(static_cast<unsigned>(watched_.size()));
-  at = 0;
-  for (const auto& [key, mark] : watched_) {
-    watched[at].setKey(as_data(key));
-    watched[at++].setMark(mark);
+  auto watched = out.initWatched(static_cast<unsigned>(watched_.size()));
+  index = 0;
+  for (const auto& [key, revision] : watched_) {
+    watched[index].setKey(as_data(key));
+    watched[index++].setRevision(revision);
   }
 }
 
-void transaction::write(Reply::Reader result, resp_writer& writer) const {
+void transaction::write_reply(Reply::Reader result, resp_writer& writer) const {
   if (!result.isArray()) return writer.write_reply(result);
   const auto replies = result.getArray();
-  if (replies.size() != waiting_) return writer.error(text::unreadable);
-  writer.array(counts_.size());
-  unsigned at = 0;
-  each([&](std::span<const std::string_view>) { writer.write_reply(replies[at++]); },
+  if (replies.size() != queued_) return writer.error(text::unreadable);
+  writer.array(argument_counts_.size());
+  unsigned index = 0;
+  for_each([&](std::span<const std::string_view>) { writer.write_reply(replies[index++]); },
        [&](std::string_view reply) { writer.out().append(reply); });
 }
 

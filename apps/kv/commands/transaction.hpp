@@ -27,15 +27,15 @@ class watched_keys {
   /// False: there is no room, and no transaction of these will be executed.
   [[nodiscard]] bool add(std::string_view key);
   /// Of a key that was added. Its first mark stays.
-  void mark(std::string_view key, std::int64_t number);
+  void set_revision(std::string_view key, std::int64_t revision);
 
-  auto begin() const { return marks_.begin(); }
-  auto end() const { return marks_.end(); }
-  std::size_t size() const { return marks_.size(); }
+  auto begin() const { return revisions_.begin(); }
+  auto end() const { return revisions_.end(); }
+  std::size_t size() const { return revisions_.size(); }
   std::size_t bytes() const { return bytes_; }
 
  private:
-  std::map<std::string, std::int64_t, std::less<>> marks_;
+  std::map<std::string, std::int64_t, std::less<>> revisions_;
   std::size_t bytes_ = 0;
 };
 
@@ -46,32 +46,32 @@ class transaction {
   /// A command that has its reply already.
   [[nodiscard]] bool add_reply(std::string_view reply);
   /// A command was refused: nothing of this will be executed.
-  void spoil() { spoilt_ = true; }
-  bool spoilt() const { return spoilt_; }
+  void abort() { aborted_ = true; }
+  bool is_aborted() const { return aborted_; }
 
   // -- after EXEC
   void watch(watched_keys watched) { watched_ = std::move(watched); }
   /// Of the message that fill() makes, about.
-  std::size_t bytes() const { return sum_ + watched_.bytes(); }
+  std::size_t bytes() const { return encoded_bytes_ + watched_.bytes(); }
   /// Refused unless one partition has all its keys.
-  us::request_route place(std::uint32_t partitions) const;
-  std::size_t words() const;
-  void fill(Transaction::Builder into) const;
+  us::request_route route(std::uint32_t partitions) const;
+  std::size_t size_in_words() const;
+  void fill(Transaction::Builder out) const;
   /// EXEC's reply, of the service's answer.
-  void write(Reply::Reader result, resp_writer& writer) const;
+  void write_reply(Reply::Reader result, resp_writer& writer) const;
 
  private:
-  bool keep(std::span<const std::string_view> texts);
+  bool append(std::span<const std::string_view> texts);
   /// Calls command(arguments) or replied(text) for each command, in order.
-  template <class OnCommand, class OnReplied>
-  void each(OnCommand command, OnReplied replied) const;
+  template <class OnCommand, class OnReply>
+  void for_each(OnCommand on_command, OnReply on_reply) const;
 
   std::string bytes_;
-  std::size_t sum_ = 0;
+  std::size_t encoded_bytes_ = 0;
   std::vector<std::uint32_t> ends_;    ///< in bytes_, of each argument or reply
-  std::vector<std::uint32_t> counts_;  ///< arguments of each command; 0: it has its reply
-  unsigned waiting_ = 0;               ///< commands without a reply
-  bool spoilt_ = false;
+  std::vector<std::uint32_t> argument_counts_;  ///< arguments of each command; 0: it has its reply
+  unsigned queued_ = 0;               ///< commands without a reply
+  bool aborted_ = false;
   watched_keys watched_;
 };
 

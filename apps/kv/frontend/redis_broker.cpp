@@ -1,6 +1,6 @@
 #include "apps/kv/frontend/redis_broker.hpp"
 
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 #include "runtime/node/node_actor.hpp"
 
 namespace kv {

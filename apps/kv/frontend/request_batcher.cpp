@@ -1,7 +1,7 @@
 #include "apps/kv/frontend/request_batcher.hpp"
 
-#include "apps/kv/commands/call.hpp"
-#include "apps/kv/commands/placing.hpp"
+#include "apps/kv/commands/command_context.hpp"
+#include "apps/kv/commands/routing.hpp"
 #include "runtime/state/state.hpp"
 
 #include <algorithm>
@@ -80,12 +80,12 @@ bool request_batcher::add(request_origin origin, connection& source,
                           const transaction* executed) {
   us::request_route route;
   if (partitions_ > 1)
-    route = executed != nullptr ? executed->place(partitions_) : place_of(arguments, partitions_);
+    route = executed != nullptr ? executed->route(partitions_) : route_of(arguments, partitions_);
   if (!route.error.empty() && !origin.is_scan) return false;
   adopt_options(submit_options_for(source.client_session(), arguments[0]));
   if (executed != nullptr) {
     open_.transactions.emplace(open_.origins.size(), executed);
-    open_.words += executed->words();
+    open_.words += executed->size_in_words();
   }
   open_.origins.push_back(origin);
   const bool read_only = (source.current_command().flags & command::readonly) != 0;
@@ -131,9 +131,9 @@ void request_batcher::fill_request(std::size_t position,
 /// writes the command's keys later in this batch.
 std::vector<bool> request_batcher::find_overwritten() const {
   std::vector<bool> overwritten(open_.read_write_prefix);
-  later_writes later;
+  pipeline_write_tracker later;
   for (auto i = overwritten.size(); i-- > 0;) {
-    overwritten[i] = later.add_before(open_.arguments_of(i));
+    overwritten[i] = later.prepend(open_.arguments_of(i));
     if (i > 0 && open_.origins[i - 1].client.serial != open_.origins[i].client.serial) later = {};
   }
   return overwritten;

@@ -1,6 +1,6 @@
 #include "apps/kv/frontend/scan_scheduler.hpp"
 
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 
 namespace kv {
 
@@ -15,7 +15,7 @@ void record_scan_outcome(redis_client& client, const us::outcome& outcome) {
   const auto words = us::as_words(outcome.reply);
   try {
     capnp::FlatArrayMessageReader reader{words, us::reader_options(words.size())};
-    client.scan->take(reader.getRoot<Reply>());
+    client.scan->handle_reply(reader.getRoot<Reply>());
   } catch (const kj::Exception&) {
     client.scan->fail("ERR the keys that were found cannot be read");
   }
@@ -67,7 +67,7 @@ void scan_scheduler::on_outcome(client_id id, const us::outcome& outcome) {
   auto* client = clients_.find(id);
   if (client == nullptr) return;
   record_scan_outcome(*client, outcome);
-  if (client->scan->over())
+  if (client->scan->is_done())
     write_chunk(*client);
   else
     enqueue(*client);

@@ -43,7 +43,7 @@ class scan_scheduler {
            client.protocol.replies().oldest_pending() == client.scan_slot;
   }
   static bool is_replying(redis_client& client) {
-    return is_running(client) && client.scan->over();
+    return is_running(client) && client.scan->is_done();
   }
   void enqueue(redis_client& client);
   void write_chunk(redis_client& client);

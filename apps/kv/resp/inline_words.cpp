@@ -13,7 +13,7 @@ int hex_value(char c) {
   return -1;
 }
 
-char escaped(char c) {
+char unescape(char c) {
   switch (c) {
     case 'n': return '\n';
     case 'r': return '\r';
@@ -26,54 +26,54 @@ char escaped(char c) {
 
 }  // namespace
 
-bool inline_reader::seek() {
-  while (more() && is_space(line[at])) ++at;
-  return more();
+bool inline_reader::skip_whitespace() {
+  while (has_more() && is_space(line[position])) ++position;
+  return has_more();
 }
 
 bool inline_reader::read() {
-  word_end = at;
-  while (more()) {
-    const char c = line[at];
+  word_end = position;
+  while (has_more()) {
+    const char c = line[position];
     // \v and \f part words only where one begins, as in Redis
     if (c == ' ' || c == '\n' || c == '\r' || c == '\t') break;
     if (c == '"' || c == '\'') return read_quoted(c);
     put(c);
-    ++at;
+    ++position;
   }
   return true;
 }
 
 // From the opening quote to behind the closing one, which ends the word.
 bool inline_reader::read_quoted(char quote) {
-  ++at;
-  while (more() && line[at] != quote) {
-    if (line[at] == '\\' && at + 1 < line.size() && line[at + 1] != '\0') {
+  ++position;
+  while (has_more() && line[position] != quote) {
+    if (line[position] == '\\' && position + 1 < line.size() && line[position + 1] != '\0') {
       if (quote == '"') {
         read_escape();
         continue;
       }
-      if (line[at + 1] == '\'') ++at;
+      if (line[position + 1] == '\'') ++position;
     }
-    put(line[at++]);
+    put(line[position++]);
   }
-  if (!more()) return false;
-  ++at;
-  return !more() || is_space(line[at]);
+  if (!has_more()) return false;
+  ++position;
+  return !has_more() || is_space(line[position]);
 }
 
 void inline_reader::read_escape() {
-  if (at + 3 < line.size() && line[at + 1] == 'x') {
-    const int high = hex_value(line[at + 2]);
-    const int low = hex_value(line[at + 3]);
+  if (position + 3 < line.size() && line[position + 1] == 'x') {
+    const int high = hex_value(line[position + 2]);
+    const int low = hex_value(line[position + 3]);
     if (high >= 0 && low >= 0) {
       put(static_cast<char>(high * 16 + low));
-      at += 4;
+      position += 4;
       return;
     }
   }
-  put(escaped(line[at + 1]));
-  at += 2;
+  put(unescape(line[position + 1]));
+  position += 2;
 }
 
 }  // namespace kv

@@ -13,40 +13,40 @@ resp_parser::result resp_parser::next(std::span<char> input) {
   if (state_ == state::failed) return result::failed;
   for (;;) {
     bool skipped = false;
-    auto got = result::incomplete;
+    auto status = result::incomplete;
     if (state_ != state::start) {
-      got = parse_arguments(input);
-    } else if (at_ < input.size()) {
-      got = input[at_] == '*' ? parse_count(input, skipped) : parse_inline(input, skipped);
+      status = parse_arguments(input);
+    } else if (position_ < input.size()) {
+      status = input[position_] == '*' ? parse_count(input, skipped) : parse_inline(input, skipped);
     }
     if (skipped) continue;
-    if (got == result::incomplete && state_ == state::start) {
+    if (status == result::incomplete && state_ == state::start) {
       // Empty commands are gone; a started line begins the next input.
-      consumed_ = at_;
-      scanned_ -= std::min(scanned_, at_);
-      at_ = 0;
+      consumed_ = position_;
+      scanned_ -= std::min(scanned_, position_);
+      position_ = 0;
     }
-    return got;
+    return status;
   }
 }
 
-std::size_t resp_parser::expected() const {
-  if (state_ != state::bulk) return at_;
-  const auto known = at_ + bulk_bytes_ + 2;
-  const auto each = (known - start_) / (arguments_.size() + 1);
-  const auto to_come = static_cast<std::size_t>(left_ - 1) * (each + each / 16);
-  return std::min(known + to_come, start_ + bytes_max_ + line_bytes_max);
+std::size_t resp_parser::expected_size() const {
+  if (state_ != state::bulk) return position_;
+  const auto known = position_ + bulk_bytes_ + 2;
+  const auto average_size = (known - start_) / (arguments_.size() + 1);
+  const auto remaining = static_cast<std::size_t>(remaining_arguments_ - 1) * (average_size + average_size / 16);
+  return std::min(known + remaining, start_ + bytes_max_ + line_bytes_max);
 }
 
 // Starts on a command: offsets of its arguments count from the front of the input.
-void resp_parser::begin() {
+void resp_parser::begin_command() {
   arguments_.clear();
-  scanned_ = at_;
+  scanned_ = position_;
 }
 
-resp_parser::result resp_parser::finish() {
-  consumed_ = at_;
-  at_ = scanned_ = 0;
+resp_parser::result resp_parser::finish_command() {
+  consumed_ = position_;
+  position_ = scanned_ = 0;
   state_ = state::start;
   return result::command;
 }
@@ -57,8 +57,8 @@ resp_parser::result resp_parser::fail(std::string text) {
   return result::failed;
 }
 
-bool resp_parser::take_line(std::span<const char> input, std::string_view& line) {
-  const auto from = std::max(scanned_, at_);
+bool resp_parser::read_line(std::span<const char> input, std::string_view& line) {
+  const auto from = std::max(scanned_, position_);
   const void* end =
       from < input.size() ? std::memchr(input.data() + from, '\r', input.size() - from) : nullptr;
   if (end == nullptr) {
@@ -70,57 +70,57 @@ bool resp_parser::take_line(std::span<const char> input, std::string_view& line)
     scanned_ = stop;
     return false;
   }
-  line = {input.data() + at_, stop - at_};
-  scanned_ = at_ = stop + 2;
+  line = {input.data() + position_, stop - position_};
+  scanned_ = position_ = stop + 2;
   return true;
 }
 
 resp_parser::result resp_parser::parse_count(std::span<const char> input, bool& skipped) {
   std::string_view line;
-  start_ = at_;
-  if (!take_line(input, line)) {
-    if (input.size() - at_ > line_bytes_max) return fail("too big mbulk count string");
+  start_ = position_;
+  if (!read_line(input, line)) {
+    if (input.size() - position_ > line_bytes_max) return fail("too big mbulk count string");
     return result::incomplete;
   }
   const auto count = parse_integer(line.substr(1));
   if (!count || *count > arguments_max) return fail("invalid multibulk length");
   skipped = *count <= 0;
   if (skipped) return result::incomplete;
-  begin();
-  left_ = *count;
+  begin_command();
+  remaining_arguments_ = *count;
   state_ = state::header;
   return parse_arguments(input);
 }
 
 resp_parser::result resp_parser::parse_arguments(std::span<const char> input) {
-  while (left_ > 0) {
+  while (remaining_arguments_ > 0) {
     if (state_ == state::header) {
-      const auto got = parse_header(input);
-      if (got != result::command) return got;
+      const auto status = parse_header(input);
+      if (status != result::command) return status;
     }
-    if (input.size() - at_ < bulk_bytes_ + 2) return result::incomplete;
+    if (input.size() - position_ < bulk_bytes_ + 2) return result::incomplete;
     arguments_.push_back(
-        {static_cast<std::uint32_t>(at_), static_cast<std::uint32_t>(bulk_bytes_)});
-    scanned_ = at_ += bulk_bytes_ + 2;
-    --left_;
+        {static_cast<std::uint32_t>(position_), static_cast<std::uint32_t>(bulk_bytes_)});
+    scanned_ = position_ += bulk_bytes_ + 2;
+    --remaining_arguments_;
     state_ = state::header;
   }
-  return finish();
+  return finish_command();
 }
 
 // "$<length>"; `command`: read.
 resp_parser::result resp_parser::parse_header(std::span<const char> input) {
-  const auto start = at_;
+  const auto start = position_;
   std::string_view line;
-  if (!take_line(input, line)) {
+  if (!read_line(input, line)) {
     if (input.size() - start > line_bytes_max) return fail("too big bulk count string");
     return result::incomplete;
   }
   if (line.empty() || line.front() != '$') {
     std::string text = "expected '$', got '";
     // As Redis prints it: a zero byte ends the text, line ends become spaces.
-    const char got = input[start];
-    if (got != '\0') text += std::string{got == '\r' || got == '\n' ? ' ' : got} + "'";
+    const char first = input[start];
+    if (first != '\0') text += std::string{first == '\r' || first == '\n' ? ' ' : first} + "'";
     return fail(std::move(text));
   }
   const auto size = parse_integer(line.substr(1));
@@ -130,26 +130,26 @@ resp_parser::result resp_parser::parse_header(std::span<const char> input) {
     return fail("invalid bulk length: a string may have " + std::to_string(limits::value_bytes) +
                 " bytes");
   bulk_bytes_ = static_cast<std::size_t>(*size);
-  if (at_ - start_ + bulk_bytes_ > bytes_max_ + line_bytes_max)  // room for keys and lengths
+  if (position_ - start_ + bulk_bytes_ > bytes_max_ + line_bytes_max)  // room for keys and lengths
     return fail("a command may have " + std::to_string(bytes_max_) + " bytes");
   state_ = state::bulk;
   return result::command;
 }
 
 resp_parser::result resp_parser::parse_inline(std::span<char> input, bool& skipped) {
-  const auto from = std::max(scanned_, at_);
+  const auto from = std::max(scanned_, position_);
   const void* end =
       from < input.size() ? std::memchr(input.data() + from, '\n', input.size() - from) : nullptr;
   if (end == nullptr) {
     scanned_ = input.size();
-    if (input.size() - at_ > line_bytes_max) return fail("too big inline request");
+    if (input.size() - position_ > line_bytes_max) return fail("too big inline request");
     return result::incomplete;
   }
-  const auto start = at_;
+  const auto start = position_;
   auto stop = static_cast<std::size_t>(static_cast<const char*>(end) - input.data());
-  at_ = stop + 1;
+  position_ = stop + 1;
   if (stop > start && input[stop - 1] == '\r') --stop;
-  begin();
+  begin_command();
   const bool balanced =
       split_inline(input.subspan(start, stop - start), [&](std::span<const char> word) {
         arguments_.push_back({static_cast<std::uint32_t>(word.data() - input.data()),
@@ -157,7 +157,7 @@ resp_parser::result resp_parser::parse_inline(std::span<char> input, bool& skipp
       });
   if (!balanced) return fail("unbalanced quotes in request");
   skipped = arguments_.empty();
-  return skipped ? result::incomplete : finish();
+  return skipped ? result::incomplete : finish_command();
 }
 
 }  // namespace kv

@@ -34,10 +34,10 @@ class resp_parser {
 
   /// After incomplete: how long the input will be with the whole command, if the arguments to come
   /// are little longer than those so far.
-  std::size_t expected() const;
+  std::size_t expected_size() const;
 
   /// The command's arguments, at least one. Places in the `input` of the last call.
-  std::size_t count() const { return arguments_.size(); }
+  std::size_t argument_count() const { return arguments_.size(); }
   std::string_view argument(std::span<const char> input, std::size_t i) const {
     return {input.data() + arguments_[i].offset, arguments_[i].size};
   }
@@ -54,30 +54,30 @@ class resp_parser {
 
  private:
   enum class state : std::uint8_t { start, header, bulk, failed };
-  struct place {
+  struct slice {
     std::uint32_t offset;
     std::uint32_t size;
   };
 
-  void begin();
+  void begin_command();
   result parse_inline(std::span<char> input, bool& skipped);
   result parse_count(std::span<const char> input, bool& skipped);
   result parse_arguments(std::span<const char> input);
   result parse_header(std::span<const char> input);
-  result finish();
+  result finish_command();
   result fail(std::string text);
   /// The line at at_, without its end. False: not whole yet.
-  bool take_line(std::span<const char> input, std::string_view& line);
+  bool read_line(std::span<const char> input, std::string_view& line);
 
   std::size_t bytes_max_;
   std::size_t consumed_ = 0;
   std::size_t start_ = 0;    ///< of the command being parsed
-  std::size_t at_ = 0;       ///< parsed up to here
+  std::size_t position_ = 0;       ///< parsed up to here
   std::size_t scanned_ = 0;  ///< no line end before this
   std::size_t bulk_bytes_ = 0;
-  std::int64_t left_ = 0;  ///< arguments still to come
+  std::int64_t remaining_arguments_ = 0;  ///< arguments still to come
   state state_ = state::start;
-  std::vector<place> arguments_;
+  std::vector<slice> arguments_;
   std::string error_;
 };
 

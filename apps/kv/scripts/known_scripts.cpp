@@ -1,6 +1,6 @@
 #include "apps/kv/scripts/known_scripts.hpp"
 
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/commands/numbers.hpp"
 #include "apps/kv/scripts/sha1.hpp"
 
@@ -15,93 +15,93 @@ namespace {
 constexpr unsigned any_keys = 1024;
 constexpr std::size_t text_max = 4096;
 
-bool holds(const script_call& s, std::string_view key) {
-  auto* record = s.c.find(key);
+bool holds_lock(const script_call& s, std::string_view key) {
+  auto* record = s.context.find(key);
   return record != nullptr && value_of(*record) == s.value(0);
 }
 
 /// Milliseconds from now; nullopt: answered with an error.
-std::optional<std::int64_t> end_after(const script_call& s, unsigned i, std::int64_t more = 0) {
-  const auto given = parse_integer(s.value(i));
-  if (!given) {
-    s.c.error(text::not_integer);
+std::optional<std::int64_t> expiry_after(const script_call& s, unsigned i, std::int64_t extra_ms = 0) {
+  const auto requested_ms = parse_integer(s.value(i));
+  if (!requested_ms) {
+    s.context.error(text::not_integer);
     return std::nullopt;
   }
-  const auto milliseconds = add_time(more, *given, 1);
-  const auto end = milliseconds ? add_time(s.c.now_ms, *milliseconds, 1) : std::nullopt;
-  if (!end) s.c.invalid_expiry();
-  return end;
+  const auto milliseconds = checked_add_time(extra_ms, *requested_ms, 1);
+  const auto expires_at = milliseconds ? checked_add_time(s.context.now_ms, *milliseconds, 1) : std::nullopt;
+  if (!expires_at) s.context.invalid_expiry();
+  return expires_at;
 }
 
-void end_at(const script_call& s, std::string_view key, std::int64_t when) {
-  if (when <= s.c.now_ms)
-    s.c.erase(key);
+void set_expiry(const script_call& s, std::string_view key, std::int64_t expires_at) {
+  if (expires_at <= s.context.now_ms)
+    s.context.erase(key);
   else
-    s.c.find(key)->edit().setExpiresAtMillis(when);
+    s.context.find(key)->edit().setExpiresAtMillis(expires_at);
 }
 
 void release(const script_call& s) {
-  const bool own = holds(s, s.key(0));
-  if (own) s.c.erase(s.key(0));
-  s.c.integer(std::int64_t{own});
+  const bool is_held = holds_lock(s, s.key(0));
+  if (is_held) s.context.erase(s.key(0));
+  s.context.integer(std::int64_t{is_held});
 }
 
 void renew(const script_call& s) {
-  if (!holds(s, s.key(0))) return s.c.integer(std::int64_t{0});
-  const auto end = end_after(s, 1);
-  if (!end) return;
-  end_at(s, s.key(0), *end);
-  s.c.integer(std::int64_t{1});
+  if (!holds_lock(s, s.key(0))) return s.context.integer(std::int64_t{0});
+  const auto expires_at = expiry_after(s, 1);
+  if (!expires_at) return;
+  set_expiry(s, s.key(0), *expires_at);
+  s.context.integer(std::int64_t{1});
 }
 
 /// By so much more than is left. A lock without an end has none to move.
 void extend(const script_call& s) {
-  if (!holds(s, s.key(0))) return s.c.integer(std::int64_t{0});
-  const auto ends = expiry_of(*s.c.find(s.key(0)));
-  if (ends == never) return s.c.integer(std::int64_t{0});
-  const auto end = end_after(s, 1, ends - s.c.now_ms);
-  if (!end) return;
-  end_at(s, s.key(0), *end);
-  s.c.integer(std::int64_t{1});
+  if (!holds_lock(s, s.key(0))) return s.context.integer(std::int64_t{0});
+  const auto current_expiry = expiry_of(*s.context.find(s.key(0)));
+  if (current_expiry == no_expiry) return s.context.integer(std::int64_t{0});
+  const auto expires_at = expiry_after(s, 1, current_expiry - s.context.now_ms);
+  if (!expires_at) return;
+  set_expiry(s, s.key(0), *expires_at);
+  s.context.integer(std::int64_t{1});
 }
 
 /// The third value says whether what is left counts.
 void extend_or_renew(const script_call& s) {
   if (s.value(2) == "0") return extend(s);
-  const bool endless = holds(s, s.key(0)) && expiry_of(*s.c.find(s.key(0))) == never;
-  if (endless) return s.c.integer(std::int64_t{0});
+  const bool is_persistent = holds_lock(s, s.key(0)) && expiry_of(*s.context.find(s.key(0))) == no_expiry;
+  if (is_persistent) return s.context.integer(std::int64_t{0});
   renew(s);
 }
 
 /// Sets all keys to the value, for as long as the second value says.
-void hold_all(const script_call& s) {
-  const auto end = end_after(s, 1);
-  if (!end) return;
-  if (*end <= s.c.now_ms) return s.c.error("ERR invalid expire time in 'set' command");
-  for (unsigned i = 0; i < s.keys; ++i) s.c.put(s.key(i), s.value(0), *end);
-  s.c.integer(std::int64_t{s.keys});
+void lock_all(const script_call& s) {
+  const auto expires_at = expiry_after(s, 1);
+  if (!expires_at) return;
+  if (*expires_at <= s.context.now_ms) return s.context.error("ERR invalid expire time in 'set' command");
+  for (unsigned i = 0; i < s.key_count; ++i) s.context.put(s.key(i), s.value(0), *expires_at);
+  s.context.integer(std::int64_t{s.key_count});
 }
 
-void hold_all_if_free(const script_call& s) {
-  for (unsigned i = 0; i < s.keys; ++i)
-    if (s.c.find(s.key(i)) != nullptr) return s.c.integer(std::int64_t{0});
-  hold_all(s);
+void lock_all_if_free(const script_call& s) {
+  for (unsigned i = 0; i < s.key_count; ++i)
+    if (s.context.find(s.key(i)) != nullptr) return s.context.integer(std::int64_t{0});
+  lock_all(s);
 }
 
-void hold_all_if_own(const script_call& s) {
-  for (unsigned i = 0; i < s.keys; ++i)
-    if (!holds(s, s.key(i))) return s.c.integer(std::int64_t{0});
-  hold_all(s);
+void lock_all_if_held(const script_call& s) {
+  for (unsigned i = 0; i < s.key_count; ++i)
+    if (!holds_lock(s, s.key(i))) return s.context.integer(std::int64_t{0});
+  lock_all(s);
 }
 
-void release_each(const script_call& s) {
+void release_all(const script_call& s) {
   std::int64_t count = 0;
-  for (unsigned i = 0; i < s.keys; ++i) {
-    if (!holds(s, s.key(i))) continue;
-    s.c.erase(s.key(i));
+  for (unsigned i = 0; i < s.key_count; ++i) {
+    if (!holds_lock(s, s.key(i))) continue;
+    s.context.erase(s.key(i));
     ++count;
   }
-  s.c.integer(count);
+  s.context.integer(count);
 }
 
 constexpr known_script scripts[] = {
@@ -119,9 +119,9 @@ constexpr known_script scripts[] = {
     {"d4477b9f7579af482457f0c2f363525cff4ea1d4", 1, 2, renew},
     {"ca8fd44eecd1b55d4365b50c0c5f5afc9de90717", 1, 2, renew},
     // Redlock of node.js, 4 and 5: acquire, extend, release
-    {"d4e6fca49c680bb234bf373ae1a42e30a8ff8a08", any_keys, 2, hold_all_if_free},
-    {"04401a2dcbdc523ea08ed84c75cca97e9929a74a", any_keys, 2, hold_all_if_own},
-    {"12c93ff475b2fa8badc1bcee7255b6a36daa3582", any_keys, 1, release_each},
+    {"d4e6fca49c680bb234bf373ae1a42e30a8ff8a08", any_keys, 2, lock_all_if_free},
+    {"04401a2dcbdc523ea08ed84c75cca97e9929a74a", any_keys, 2, lock_all_if_held},
+    {"12c93ff475b2fa8badc1bcee7255b6a36daa3582", any_keys, 1, release_all},
 };
 
 bool is_blank(char c) {
@@ -133,27 +133,27 @@ bool is_word(char c) {
 }
 
 /// Blanks stay, as one, only where two words would grow together.
-std::string bare_text(std::string_view text) {
-  std::string bare;
-  bool apart = false;
+std::string normalize_script(std::string_view text) {
+  std::string normalized;
+  bool needs_separator = false;
   for (std::size_t i = 0; i < text.size(); ++i) {
     char c = text[i];
     if (c == '-' && text.substr(i).starts_with("--")) {
       i = std::min(text.find('\n', i), text.size());
-      apart = true;
+      needs_separator = true;
       continue;
     }
     if (is_blank(c) || c == ';') {
-      apart = true;
+      needs_separator = true;
       continue;
     }
     if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
     if (c == '\'') c = '"';
-    if (std::exchange(apart, false) && !bare.empty() && is_word(bare.back()) && is_word(c))
-      bare += ' ';
-    bare += c;
+    if (std::exchange(needs_separator, false) && !normalized.empty() && is_word(normalized.back()) && is_word(c))
+      normalized += ' ';
+    normalized += c;
   }
-  return bare;
+  return normalized;
 }
 
 std::string lower_case(std::string_view digest) {
@@ -166,31 +166,31 @@ std::string lower_case(std::string_view digest) {
 }  // namespace
 
 std::string_view script_call::key(unsigned i) const {
-  return c.argument(3 + i);
+  return context.argument(3 + i);
 }
 
 std::string_view script_call::value(unsigned i) const {
-  return c.argument(3 + keys + i);
+  return context.argument(3 + key_count + i);
 }
 
-const known_script* script_with_digest(std::string_view digest) {
-  const auto* at = std::ranges::find(scripts, digest, &known_script::digest);
-  return at == std::end(scripts) ? nullptr : at;
+const known_script* find_script_by_digest(std::string_view digest) {
+  const auto* it = std::ranges::find(scripts, digest, &known_script::digest);
+  return it == std::end(scripts) ? nullptr : it;
 }
 
-const known_script* script_with_text(std::string_view text) {
-  return text.size() > text_max ? nullptr : script_with_digest(sha1(bare_text(text)));
+const known_script* find_script_by_text(std::string_view text) {
+  return text.size() > text_max ? nullptr : find_script_by_digest(sha1(normalize_script(text)));
 }
 
-const known_script* sent_scripts::add(std::string_view text) {
-  const auto* known = script_with_text(text);
+const known_script* script_cache::add(std::string_view text) {
+  const auto* known = find_script_by_text(text);
   if (known != nullptr && by_sha1_.size() < texts_max) by_sha1_.emplace(sha1(text), known);
   return known;
 }
 
-const known_script* sent_scripts::find(std::string_view sha1) const {
-  const auto at = by_sha1_.find(lower_case(sha1));
-  return at == by_sha1_.end() ? nullptr : at->second;
+const known_script* script_cache::find(std::string_view sha1) const {
+  const auto it = by_sha1_.find(lower_case(sha1));
+  return it == by_sha1_.end() ? nullptr : it->second;
 }
 
 }  // namespace kv

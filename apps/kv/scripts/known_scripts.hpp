@@ -15,12 +15,12 @@
 
 namespace kv {
 
-struct call;
+struct command_context;
 
 /// What a script is given: the call's arguments from the first key on.
 struct script_call {
-  call& c;
-  unsigned keys;
+  command_context& context;
+  unsigned key_count;
   std::string_view key(unsigned i) const;
   std::string_view value(unsigned i) const;
 };
@@ -28,17 +28,17 @@ struct script_call {
 struct known_script {
   std::string_view digest;
   unsigned keys_max;
-  unsigned values;  ///< at least
+  unsigned values_min;  ///< at least
   void (*run)(const script_call&);
 };
 
 /// null: kv does not know it.
-const known_script* script_with_text(std::string_view text);
-const known_script* script_with_digest(std::string_view digest);
+const known_script* find_script_by_text(std::string_view text);
+const known_script* find_script_by_digest(std::string_view digest);
 
 /// By which SHA-1 the clients of a node call scripts: those of the texts that they have sent, as
 /// with Redis. Bounded: beyond it a client has to send its text each time.
-class sent_scripts {
+class script_cache {
  public:
   /// Notes a text; null: kv does not know that script.
   const known_script* add(std::string_view text);

@@ -1,6 +1,6 @@
 #include "apps/kv/walks/expiry_sweep.hpp"
 
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 
 #include <string>
 #include <utility>
@@ -13,7 +13,7 @@ namespace {
 // Each record that is removed is a change that every replica applies.
 constexpr std::size_t removed_max = 256;
 constexpr std::size_t idle_steps = us::scan_budget::default_steps / 16;
-constexpr std::size_t much = 10;  // one in so many has expired
+constexpr std::size_t expired_ratio_divisor = 10;  // one in so many has expired
 
 }  // namespace
 
@@ -22,19 +22,19 @@ bool expiry_sweep::run(us::records<Value>& records) {
   const auto now = records.now_ms();
   us::scan_budget budget{idle_ ? idle_steps : us::scan_budget::default_steps};
   std::vector<std::string> expired;
-  std::size_t met = 0;
-  at_ = records.scan(at_, budget, [&](std::string_view key, Value::Reader value) {
-    ++met;
+  std::size_t visited = 0;
+  cursor_ = records.scan(cursor_, budget, [&](std::string_view key, Value::Reader value) {
+    ++visited;
     const auto expires_at = value.getExpiresAtMillis();
-    if (expires_at == never) return;
-    met_expiring_ = true;
+    if (expires_at == no_expiry) return;
+    saw_expiring_key_ = true;
     if (expires_at <= now) expired.emplace_back(key);
     if (expired.size() >= removed_max) budget.exhaust();
   });
-  if (met_expiring_) idle_ = false;
-  if (at_ == 0) idle_ = !std::exchange(met_expiring_, false);
+  if (saw_expiring_key_) idle_ = false;
+  if (cursor_ == 0) idle_ = !std::exchange(saw_expiring_key_, false);
   for (const auto& key : expired) records[key].erase();
-  return expired.size() * much > met;
+  return expired.size() * expired_ratio_divisor > visited;
 }
 
 }  // namespace kv

@@ -17,8 +17,8 @@ class expiry_sweep {
   bool run(us::records<Value>& records);
 
  private:
-  std::uint32_t at_ = 0;
-  bool met_expiring_ = true;  ///< on this way through all records
+  std::uint32_t cursor_ = 0;
+  bool saw_expiring_key_ = true;  ///< on this way through all records
   bool idle_ = false;         ///< met none on the way before
 };
 

@@ -1,5 +1,5 @@
 // HELLO and CLIENT: the commands that change and report the state of a session.
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/commands/numbers.hpp"
 #include "apps/kv/frontend/local/local_call.hpp"
 
@@ -27,13 +27,13 @@ bool apply_hello_options(local_call& c) {
   for (std::size_t i = 2; i < c.arguments.size(); ++i) {
     const auto option = c.arguments[i];
     const auto remaining = c.arguments.size() - i - 1;
-    if (same_word(option, "AUTH") && remaining >= 2) {
+    if (equals_ignore_case(option, "AUTH") && remaining >= 2) {
       if (c.arguments[i + 1] != "default") {
         c.writer.error("WRONGPASS invalid username-password pair or user is disabled.");
         return false;
       }
       i += 2;
-    } else if (same_word(option, "SETNAME") && remaining >= 1) {
+    } else if (equals_ignore_case(option, "SETNAME") && remaining >= 1) {
       if (!set_client_name(c, c.arguments[++i])) return false;
     } else {
       c.writer.error("ERR Syntax error in HELLO option '" +
@@ -98,8 +98,8 @@ void client_setinfo(local_call& c) {
   const auto value = c.arguments[3];
   const bool printable =
       std::all_of(value.begin(), value.end(), [](char x) { return x >= '!' && x <= '~'; });
-  const bool name = same_word(c.arguments[2], "LIB-NAME");
-  if (!name && !same_word(c.arguments[2], "LIB-VER"))
+  const bool name = equals_ignore_case(c.arguments[2], "LIB-NAME");
+  if (!name && !equals_ignore_case(c.arguments[2], "LIB-VER"))
     return c.writer.error("ERR Unrecognized option '" + std::string{c.arguments[2]} + "'");
   if (!printable)
     return c.writer.error("ERR " + std::string{name ? "lib-name" : "lib-ver"} +
@@ -118,7 +118,7 @@ void client_acknowledge(local_call& c) {
                                                                         {"QUORUM", mode::quorum},
                                                                         {"ALL", mode::all}};
   for (const auto& [name, value] : modes)
-    if (same_word(c.arguments[2], name)) {
+    if (equals_ignore_case(c.arguments[2], name)) {
       c.client.acknowledge = value;
       c.client.record_change(session_settings::acknowledge_mode, true);
       return c.writer.ok();
@@ -147,20 +147,20 @@ void client_reads(local_call& c) {
 /// Replies only to ON, and to a syntax error.
 void client_reply(local_call& c) {
   using mode = session_settings::reply_mode;
-  if (same_word(c.arguments[2], "ON")) {
+  if (equals_ignore_case(c.arguments[2], "ON")) {
     c.client.replies = mode::all;
     return c.writer.ok();
   }
-  if (same_word(c.arguments[2], "OFF"))
+  if (equals_ignore_case(c.arguments[2], "OFF"))
     c.client.replies = mode::none;
-  else if (!same_word(c.arguments[2], "SKIP"))
+  else if (!equals_ignore_case(c.arguments[2], "SKIP"))
     c.writer.error(text::syntax);
   else if (c.client.replies != mode::none)
     c.client.replies = mode::skip_next;
 }
 
 void client_no_evict(local_call& c) {
-  if (!same_word(c.arguments[2], "ON") && !same_word(c.arguments[2], "OFF"))
+  if (!equals_ignore_case(c.arguments[2], "ON") && !equals_ignore_case(c.arguments[2], "OFF"))
     return c.writer.error(text::syntax);
   c.writer.ok();  // The option has no effect.
 }

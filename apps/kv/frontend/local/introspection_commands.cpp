@@ -1,5 +1,5 @@
 // COMMAND: describes the supported commands.
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/frontend/local/local_call.hpp"
 
 #include <vector>
@@ -98,9 +98,9 @@ void command_getkeys(local_call& c) {
   const auto* spec = find_command(given[0]);
   if (spec == nullptr) return c.writer.error("ERR Invalid command specified");
   if (spec->first_key == 0) return c.writer.error("ERR The command has no key arguments");
-  if (!spec->takes(given.size()))
+  if (!spec->accepts_argument_count(given.size()))
     return c.writer.error("ERR Invalid number of arguments specified for command");
-  const int last = spec->last_key_in(given);
+  const int last = spec->last_key_index(given);
   c.writer.array(static_cast<std::size_t>((last - spec->first_key) / spec->key_step + 1));
   for (int i = spec->first_key; i <= last; i += spec->key_step)
     c.writer.bulk(given[static_cast<std::size_t>(i)]);

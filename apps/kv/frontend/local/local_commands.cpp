@@ -1,6 +1,6 @@
 #include "apps/kv/frontend/local/local_commands.hpp"
 
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/commands/numbers.hpp"
 #include "apps/kv/frontend/local/local_call.hpp"
 
@@ -117,7 +117,7 @@ after_reply execute_local_command(const command& spec, std::span<const std::stri
 void run_subcommand(local_call& c, std::string_view parent, std::span<const subcommand> known) {
   const auto name = c.arguments[1];
   for (const auto& each : known) {
-    if (!same_word(name, each.name)) continue;
+    if (!equals_ignore_case(name, each.name)) continue;
     const auto count = static_cast<int>(c.arguments.size());
     if (each.arity >= 0 ? count == each.arity : count >= -each.arity) return each.run(c);
     std::string full = std::string{parent} + "|" + std::string{each.name};

@@ -29,7 +29,7 @@ struct server_info {
   us::time_point started_at{};
   us::read_policy default_reads;  ///< Applies to new connections and after RESET.
   bool loading = false;  ///< The node is still loading its data and rejects commands on keys.
-  std::shared_ptr<sent_scripts> scripts = std::make_shared<sent_scripts>();
+  std::shared_ptr<script_cache> scripts = std::make_shared<script_cache>();
   std::function<us::time_point()> now = [] { return us::time_point{}; };
   /// Calls its argument with the session of every connection.
   std::function<void(const std::function<void(const session&)>&)> for_each_session;

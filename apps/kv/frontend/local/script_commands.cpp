@@ -1,5 +1,5 @@
 // SCRIPT: manages the cache of the scripts that this node's clients have sent.
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/frontend/local/local_call.hpp"
 #include "apps/kv/scripts/sha1.hpp"
 
@@ -21,8 +21,8 @@ void script_exists(local_call& c) {
 }
 
 void script_flush(local_call& c) {
-  const bool known = c.arguments.size() == 2 || same_word(c.arguments[2], "ASYNC") ||
-                     same_word(c.arguments[2], "SYNC");
+  const bool known = c.arguments.size() == 2 || equals_ignore_case(c.arguments[2], "ASYNC") ||
+                     equals_ignore_case(c.arguments[2], "SYNC");
   if (c.arguments.size() > 3 || !known)
     return c.writer.error("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
   c.server.scripts->clear();

@@ -1,5 +1,5 @@
 // INFO and CONFIG: report on this node's frontend. The node's HTTP API reports on the cluster.
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/frontend/local/local_call.hpp"
 #include "apps/kv/walks/glob.hpp"
 
@@ -47,8 +47,8 @@ bool is_section_requested(std::span<const std::string_view> names, std::string_v
   for (auto& c : upper)
     if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
   return std::any_of(names.begin(), names.end(), [&](std::string_view name) {
-    return same_word(name, upper) || same_word(name, "ALL") || same_word(name, "DEFAULT") ||
-           same_word(name, "EVERYTHING");
+    return equals_ignore_case(name, upper) || equals_ignore_case(name, "ALL") || equals_ignore_case(name, "DEFAULT") ||
+           equals_ignore_case(name, "EVERYTHING");
   });
 }
 

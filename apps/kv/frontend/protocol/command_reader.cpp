@@ -16,13 +16,13 @@ resp_parser::result command_reader::next() {
   if (result == resp_parser::result::incomplete) may_have_command_ = false;
   if (result != resp_parser::result::command) return result;
   arguments_.clear();
-  for (std::size_t i = 0; i < parser_.count(); ++i)
+  for (std::size_t i = 0; i < parser_.argument_count(); ++i)
     arguments_.push_back(parser_.argument(input, i));
   return result;
 }
 
 void command_reader::reserve_for_command() {
-  const auto needed = parsed_ + parser_.expected();
+  const auto needed = parsed_ + parser_.expected_size();
   if (needed <= input_.capacity() || needed <= retained_input_bytes) return;
   if (input_.size() >= needed / 8) input_.reserve(needed);
 }

@@ -1,6 +1,6 @@
 #include "apps/kv/frontend/protocol/connection.hpp"
 
-#include "apps/kv/commands/call.hpp"
+#include "apps/kv/commands/command_context.hpp"
 
 #include <kj/exception.h>
 
@@ -14,7 +14,7 @@ using reply_mode = session_settings::reply_mode;
 
 /// Detects cross-protocol scripting: the body of a browser's HTTP request must not be executed.
 bool is_http_request(std::string_view name) {
-  return same_word(name, "POST") || same_word(name, "HOST:");
+  return equals_ignore_case(name, "POST") || equals_ignore_case(name, "HOST:");
 }
 
 std::string rejected_setting_error(unsigned rejected) {
@@ -69,7 +69,7 @@ bool connection::dispatch(const server_info& server, const submit_function& subm
     state_ = state::protocol_error;
   else if (spec == nullptr)
     reject(unknown_command_text(arguments));
-  else if (spec->takes(arguments.size()))
+  else if (spec->accepts_argument_count(arguments.size()))
     more = dispatch_valid(*spec, server, submit);
   else if (spec->name == "exec")
     abort_transaction(wrong_arity_text(spec->name));
@@ -83,7 +83,7 @@ bool connection::dispatch(const server_info& server, const submit_function& subm
 bool connection::dispatch_valid(const command& spec, const server_info& server,
                                 const submit_function& submit) {
   const bool needs_service = spec.run != nullptr;
-  const bool bypasses_transaction = (spec.flags & command::at_once) != 0;
+  const bool bypasses_transaction = (spec.flags & command::not_queued) != 0;
   if (needs_service && session_.rejected_settings != 0) {
     reject(rejected_setting_error(session_.rejected_settings));
   } else if (needs_service && server.loading) {
@@ -174,7 +174,7 @@ void connection::complete(std::uint32_t index, Reply::Reader reply) {
       if (context.is_watch)
         record_watch_revisions(reply, writer);
       else if (context.executed)
-        context.executed->write(reply, writer);
+        context.executed->write_reply(reply, writer);
       else
         writer.write_reply(reply);
     } catch (const kj::Exception&) {
@@ -191,7 +191,7 @@ void connection::record_watch_revisions(Reply::Reader reply, resp_writer& writer
     return writer.write_reply(reply);
   unsigned i = 0;
   for (const auto& key : pending_watch_keys_)
-    session_.watched.mark(key, reply.getArray()[i++].getInteger());
+    session_.watched.set_revision(key, reply.getArray()[i++].getInteger());
   writer.ok();
 }
 
@@ -222,7 +222,7 @@ void connection::execute_transaction(const submit_function& submit) {
   if (!session_.open_transaction) return reply_error("ERR EXEC without MULTI");
   auto executed = std::move(session_.open_transaction);
   executed->watch(std::exchange(session_.watched, {}));
-  if (executed->spoilt())
+  if (executed->is_aborted())
     return reply_error("EXECABORT Transaction discarded because of previous errors.");
   batch_bytes_ += executed->bytes();
   (void)submit_command({.may_be_large = true, .executed = std::move(executed)}, submit);
@@ -237,7 +237,7 @@ void connection::abort_transaction(std::string_view reason) {
 
 /// Replies with an error and makes the EXEC of an open transaction fail.
 void connection::reject(std::string_view error) {
-  if (session_.open_transaction) session_.open_transaction->spoil();
+  if (session_.open_transaction) session_.open_transaction->abort();
   reply_error(error);
 }
 

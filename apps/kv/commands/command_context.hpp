@@ -41,26 +41,26 @@ inline capnp::Data::Reader as_data(std::string_view bytes) {
 }
 
 /// Without regard to the case of ASCII letters; `upper` is upper case.
-bool same_word(std::string_view word, std::string_view upper);
+bool equals_ignore_case(std::string_view word, std::string_view upper);
 
-constexpr std::int64_t never = 0;  ///< an expiry that is none
+constexpr std::int64_t no_expiry = 0;  ///< an expiry that is none
 
 /// What a Value with so many bytes takes, about.
 constexpr std::size_t words_for(std::size_t bytes) {
   return bytes / sizeof(capnp::word) + 8;
 }
 
-struct call {
+struct command_context {
   us::records<Value>& records;
   capnp::List<capnp::Data>::Reader arguments;
   Reply::Builder reply;
-  const command& what;
+  const command& spec;
   std::int64_t now_ms;
-  std::uint64_t chance;  ///< differs from call to call
+  std::uint64_t random_seed;  ///< differs from call to call
 
-  unsigned count() const { return arguments.size(); }
+  unsigned argument_count() const { return arguments.size(); }
   std::string_view argument(unsigned i) const { return as_text(arguments[i]); }
-  bool option(unsigned i, std::string_view upper) const { return same_word(argument(i), upper); }
+  bool is_option(unsigned i, std::string_view upper) const { return equals_ignore_case(argument(i), upper); }
 
   /// The record at a key, null when absent or expired.
   us::record<Value>* find(std::string_view key);
@@ -89,7 +89,7 @@ inline std::int64_t expiry_of(us::record<Value>& record) {
 }
 
 /// `base` + `amount` in the unit given by `milliseconds_each`; nullopt: overflow.
-std::optional<std::int64_t> add_time(std::int64_t base, std::int64_t amount,
-                                     std::int64_t milliseconds_each);
+std::optional<std::int64_t> checked_add_time(std::int64_t base, std::int64_t amount,
+                                     std::int64_t unit_ms);
 
 }  // namespace kv

@@ -21,19 +21,19 @@ namespace kv {
 std::string_view hash_tag(std::string_view key);
 
 /// `arguments`: with the command's name. Of a command that is wrong: nothing.
-us::key_set touched_by(std::span<const std::string_view> arguments);
-us::request_route place_of(std::span<const std::string_view> arguments, std::uint32_t partitions);
+us::key_set key_set_of(std::span<const std::string_view> arguments);
+us::request_route route_of(std::span<const std::string_view> arguments, std::uint32_t partitions);
 
 /// Finds the commands of a pipeline whose records a later command writes.
-class later_writes {
+class pipeline_write_tracker {
  public:
   /// Takes the commands from the last to the first. True: one after it writes what it touches. A
   /// command that names no keys, such as EXEC or DBSIZE, touches everything.
-  bool add_before(std::span<const std::string_view> arguments);
+  bool prepend(std::span<const std::string_view> arguments);
 
  private:
-  std::set<std::string> keys_;
-  bool all_ = false;
+  std::set<std::string> written_keys_;
+  bool writes_all_keys_ = false;
 };
 
 }  // namespace kv

@@ -1,0 +1,131 @@
+#include "apps/guard/hook_runner.hpp"
+
+#include "actors/active_passive/roles.hpp"
+#include "actors/client/service_client.hpp"
+#include "runtime/health/checker.hpp"
+#include "runtime/live/probes/live_command.hpp"
+#include "runtime/node/node_actor.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <map>
+#include <utility>
+
+namespace guard {
+
+namespace {
+
+using us::active_passive::role_changed;
+using us::active_passive::role;
+
+/// What a hook is told, as arguments and as environment: event, group, epoch, reason.
+us::command_line hook_command(const us::node_context& node, const config& settings,
+                           std::vector<std::string> argv, const std::string& event,
+                           us::epoch epoch, const std::string& reason) {
+  std::string addresses;
+  for (const auto& address : settings.addresses)
+    addresses += (addresses.empty() ? "" : " ") + us::address_text(address);
+  us::command_line command;
+  command.environment = {"UNDERSTUDY_EVENT=" + event,    "UNDERSTUDY_GROUP=" + std::string{group_name},
+                      "UNDERSTUDY_NODE=" + node.name, "UNDERSTUDY_EPOCH=" + to_string(epoch),
+                      "UNDERSTUDY_REASON=" + reason,     "UNDERSTUDY_ADDRESSES=" + addresses};
+  command.words = std::move(argv);
+  for (const auto& argument : {event, to_string(epoch), reason}) command.words.push_back(argument);
+  command.timeout = settings.hooks.timeout;
+  return command;
+}
+
+class hook_runner final : public us::node_actor {
+ public:
+  hook_runner(caf::actor_config& system, us::node_ptr node, const guard::config& settings,
+           std::shared_ptr<us::executor> hook_executor)
+      : node_actor(system, std::move(node)), settings_(settings), hook_executor_(std::move(hook_executor)) {
+    for (const auto& check : settings_.checks) failing_checks_[check.name] = "no result yet";
+  }
+
+  const char* name() const override { return "guardian"; }
+
+  caf::behavior make_behavior() override {
+    return serve({}, {[this](const us::check_changed& change) { on_check_changed(change); },
+                      [this](const role_changed& transition) { on_role_changed(transition); }});
+  }
+
+ private:
+  void on_check_changed(const us::check_changed& change) {
+    node().ports.log->write(us::severity::event, "check " + change.target + " is " +
+                                                     us::to_string(change.state) +
+                                                     (change.reason.empty() ? "" : ": " + change.reason));
+    if (change.state == us::check_state::up)
+      failing_checks_.erase(change.target);
+    else
+      failing_checks_[change.target] = change.reason;
+    report_health();
+  }
+
+  void report_health() {
+    us::active_passive::health_changed health;
+    if (!failing_checks_.empty())
+      health.health_error = "check " + failing_checks_.begin()->first + ": " + failing_checks_.begin()->second;
+    if (auto group_supervisor = node().directory->find(us::replica_key(group_name)))
+      us::post(group_supervisor, std::move(health));
+  }
+
+  void on_role_changed(const role_changed& transition) {
+    update_role_metrics(*node().metrics, transition);
+    // A seat that was started anew knows nothing of the checks.
+    if (!failing_checks_.empty()) report_health();
+    if (transition.new_role == role::candidate || std::exchange(last_hook_role_, transition.new_role) == transition.new_role) return;
+    switch (transition.new_role) {
+      case role::active: return run_hook("active", settings_.hooks.active, transition);
+      case role::ineligible: return run_hook("fault", settings_.hooks.fault, transition);
+      default: return run_hook("passive", settings_.hooks.passive, transition);
+    }
+  }
+
+  void run_hook(const std::string& event, const std::vector<std::string>& argv,
+           const role_changed& transition) {
+    if (argv.empty()) return;
+    auto command = hook_command(node(), settings_, argv, event, transition.epoch, transition.reason);
+    auto log = node().ports.log;
+    hook_executor_->run(
+        us::lane::log,
+        [command = std::move(command), event, log] {
+          if (auto result = us::run_command(command); !result.well)
+            log->write(us::severity::warning, "hook_failed", {{"hook", event}, {"why", result.reason}});
+        },
+        {}, {});
+  }
+
+  guard::config settings_;
+  std::shared_ptr<us::executor> hook_executor_;
+  std::map<std::string, std::string> failing_checks_;  ///< why, by check
+  std::optional<role> last_hook_role_;
+};
+
+}  // namespace
+
+caf::actor spawn_hook_runner(caf::actor_system& system, us::node_ptr node, const config& settings,
+                          std::shared_ptr<us::executor> hook_executor) {
+  return system.spawn<hook_runner>(std::move(node), settings, std::move(hook_executor));
+}
+
+us::active_passive::fence_function make_fence(const us::node_ptr& node, const config& settings,
+                                              std::shared_ptr<us::executor> hook_executor) {
+  if (settings.hooks.fence.empty()) return {};
+  return [node, settings, hook_executor = std::move(hook_executor)](
+             const us::active_passive::fence_request& request, caf::actor receiver,
+             us::active_passive::fence_callback callback) {
+    auto argv = settings.hooks.fence;
+    argv.push_back(request.victim);
+    auto command = hook_command(*node, settings, std::move(argv), "fence", request.epoch, request.reason);
+    command.environment.push_back("UNDERSTUDY_VICTIM=" + request.victim);
+    auto result = std::make_shared<us::command_result>();
+    // Not behind a hook that takes its time.
+    hook_executor->run(
+        us::lane::bulk, [command = std::move(command), result] { *result = us::run_command(command); },
+        std::move(receiver),
+        us::task{[result, callback = std::move(callback)] { callback(result->well, result->reason); }});
+  };
+}
+
+}  // namespace guard

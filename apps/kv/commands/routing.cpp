@@ -1,0 +1,107 @@
+#include "apps/kv/commands/routing.hpp"
+
+#include "apps/kv/commands/command_context.hpp"
+#include "apps/kv/commands/numbers.hpp"
+#include "runtime/service/service.hpp"
+#include "runtime/state/state.hpp"
+
+#include <algorithm>
+#include <atomic>
+
+namespace kv {
+
+namespace {
+
+using reply_list = std::vector<Reply::Reader>;
+
+/// An error of one partition is the command's.
+bool propagate_error(const reply_list& replies, Reply::Builder out) {
+  const auto failed =
+      std::ranges::find_if(replies, [](Reply::Reader reply) { return reply.isError(); });
+  if (failed == replies.end()) return false;
+  out.setError(failed->getError());
+  return true;
+}
+
+void merge_sum(const reply_list& replies, Reply::Builder out) {
+  if (propagate_error(replies, out)) return;
+  std::int64_t sum = 0;
+  for (auto reply : replies) sum += reply.getInteger();
+  out.setInteger(sum);
+}
+
+void merge_ok(const reply_list& replies, Reply::Builder out) {
+  if (!propagate_error(replies, out)) out.setOk();
+}
+
+void merge_pick_one(const reply_list& replies, Reply::Builder out) {
+  static std::atomic<std::size_t> calls{0};
+  if (propagate_error(replies, out)) return;
+  const auto rotation = calls.fetch_add(1, std::memory_order_relaxed);
+  for (std::size_t i = 0; i < replies.size(); ++i)
+    if (const auto reply = replies[(rotation + i) % replies.size()]; reply.isBulk())
+      return out.setBulk(reply.getBulk());
+  out.setNil();
+}
+
+void merge_concatenate(const reply_list& replies, Reply::Builder out) {
+  if (propagate_error(replies, out)) return;
+  unsigned count = 0;
+  std::size_t bytes = 0;
+  for (auto reply : replies) {
+    count += reply.getArray().size();
+    for (auto key : reply.getArray()) bytes += key.getBulk().size() + 24;
+  }
+  if (bytes > limits::reply_bytes) return out.setError(text::reply_too_long);
+  auto merged = out.initArray(count);
+  unsigned index = 0;
+  for (auto reply : replies)
+    for (auto key : reply.getArray()) merged[index++].setBulk(key.getBulk());
+}
+
+}  // namespace
+
+std::string_view hash_tag(std::string_view key) {
+  const auto open = key.find('{');
+  if (open == std::string_view::npos) return key;
+  const auto close = key.find('}', open + 1);
+  if (close == std::string_view::npos || close == open + 1) return key;
+  return key.substr(open + 1, close - open - 1);
+}
+
+us::key_set key_set_of(std::span<const std::string_view> arguments) {
+  const auto* spec = arguments.empty() ? nullptr : find_command(arguments[0]);
+  // What is wrong with it is said by whoever executes it: any partition.
+  if (spec == nullptr || spec->run == nullptr || !spec->accepts_argument_count(arguments.size())) return {};
+  if (spec->name == "scan")
+    return {.partition = parse_cursor(arguments[1]).value_or(0) / us::state::slot_count};
+  if (spec->name == "dbsize") return us::all_partitions<Reply>(merge_sum);
+  if (spec->name == "randomkey") return us::all_partitions<Reply>(merge_pick_one);
+  if (spec->name == "keys") return us::all_partitions<Reply>(merge_concatenate);
+  if (spec->first_key == 0) return us::all_partitions<Reply>(merge_ok);
+  us::key_set records;
+  const auto count = static_cast<int>(arguments.size());
+  const int last = spec->last_key_index(arguments);
+  for (int i = spec->first_key; i <= last && i < count; i += spec->key_step)
+    records.keys.emplace_back(arguments[static_cast<std::size_t>(i)]);
+  return records;
+}
+
+us::request_route route_of(std::span<const std::string_view> arguments, std::uint32_t partitions) {
+  if (partitions <= 1) return {};
+  return us::route_of(key_set_of(arguments), partitions, hash_tag);
+}
+
+bool pipeline_write_tracker::prepend(std::span<const std::string_view> arguments) {
+  const auto keys = key_set_of(arguments).keys;
+  const bool written =
+      writes_all_keys_ || (keys.empty() && !written_keys_.empty()) ||
+      std::ranges::any_of(keys, [this](const auto& key) { return written_keys_.contains(key); });
+  const auto* spec = find_command(arguments[0]);
+  if (spec != nullptr && (spec->flags & command::readonly) != 0) return written;
+  writes_all_keys_ = writes_all_keys_ || keys.empty();
+  written_keys_.insert(keys.begin(), keys.end());
+  return written;
+}
+
+}  // namespace kv

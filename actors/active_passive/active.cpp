@@ -250,7 +250,7 @@ void on_address_event(active_actor* self, const address_event& event) {
 }
 
 void acquire_addresses(active_actor* self) {
-  self->vip().assume(self->state.held_until, self->handle(), [self](const status& released) {
+  self->vip().acquire(self->state.held_until, self->handle(), [self](const status& released) {
     if (self->is_exiting() || released) return;
     self->view().campaign_not_before = self->now() + std::chrono::seconds{1};
     self->view().conflict_probe_done = false;  // somebody may have them on this very interface

@@ -45,7 +45,7 @@ std::string role_base::takeover_reason(const std::string& reason) const {
 
 std::string role_base::find_address_conflict(const std::vector<hardware_address>& holders) {
   for (const auto& mac : holders) {
-    if (mac == vip().hardware()) return "another program has set the address on this machine";
+    if (mac == vip().mac_address()) return "another program has set the address on this machine";
     if (!view().is_member_mac(mac)) return "the address is in use by a stranger, " + us::to_string(mac);
   }
   return {};
@@ -68,7 +68,7 @@ void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bo
   heartbeat.setLastActiveEpoch(previous.epoch.value);
   heartbeat.setLastActiveGraceful(previous.graceful);
   if (group_->vip) {
-    const auto mac = group_->vip->hardware();
+    const auto mac = group_->vip->mac_address();
     heartbeat.setMacAddress(kj::arrayPtr(mac.data(), mac.size()));
   }
 }

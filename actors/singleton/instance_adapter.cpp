@@ -19,7 +19,7 @@ void instance_adapter::watch(caf::actor watcher, watch_function f) {
   post_to_manager([watcher = std::move(watcher), f = std::move(f)](manager& m) { m.watch(watcher, f); });
 }
 
-void instance_adapter::assume(time_point until, caf::actor receiver, status_callback callback) {
+void instance_adapter::acquire(time_point until, caf::actor receiver, status_callback callback) {
   lease_ = std::make_shared<singleton_lease>(until);
   post_to_manager([lease = lease_, waiter = manager::completion{std::move(receiver), std::move(callback)}](manager& m) {
     m.acquire(lease, waiter);

@@ -18,14 +18,14 @@ class instance_adapter final : public vip_manager {
   void set_activation(const active_passive::activation& activation);
 
   void watch(caf::actor watcher, watch_function f) override;
-  void assume(time_point until, caf::actor receiver, status_callback callback) override;
+  void acquire(time_point until, caf::actor receiver, status_callback callback) override;
   void hold_until(time_point until) override;
   void release(caf::actor receiver, status_callback callback) override;
   void announce() override {}
   void probe(duration wait, caf::actor receiver, probe_callback callback) override;
 
   const std::vector<ip_prefix>& addresses() const override { return no_addresses_; }
-  hardware_address hardware() const override { return {}; }
+  hardware_address mac_address() const override { return {}; }
   bool is_link_up() const override { return true; }
 
  private:

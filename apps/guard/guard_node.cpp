@@ -95,7 +95,7 @@ void guard_node::stop() {
 void guard_node::handle_http(us::http_request request, const us::http_reply& reply) const {
   if (request.method != "POST") return api_->handle(std::move(request), reply);
   const auto rejection = us::reject_if_misdirected(*node(), request);
-  reply.give(rejection ? *rejection : handle_post(request.path));
+  reply.send(rejection ? *rejection : handle_post(request.path));
 }
 
 us::http_response guard_node::handle_post(const std::string& path) const {

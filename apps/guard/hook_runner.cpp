@@ -29,8 +29,8 @@ us::command_line hook_command(const us::node_context& node, const config& settin
   command.environment = {"UNDERSTUDY_EVENT=" + event,    "UNDERSTUDY_GROUP=" + std::string{group_name},
                       "UNDERSTUDY_NODE=" + node.name, "UNDERSTUDY_EPOCH=" + to_string(epoch),
                       "UNDERSTUDY_REASON=" + reason,     "UNDERSTUDY_ADDRESSES=" + addresses};
-  command.words = std::move(argv);
-  for (const auto& argument : {event, to_string(epoch), reason}) command.words.push_back(argument);
+  command.arguments = std::move(argv);
+  for (const auto& argument : {event, to_string(epoch), reason}) command.arguments.push_back(argument);
   command.timeout = settings.hooks.timeout;
   return command;
 }
@@ -90,7 +90,7 @@ class hook_runner final : public us::node_actor {
     hook_executor_->run(
         us::lane::log,
         [command = std::move(command), event, log] {
-          if (auto result = us::run_command(command); !result.well)
+          if (auto result = us::run_command(command); !result.succeeded)
             log->write(us::severity::warning, "hook_failed", {{"hook", event}, {"why", result.reason}});
         },
         {}, {});
@@ -124,7 +124,7 @@ us::active_passive::fence_function make_fence(const us::node_ptr& node, const co
     hook_executor->run(
         us::lane::bulk, [command = std::move(command), result] { *result = us::run_command(command); },
         std::move(receiver),
-        us::task{[result, callback = std::move(callback)] { callback(result->well, result->reason); }});
+        us::task{[result, callback = std::move(callback)] { callback(result->succeeded, result->reason); }});
   };
 }
 

@@ -9,7 +9,7 @@ namespace us {
 namespace {
 
 constexpr std::string_view format_line = "understudy data directory, format 1\n";
-constexpr std::string_view format_word = "understudy data directory, format ";
+constexpr std::string_view format_prefix = "understudy data directory, format ";
 
 std::string identity_text(const std::string& cluster, const std::string& node) {
   std::string text{format_line};
@@ -17,51 +17,51 @@ std::string identity_text(const std::string& cluster, const std::string& node) {
   return text;
 }
 
-failure foreign(const live_disk& where, const std::string& found, const std::string& expected) {
-  return {errc::wrong_owner, "data directory " + where.directory() + " " + found + ", but " +
+failure wrong_owner_error(const live_disk& storage, const std::string& found, const std::string& expected) {
+  return {errc::wrong_owner, "data directory " + storage.directory() + " " + found + ", but " +
                                  expected +
                                  " wants to use it; name another with 'data', or move it away"};
 }
 
 // What a file system or an interrupted claim leaves in a directory that is still free.
-bool harmless(const std::string& name) {
+bool is_ignorable_file(const std::string& name) {
   return name == "lock" || name == "identity.new" || name == "lost+found" ||
          name.starts_with("cluster_id");
 }
 
 // The rest of the line that begins with `word`.
-std::string field(std::string_view text, std::string_view word) {
-  auto at = text.find(word);
-  if (at == std::string_view::npos) return {};
-  auto rest = text.substr(at + word.size());
+std::string identity_field(std::string_view text, std::string_view prefix) {
+  auto position = text.find(prefix);
+  if (position == std::string_view::npos) return {};
+  auto rest = text.substr(position + prefix.size());
   return std::string{rest.substr(0, rest.find('\n'))};
 }
 
-status check_identity(const live_disk& where, const std::string& text, const std::string& expected,
-                      const std::string& who) {
+status check_identity(const live_disk& storage, const std::string& text, const std::string& expected,
+                      const std::string& requester) {
   if (text == expected) return done{};
-  if (!text.starts_with(format_word)) return foreign(where, "has an unreadable identity", who);
+  if (!text.starts_with(format_prefix)) return wrong_owner_error(storage, "has an unreadable identity", requester);
   if (!text.starts_with(format_line))
-    return failure{errc::newer_format, "data directory " + where.directory() +
+    return failure{errc::newer_format, "data directory " + storage.directory() +
                                            " was written by a newer version; run that one"};
   auto found =
-      "belongs to node " + field(text, "\nnode ") + " of cluster " + field(text, "\ncluster ");
-  return foreign(where, found, who);
+      "belongs to node " + identity_field(text, "\nnode ") + " of cluster " + identity_field(text, "\ncluster ");
+  return wrong_owner_error(storage, found, requester);
 }
 
 }  // namespace
 
-status claim_directory(live_disk& where, const std::string& cluster, const std::string& node) {
+status claim_directory(live_disk& storage, const std::string& cluster, const std::string& node) {
   auto expected = identity_text(cluster, node);
-  auto who = "node " + node + " of cluster " + cluster;
-  auto text = read_whole(where, "identity", 4096);
-  if (text) return check_identity(where, *text, expected, who);
+  auto requester = "node " + node + " of cluster " + cluster;
+  auto text = read_whole(storage, "identity", 4096);
+  if (text) return check_identity(storage, *text, expected, requester);
   if (text.error().code != errc::not_found) return text.error();
-  auto names = where.list("");
+  auto names = storage.list("");
   if (!names) return names.error();
-  if (!std::all_of(names->begin(), names->end(), harmless))
-    return foreign(where, "holds other files", who);
-  return replace_file(where, "identity", expected);
+  if (!std::all_of(names->begin(), names->end(), is_ignorable_file))
+    return wrong_owner_error(storage, "holds other files", requester);
+  return replace_file(storage, "identity", expected);
 }
 
 }  // namespace us

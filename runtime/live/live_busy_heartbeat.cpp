@@ -24,21 +24,21 @@ using std::chrono::milliseconds;
 /// Datagrams that a node without long work sends, each so many heartbeats: they tell where it is.
 constexpr int keepalive_heartbeats = 12;
 constexpr milliseconds interval_max = 50ms;
-constexpr duration silence_told = 15s;
+constexpr duration silence_warning_delay = 15s;
 constexpr std::size_t datagram_max = 512;
 /// What a link that is slow for it takes a while to carry.
-constexpr std::size_t clogged_bytes = 128u << 10;
+constexpr std::size_t congested_bytes = 128u << 10;
 
 /// An IPv4 address as an IPv6 socket wants it.
-void map_to_v6(sockaddr_storage& where, socklen_t& size) {
-  if (where.ss_family != AF_INET) return;
-  const auto v4 = reinterpret_cast<const sockaddr_in&>(where);
+void map_to_v6(sockaddr_storage& address, socklen_t& size) {
+  if (address.ss_family != AF_INET) return;
+  const auto v4 = reinterpret_cast<const sockaddr_in&>(address);
   sockaddr_in6 v6{};
   v6.sin6_family = AF_INET6;
   v6.sin6_port = v4.sin_port;
   v6.sin6_addr.s6_addr[10] = v6.sin6_addr.s6_addr[11] = 0xff;
   std::memcpy(&v6.sin6_addr.s6_addr[12], &v4.sin_addr, sizeof v4.sin_addr);
-  std::memcpy(&where, &v6, sizeof v6);
+  std::memcpy(&address, &v6, sizeof v6);
   size = sizeof v6;
 }
 
@@ -48,14 +48,14 @@ live_busy_heartbeat::~live_busy_heartbeat() {
   stop();
 }
 
-status live_busy_heartbeat::start(node_ptr node, const endpoint& own, sources from) {
-  auto socket = bind_datagrams(own, "address");
+status live_busy_heartbeat::start(node_ptr node, const endpoint& local, sources inputs) {
+  auto socket = bind_datagrams(local, "address");
   if (!socket) return socket.error();
   socket_ = std::move(*socket);
   stop_ = owned_socket{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   if (!stop_) return posix_failure("cannot make", "an eventfd", errno);
   node_ = std::move(node);
-  from_ = std::move(from);
+  sources_ = std::move(inputs);
   thread_ = std::thread{[this] { run(); }};
   return done{};
 }
@@ -66,20 +66,20 @@ void live_busy_heartbeat::stop() {
   (void)!::write(stop_.get(), &one, sizeof one);
   thread_.join();
   node_.reset();
-  from_ = {};
+  sources_ = {};
 }
 
-void live_busy_heartbeat::linked(node_id node, int descriptor) {
-  sockaddr_storage where{};
-  socklen_t size = sizeof where;
-  if (::getpeername(descriptor, reinterpret_cast<sockaddr*>(&where), &size) != 0) return;
-  sockaddr_storage own{};
-  socklen_t own_size = sizeof own;
-  (void)::getsockname(socket_.get(), reinterpret_cast<sockaddr*>(&own), &own_size);
-  if (own.ss_family == AF_INET6) map_to_v6(where, size);
+void live_busy_heartbeat::on_link_up(node_id node, int descriptor) {
+  sockaddr_storage address{};
+  socklen_t size = sizeof address;
+  if (::getpeername(descriptor, reinterpret_cast<sockaddr*>(&address), &size) != 0) return;
+  sockaddr_storage local{};
+  socklen_t local_size = sizeof local;
+  (void)::getsockname(socket_.get(), reinterpret_cast<sockaddr*>(&local), &local_size);
+  if (local.ss_family == AF_INET6) map_to_v6(address, size);
   std::lock_guard lock{mutex_};
   auto& peer = peers_[node];
-  peer.where = where;
+  peer.address = address;
   peer.size = size;
 }
 
@@ -87,15 +87,15 @@ void live_busy_heartbeat::believe(node_id node, std::uint64_t incarnation) {
   std::lock_guard lock{mutex_};
   auto& peer = peers_[node];
   if (std::exchange(peer.incarnation, incarnation) == incarnation) return;
-  peer.at_work = {};
-  peer.heard = peer.told = false;
-  peer.believed = machine_time();
+  peer.last_busy_at = {};
+  peer.has_contact = peer.silence_logged = false;
+  peer.incarnation_since = monotonic_now();
 }
 
 time_point live_busy_heartbeat::last_busy_at(node_id node) const {
   std::lock_guard lock{mutex_};
-  const auto at = peers_.find(node);
-  return at == peers_.end() ? time_point{} : at->second.at_work;
+  const auto it = peers_.find(node);
+  return it == peers_.end() ? time_point{} : it->second.last_busy_at;
 }
 
 void live_busy_heartbeat::run() {
@@ -103,8 +103,8 @@ void live_busy_heartbeat::run() {
   const auto& clock = *node_->ports.clock;
   auto next = clock.now();
   for (;;) {
-    const auto left = std::chrono::ceil<milliseconds>(next - clock.now()).count();
-    if (::poll(watched.data(), watched.size(), static_cast<int>(std::max<std::int64_t>(left, 0))) <
+    const auto remaining = std::chrono::ceil<milliseconds>(next - clock.now()).count();
+    if (::poll(watched.data(), watched.size(), static_cast<int>(std::max<std::int64_t>(remaining, 0))) <
             0 &&
         errno != EINTR)
       return;
@@ -120,70 +120,70 @@ void live_busy_heartbeat::receive() {
   constexpr int datagrams_per_poll_max = 64;
   alignas(8) std::array<std::byte, datagram_max> buffer;
   for (int i = 0; i < datagrams_per_poll_max; ++i) {
-    sockaddr_storage by{};
-    socklen_t size = sizeof by;
-    const auto got = ::recvfrom(socket_.get(), buffer.data(), buffer.size(), MSG_DONTWAIT,
-                                reinterpret_cast<sockaddr*>(&by), &size);
-    if (got < 0) return;
-    if (const auto f = read_datagram({buffer.data(), static_cast<std::size_t>(got)}))
-      take(*f, by, size);
+    sockaddr_storage source{};
+    socklen_t size = sizeof source;
+    const auto received = ::recvfrom(socket_.get(), buffer.data(), buffer.size(), MSG_DONTWAIT,
+                                reinterpret_cast<sockaddr*>(&source), &size);
+    if (received < 0) return;
+    if (const auto f = read_datagram({buffer.data(), static_cast<std::size_t>(received)}))
+      on_datagram(*f, source, size);
   }
 }
 
 /// Strangers do not know the incarnation, which the node itself has told over its link.
-void live_busy_heartbeat::take(const frame& f, const sockaddr_storage& by, socklen_t size) {
+void live_busy_heartbeat::on_datagram(const frame& f, const sockaddr_storage& source, socklen_t size) {
   if (f.type() != capnp::typeId<message::BusyHeartbeat>()) return;
   opened_frame opened{f};
   const auto heartbeat = opened.body<message::BusyHeartbeat>();
   std::lock_guard lock{mutex_};
-  const auto at = peers_.find(f.head().from.node);
-  if (at == peers_.end() || heartbeat.getIncarnation() == 0) return;
-  auto& peer = at->second;
+  const auto it = peers_.find(f.head().from.node);
+  if (it == peers_.end() || heartbeat.getIncarnation() == 0) return;
+  auto& peer = it->second;
   if (peer.incarnation != heartbeat.getIncarnation()) return;
-  peer.heard = true;
-  peer.where = by;
+  peer.has_contact = true;
+  peer.address = source;
   peer.size = size;
-  const milliseconds work{heartbeat.getWorkMillis()};
-  if (work > 0ms || clogged(at->first)) peer.at_work = node_->ports.clock->now();
-  if (work > 0ms && !stuck_) send(peer, 0ms);
+  const milliseconds busy{heartbeat.getWorkMillis()};
+  if (busy > 0ms || is_congested(it->first)) peer.last_busy_at = node_->ports.clock->now();
+  if (busy > 0ms && !stalled_) send(peer, 0ms);
 }
 
-bool live_busy_heartbeat::clogged(node_id to) const {
-  return from_.queued(to) >= clogged_bytes;
+bool live_busy_heartbeat::is_congested(node_id to) const {
+  return sources_.queued_bytes(to) >= congested_bytes;
 }
 
-void live_busy_heartbeat::send(const peer_state& to, milliseconds work) const {
+void live_busy_heartbeat::send(const peer_state& to, milliseconds busy) const {
   const auto f = make_frame<message::BusyHeartbeat>(
       {0, {node_->id, {}}, {}, {}},
       [&](message::BusyHeartbeat::Builder heartbeat) {
         heartbeat.setIncarnation(node_->incarnation);
-        heartbeat.setWorkMillis(static_cast<std::uint32_t>(work.count()));
+        heartbeat.setWorkMillis(static_cast<std::uint32_t>(busy.count()));
       },
       8);
   const auto header = wire_header(f);
   std::vector<std::byte> datagram{header.begin(), header.end()};
   datagram.insert(datagram.end(), f.payload().begin(), f.payload().end());
   (void)::sendto(socket_.get(), datagram.data(), datagram.size(), MSG_DONTWAIT | MSG_NOSIGNAL,
-                 reinterpret_cast<const sockaddr*>(&to.where), to.size);
+                 reinterpret_cast<const sockaddr*>(&to.address), to.size);
 }
 
 void live_busy_heartbeat::send_heartbeats() {
   const auto now = node_->ports.clock->now();
-  const auto work = loop_.look(*node_);
-  stuck_ = work > node_->timing.work_max || (work > 0ms && from_.on_disk());
-  if (stuck_) return;
+  const auto busy = stall_detector_.check(*node_);
+  stalled_ = busy > node_->timing.work_max || (busy > 0ms && sources_.is_blocked_on_disk());
+  if (stalled_) return;
   std::unique_lock lock{mutex_};
-  if (work > 0ms) peers_[node_->id].at_work = now;
+  if (busy > 0ms) peers_[node_->id].last_busy_at = now;
   for (auto& [node, peer] : peers_) {
-    const auto told = std::max(work, clogged(node) ? 1ms : 0ms);
-    const bool due = told > 0ms || now - peer.sent >= keepalive_heartbeats * node_->timing.heartbeat;
+    const auto reported = std::max(busy, is_congested(node) ? 1ms : 0ms);
+    const bool due = reported > 0ms || now - peer.sent_at >= keepalive_heartbeats * node_->timing.heartbeat;
     if (peer.size == 0 || !due) continue;
-    peer.sent = now;
-    send(peer, told);
+    peer.sent_at = now;
+    send(peer, reported);
   }
-  const auto silent = newly_silent(now);
+  const auto unreachable = newly_unreachable(now);
   lock.unlock();
-  for (const auto node : silent)
+  for (const auto node : unreachable)
     node_->ports.log->write(severity::warning, "pulse_not_heard",
                             {{"peer", node_->name_of(node)},
                              {"hint",
@@ -191,11 +191,11 @@ void live_busy_heartbeat::send_heartbeats() {
                               "work there will look like its failure"}});
 }
 
-std::vector<node_id> live_busy_heartbeat::newly_silent(time_point now) {
+std::vector<node_id> live_busy_heartbeat::newly_unreachable(time_point now) {
   std::vector<node_id> found;
   for (auto& [node, peer] : peers_) {
-    const bool silent = peer.incarnation != 0 && !peer.heard && now - peer.believed > silence_told;
-    if (silent && !std::exchange(peer.told, true)) found.push_back(node);
+    const bool unreachable = peer.incarnation != 0 && !peer.has_contact && now - peer.incarnation_since > silence_warning_delay;
+    if (unreachable && !std::exchange(peer.silence_logged, true)) found.push_back(node);
   }
   return found;
 }

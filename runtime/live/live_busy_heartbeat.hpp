@@ -30,48 +30,48 @@ class live_busy_heartbeat final : public busy_heartbeat {
   ~live_busy_heartbeat() override;
 
   struct sources {
-    std::function<bool()> on_disk;               ///< the loop waits for the disk at this moment
-    std::function<std::size_t(node_id)> queued;  ///< bytes that its link has not taken yet
+    std::function<bool()> is_blocked_on_disk;               ///< the loop waits for the disk at this moment
+    std::function<std::size_t(node_id)> queued_bytes;  ///< bytes that its link has not taken yet
   };
   /// Begins. `from` is asked on the pulse's thread.
-  status start(node_ptr node, const endpoint& own, sources from);
+  status start(node_ptr node, const endpoint& local, sources inputs);
   /// Ends, and lets go of the node.
   void stop();
   /// A link to `node` stands that this node has made, on that socket.
-  void linked(node_id node, int descriptor);
+  void on_link_up(node_id node, int descriptor);
 
-  void on_loop_iteration() override { loop_.on_loop_iteration(machine_time()); }
-  void runs(const char* what) override { loop_.runs(what); }
+  void on_loop_iteration() override { stall_detector_.on_loop_iteration(monotonic_now()); }
+  void runs(const char* label) override { stall_detector_.set_current_handler(label); }
   void believe(node_id node, std::uint64_t incarnation) override;
   time_point last_busy_at(node_id node) const override;
 
  private:
   struct peer_state {
-    sockaddr_storage where{};
+    sockaddr_storage address{};
     socklen_t size = 0;             ///< 0: not known yet
     std::uint64_t incarnation = 0;  ///< that is believed
-    time_point believed;            ///< since then
-    bool heard = false;
-    bool told = false;  ///< that it is not heard
-    time_point at_work;
-    time_point sent;
+    time_point incarnation_since;            ///< since then
+    bool has_contact = false;
+    bool silence_logged = false;  ///< that it is not heard
+    time_point last_busy_at;
+    time_point sent_at;
   };
 
   void run();
   void receive();
-  void take(const frame& f, const sockaddr_storage& by, socklen_t size);
+  void on_datagram(const frame& f, const sockaddr_storage& source, socklen_t size);
   void send_heartbeats();
-  bool clogged(node_id to) const;
-  void send(const peer_state& to, std::chrono::milliseconds work) const;
+  bool is_congested(node_id to) const;
+  void send(const peer_state& to, std::chrono::milliseconds busy) const;
   /// Those that live, and of which nothing has come for long.
-  std::vector<node_id> newly_silent(time_point now);
+  std::vector<node_id> newly_unreachable(time_point now);
 
   node_ptr node_;
-  sources from_;
+  sources sources_;
   owned_socket socket_;
   owned_socket stop_;  ///< an eventfd, readable when it is time to end
-  stall_detector loop_;
-  bool stuck_ = false;  ///< the loop may never turn again: nothing is told
+  stall_detector stall_detector_;
+  bool stalled_ = false;  ///< the loop may never turn again: nothing is told
   mutable std::mutex mutex_;
   std::unordered_map<node_id, peer_state> peers_;
   std::thread thread_;

@@ -6,7 +6,7 @@
 
 namespace us {
 
-time_point machine_time() {
+time_point monotonic_now() {
   timespec since_boot{};
   ::clock_gettime(CLOCK_BOOTTIME, &since_boot);
   return time_point{std::chrono::seconds{since_boot.tv_sec} +
@@ -14,7 +14,7 @@ time_point machine_time() {
 }
 
 time_point live_clock::now() const {
-  return machine_time();
+  return monotonic_now();
 }
 
 std::int64_t wall_clock_ms() {

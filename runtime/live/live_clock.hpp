@@ -11,7 +11,7 @@ namespace us {
 
 /// What live_clock::now() tells. It goes on while the machine is suspended: a lease that ended
 /// meanwhile is over when the machine wakes, and a key has expired.
-time_point machine_time();
+time_point monotonic_now();
 /// The wall clock in ms since 1970, for where there are no actors.
 std::int64_t wall_clock_ms();
 

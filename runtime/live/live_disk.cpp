@@ -28,30 +28,30 @@ class live_file final : public file {
   live_file(const live_file&) = delete;
   live_file& operator=(const live_file&) = delete;
 
-  result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> into) override {
-    std::size_t have = 0;
-    while (have < into.size()) {
-      auto got = retry_interrupted([&] {
-        return ::pread(descriptor_, into.data() + have, into.size() - have,
-                       static_cast<off_t>(offset + have));
+  result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> out) override {
+    std::size_t total = 0;
+    while (total < out.size()) {
+      auto count = retry_interrupted([&] {
+        return ::pread(descriptor_, out.data() + total, out.size() - total,
+                       static_cast<off_t>(offset + total));
       });
-      if (got < 0) return posix_failure("read", path_, errno);
-      if (got == 0) break;
-      have += static_cast<std::size_t>(got);
+      if (count < 0) return posix_failure("read", path_, errno);
+      if (count == 0) break;
+      total += static_cast<std::size_t>(count);
     }
-    return have;
+    return total;
   }
 
   status write_at(std::uint64_t offset, std::span<const std::byte> bytes) override {
     std::size_t written = 0;
     while (written < bytes.size()) {
-      auto put = retry_interrupted([&] {
+      auto count = retry_interrupted([&] {
         return ::pwrite(descriptor_, bytes.data() + written, bytes.size() - written,
                         static_cast<off_t>(offset + written));
       });
-      if (put < 0) return posix_failure("write", path_, errno);
-      if (put == 0) return posix_failure("write", path_, EIO);
-      written += static_cast<std::size_t>(put);
+      if (count < 0) return posix_failure("write", path_, errno);
+      if (count == 0) return posix_failure("write", path_, EIO);
+      written += static_cast<std::size_t>(count);
     }
     return done{};
   }
@@ -66,32 +66,32 @@ class live_file final : public file {
   }
 
   result<std::uint64_t> size() override {
-    struct stat about {};
-    if (::fstat(descriptor_, &about) != 0) return posix_failure("look at", path_, errno);
-    return static_cast<std::uint64_t>(about.st_size);
+    struct stat info {};
+    if (::fstat(descriptor_, &info) != 0) return posix_failure("look at", path_, errno);
+    return static_cast<std::uint64_t>(info.st_size);
   }
 
   status truncate(std::uint64_t size) override {
-    auto cut = [&] { return ::ftruncate(descriptor_, static_cast<off_t>(size)); };
-    if (retry_interrupted(cut) != 0) return posix_failure("truncate", path_, errno);
+    auto attempt = [&] { return ::ftruncate(descriptor_, static_cast<off_t>(size)); };
+    if (retry_interrupted(attempt) != 0) return posix_failure("truncate", path_, errno);
     return done{};
   }
 
   status reserve(std::uint64_t size) override {
     if (size == 0) return done{};
-    int failed = 0;
-    do failed = ::posix_fallocate(descriptor_, 0, static_cast<off_t>(size));
-    while (failed == EINTR);
-    if (failed != 0) return posix_failure("reserve", path_, failed);
+    int error = 0;
+    do error = ::posix_fallocate(descriptor_, 0, static_cast<off_t>(size));
+    while (error == EINTR);
+    if (error != 0) return posix_failure("reserve", path_, error);
     return done{};
   }
 
   std::uint64_t birth_time() const override {
-    struct statx about {};
-    if (::statx(descriptor_, "", AT_EMPTY_PATH, STATX_BTIME, &about) != 0) return 0;
-    if ((about.stx_mask & STATX_BTIME) == 0) return 0;
+    struct statx info {};
+    if (::statx(descriptor_, "", AT_EMPTY_PATH, STATX_BTIME, &info) != 0) return 0;
+    if ((info.stx_mask & STATX_BTIME) == 0) return 0;
     constexpr std::uint64_t ns_per_s = 1'000'000'000;
-    return static_cast<std::uint64_t>(about.stx_btime.tv_sec) * ns_per_s + about.stx_btime.tv_nsec;
+    return static_cast<std::uint64_t>(info.stx_btime.tv_sec) * ns_per_s + info.stx_btime.tv_nsec;
   }
 
  private:
@@ -113,15 +113,15 @@ int open_descriptor(const std::string& path, int flags) {
   return retry_interrupted([&] { return ::open(path.c_str(), flags | O_CLOEXEC, 0640); });
 }
 
-failure unusable(const std::string& directory, int number) {
-  return {number == ENOSPC || number == EDQUOT ? errc::disk_full : errc::io_failed,
+failure unusable_directory_error(const std::string& directory, int error_number) {
+  return {error_number == ENOSPC || error_number == EDQUOT ? errc::disk_full : errc::io_failed,
           "data directory " + directory +
-              " cannot be used: " + std::generic_category().message(number) +
+              " cannot be used: " + std::generic_category().message(error_number) +
               "; make it writable for this user or name another with 'data'"};
 }
 
 // A name that leaves the data directory is refused whatever made it.
-bool inside(const std::string& path) {
+bool is_inside_root(const std::string& path) {
   std::filesystem::path parts{path};
   return parts.is_relative() &&
          std::none_of(parts.begin(), parts.end(), [](const auto& part) { return part == ".."; });
@@ -133,15 +133,15 @@ namespace {
 
 /// The lock's descriptor.
 result<int> lock_directory(const std::string& directory) {
-  std::error_code failed;
-  std::filesystem::create_directories(directory, failed);
-  if (failed) return unusable(directory, failed.value());
+  std::error_code error;
+  std::filesystem::create_directories(directory, error);
+  if (error) return unusable_directory_error(directory, error.value());
   auto lock = open_descriptor(directory + "/lock", O_RDWR | O_CREAT);
-  if (lock < 0) return unusable(directory, errno);
+  if (lock < 0) return unusable_directory_error(directory, errno);
   if (retry_interrupted([&] { return ::flock(lock, LOCK_EX | LOCK_NB); }) != 0) {
-    auto number = errno;
+    auto error_number = errno;
     ::close(lock);
-    if (number != EWOULDBLOCK) return unusable(directory, number);
+    if (error_number != EWOULDBLOCK) return unusable_directory_error(directory, error_number);
     return failure{errc::wrong_owner,
                    "data directory " + directory +
                        " is in use by a running node; stop that one or name another with 'data'"};
@@ -157,9 +157,9 @@ result<std::shared_ptr<live_disk>> live_disk::open_directory(const std::string& 
   return std::shared_ptr<live_disk>{new live_disk{directory, *lock}};
 }
 
-result<std::shared_ptr<live_disk>> live_disk::look_at(const std::string& directory) {
-  std::error_code failed;
-  if (!std::filesystem::is_directory(directory, failed))
+result<std::shared_ptr<live_disk>> live_disk::open_read_only(const std::string& directory) {
+  std::error_code error;
+  if (!std::filesystem::is_directory(directory, error))
     return failure{errc::not_found, "there is no directory " + directory};
   return std::shared_ptr<live_disk>{new live_disk{directory, no_lock}};
 }
@@ -172,25 +172,25 @@ void live_disk::release() {
   if (lock_ != no_lock) (void)::flock(lock_, LOCK_UN);
 }
 
-bool live_disk::locks_this() const {
-  struct stat own {};
-  struct stat there {};
-  if (lock_ == no_lock || ::fstat(lock_, &own) != 0) return true;
-  if (::stat(full("lock").c_str(), &there) != 0) return errno != ENOENT && errno != ENOTDIR;
-  return own.st_ino == there.st_ino && own.st_dev == there.st_dev;
+bool live_disk::holds_current_lock() const {
+  struct stat locked {};
+  struct stat current {};
+  if (lock_ == no_lock || ::fstat(lock_, &locked) != 0) return true;
+  if (::stat(full_path("lock").c_str(), &current) != 0) return errno != ENOENT && errno != ENOTDIR;
+  return locked.st_ino == current.st_ino && locked.st_dev == current.st_dev;
 }
 
-bool live_disk::in_place() {
-  if (!locks_this()) return false;
+bool live_disk::is_in_place() {
+  if (!holds_current_lock()) return false;
   std::lock_guard lock{mutex_};
-  return std::ranges::all_of(made_, [this](const std::string& directory) {
-    return ::access(full(directory).c_str(), F_OK) == 0 || errno != ENOENT;
+  return std::ranges::all_of(tracked_directories_, [this](const std::string& directory) {
+    return ::access(full_path(directory).c_str(), F_OK) == 0 || errno != ENOENT;
   });
 }
 
-void live_disk::forget(const std::string& directory) {
+void live_disk::untrack(const std::string& directory) {
   std::lock_guard lock{mutex_};
-  std::erase_if(made_, [&](const std::string& each) {
+  std::erase_if(tracked_directories_, [&](const std::string& each) {
     return each == directory || each.starts_with(directory + "/");
   });
 }
@@ -198,72 +198,72 @@ void live_disk::forget(const std::string& directory) {
 status live_disk::claim(const std::string& cluster, const std::string& node) {
   {
     std::lock_guard guard{mutex_};
-    made_.clear();
+    tracked_directories_.clear();
   }
-  if (locks_this()) return done{};
+  if (holds_current_lock()) return done{};
   auto lock = lock_directory(root_);
   if (!lock) return lock.error();
   ::close(std::exchange(lock_, *lock));
   return claim_directory(*this, cluster, node);
 }
 
-std::string live_disk::full(const std::string& path) const {
+std::string live_disk::full_path(const std::string& path) const {
   return path.empty() ? root_ : root_ + "/" + path;
 }
 
 result<std::unique_ptr<file>> live_disk::open(const std::string& path, open_mode mode) {
-  if (!inside(path)) return posix_failure("open", path, EPERM);
-  auto descriptor = open_descriptor(full(path), flags_of(mode));
-  if (descriptor < 0) return posix_failure("open", full(path), errno);
-  return std::unique_ptr<file>{new live_file{descriptor, full(path), syncs_}};
+  if (!is_inside_root(path)) return posix_failure("open", path, EPERM);
+  auto descriptor = open_descriptor(full_path(path), flags_of(mode));
+  if (descriptor < 0) return posix_failure("open", full_path(path), errno);
+  return std::unique_ptr<file>{new live_file{descriptor, full_path(path), syncs_}};
 }
 
 result<std::vector<std::string>> live_disk::list(const std::string& directory) {
-  if (!inside(directory)) return posix_failure("list", directory, EPERM);
+  if (!is_inside_root(directory)) return posix_failure("list", directory, EPERM);
   std::vector<std::string> names;
-  std::error_code failed;
-  std::filesystem::directory_iterator at{full(directory), failed};
-  for (; !failed && at != std::filesystem::directory_iterator{}; at.increment(failed))
-    names.push_back(at->path().filename().string());
-  if (failed && failed.value() != ENOENT)
-    return posix_failure("list", full(directory), failed.value());
+  std::error_code error;
+  std::filesystem::directory_iterator it{full_path(directory), error};
+  for (; !error && it != std::filesystem::directory_iterator{}; it.increment(error))
+    names.push_back(it->path().filename().string());
+  if (error && error.value() != ENOENT)
+    return posix_failure("list", full_path(directory), error.value());
   std::sort(names.begin(), names.end());
   return names;
 }
 
 status live_disk::make_directory(const std::string& directory) {
-  if (!inside(directory)) return posix_failure("make", directory, EPERM);
-  std::error_code failed;
-  std::filesystem::create_directories(full(directory), failed);
-  if (failed) return posix_failure("make", full(directory), failed.value());
+  if (!is_inside_root(directory)) return posix_failure("make", directory, EPERM);
+  std::error_code error;
+  std::filesystem::create_directories(full_path(directory), error);
+  if (error) return posix_failure("make", full_path(directory), error.value());
   std::lock_guard lock{mutex_};
-  made_.insert(directory);
+  tracked_directories_.insert(directory);
   return done{};
 }
 
 status live_disk::rename(const std::string& from, const std::string& to) {
-  if (!inside(from) || !inside(to)) return posix_failure("rename", from, EPERM);
-  forget(from);
-  if (::rename(full(from).c_str(), full(to).c_str()) != 0)
-    return posix_failure("rename", full(from), errno);
+  if (!is_inside_root(from) || !is_inside_root(to)) return posix_failure("rename", from, EPERM);
+  untrack(from);
+  if (::rename(full_path(from).c_str(), full_path(to).c_str()) != 0)
+    return posix_failure("rename", full_path(from), errno);
   return done{};
 }
 
 status live_disk::remove(const std::string& path) {
-  if (!inside(path)) return posix_failure("remove", path, EPERM);
-  forget(path);
-  if (::remove(full(path).c_str()) != 0) return posix_failure("remove", full(path), errno);
+  if (!is_inside_root(path)) return posix_failure("remove", path, EPERM);
+  untrack(path);
+  if (::remove(full_path(path).c_str()) != 0) return posix_failure("remove", full_path(path), errno);
   return done{};
 }
 
 status live_disk::sync_directory(const std::string& directory) {
-  if (!inside(directory)) return posix_failure("sync", directory, EPERM);
-  auto descriptor = open_descriptor(full(directory), O_RDONLY | O_DIRECTORY);
-  if (descriptor < 0) return posix_failure("open", full(directory), errno);
-  auto failed = retry_interrupted([&] { return ::fsync(descriptor); }) != 0;
-  auto number = errno;
+  if (!is_inside_root(directory)) return posix_failure("sync", directory, EPERM);
+  auto descriptor = open_descriptor(full_path(directory), O_RDONLY | O_DIRECTORY);
+  if (descriptor < 0) return posix_failure("open", full_path(directory), errno);
+  auto error = retry_interrupted([&] { return ::fsync(descriptor); }) != 0;
+  auto error_number = errno;
   ::close(descriptor);
-  if (failed) return posix_failure("sync", full(directory), number);
+  if (error) return posix_failure("sync", full_path(directory), error_number);
   return done{};
 }
 

@@ -20,7 +20,7 @@ class live_disk final : public disk {
   static result<std::shared_ptr<live_disk>> open_directory(const std::string& directory);
   /// For looking at what a node has written, also while it runs: nothing is made, locked or to be
   /// written. not_found: there is no such directory.
-  static result<std::shared_ptr<live_disk>> look_at(const std::string& directory);
+  static result<std::shared_ptr<live_disk>> open_read_only(const std::string& directory);
   ~live_disk() override;
   live_disk(const live_disk&) = delete;
   live_disk& operator=(const live_disk&) = delete;
@@ -28,7 +28,7 @@ class live_disk final : public disk {
   const std::string& directory() const { return root_; }
 
   /// Counts the syncs of files that are opened from now on.
-  void count_syncs(metrics::counter into) { syncs_ = into; }
+  void count_syncs(metrics::counter counter) { syncs_ = counter; }
 
   /// Gives the directory free for the next user; this one must not write any more.
   void release();
@@ -40,30 +40,30 @@ class live_disk final : public disk {
   status remove(const std::string& path) override;
   status sync_directory(const std::string& directory) override;
   /// Nor is any directory missing that was made by make_directory().
-  bool in_place() override;
+  bool is_in_place() override;
   status claim(const std::string& cluster, const std::string& node) override;
   /// The kernel's boot_id.
   std::uint64_t boot() override;
-  std::string real_path(const std::string& path) const override { return full(path); }
+  std::string real_path(const std::string& path) const override { return full_path(path); }
 
  private:
   live_disk(std::string root, int lock) : root_(std::move(root)), lock_(lock) {}
-  std::string full(const std::string& path) const;
+  std::string full_path(const std::string& path) const;
   /// Whether the locked file is the one at its place.
-  bool locks_this() const;
+  bool holds_current_lock() const;
   /// It may be missing from now on, with all that is in it.
-  void forget(const std::string& directory);
+  void untrack(const std::string& directory);
 
   std::string root_;
   int lock_;
   metrics::counter syncs_;  ///< of nothing until count_syncs()
   std::mutex mutex_;
-  std::set<std::string> made_;  ///< directories that are to be there
+  std::set<std::string> tracked_directories_;  ///< directories that are to be there
 };
 
 /// Checks that the directory is this node's, by the file `identity`; an empty directory becomes
 /// this node's. wrong_owner: it is another node's, another cluster's, or somebody
 /// else's files lie in it; the text says what to do.
-status claim_directory(live_disk& where, const std::string& cluster, const std::string& node);
+status claim_directory(live_disk& storage, const std::string& cluster, const std::string& node);
 
 }  // namespace us

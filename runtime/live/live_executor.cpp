@@ -19,12 +19,12 @@ namespace {
 
 // A write into the kernel's cache takes microseconds. If one took this long, it waited for the
 // disk. For some time after that only the lane's own thread writes.
-constexpr auto brief_max = std::chrono::milliseconds{5};
+constexpr auto inline_duration_max = std::chrono::milliseconds{5};
 
 struct queued_job {
   std::function<void()> job;
   caf::actor receiver;
-  task then;
+  task on_done;
 };
 
 // Shared with the thread, which may outlive the executor by one job.
@@ -35,7 +35,7 @@ struct job_queue {
   bool running = false;
   bool closed = false;
 
-  bool idle() {
+  bool is_idle() {
     std::lock_guard lock{mutex};
     return !running && !closed && jobs.empty();
   }
@@ -68,9 +68,9 @@ struct job_queue {
 };
 
 /// What the job has is given back to the caller's thread, which may own the last of it.
-void post_completion(queued_job done) {
-  done.job = nullptr;
-  if (done.receiver) post(done.receiver, std::move(done.then));
+void post_completion(queued_job finished) {
+  finished.job = nullptr;
+  if (finished.receiver) post(finished.receiver, std::move(finished.on_done));
 }
 
 void run_and_complete(queued_job next) {
@@ -80,7 +80,7 @@ void run_and_complete(queued_job next) {
 
 /// In a thread of its own, which is idle only while it works: a process that is killed lives on,
 /// with its ports and files, until each of its threads got a processor once more.
-void run_in_idle_time(const std::function<void()>& job) {
+void run_at_idle_priority(const std::function<void()>& job) {
   try {
     std::jthread{[&job] {
       const sched_param none{};  // where that is not allowed, it is as urgent as the others
@@ -93,30 +93,30 @@ void run_in_idle_time(const std::function<void()>& job) {
 }
 
 /// Runs steps. False: there are more, and this thread gets hardly any time for them.
-bool work_in_idle_time(const std::function<bool()>& step, std::chrono::nanoseconds starvation_timeout) {
+bool run_steps_until_starved(const std::function<bool()>& step, std::chrono::nanoseconds starvation_timeout) {
   using std::chrono::steady_clock;
-  const auto worked = [] {
+  const auto cpu_time = [] {
     timespec used{};
     ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
     return std::chrono::seconds{used.tv_sec} + std::chrono::nanoseconds{used.tv_nsec};
   };
-  auto since = steady_clock::now();
-  auto before = worked();
+  auto window_start = steady_clock::now();
+  auto cpu_at_start = cpu_time();
   while (step()) {
-    const auto passed = steady_clock::now() - since;
-    if (passed < starvation_timeout) continue;
-    if (10 * (worked() - before) < passed) return false;
-    since += passed;
-    before = worked();
+    const auto elapsed = steady_clock::now() - window_start;
+    if (elapsed < starvation_timeout) continue;
+    if (10 * (cpu_time() - cpu_at_start) < elapsed) return false;
+    window_start += elapsed;
+    cpu_at_start = cpu_time();
   }
   return true;
 }
 
-void work_off(const std::shared_ptr<job_queue>& queue, lane where) {
+void run_worker(const std::shared_ptr<job_queue>& queue, lane job_lane) {
   for (;;) {
     queued_job next;
     if (!queue->pop(next)) return;
-    where == lane::idle ? run_in_idle_time(next.job) : next.job();
+    job_lane == lane::idle ? run_at_idle_priority(next.job) : next.job();
     post_completion(std::move(next));
   }
 }
@@ -125,15 +125,15 @@ void work_off(const std::shared_ptr<job_queue>& queue, lane where) {
 
 class live_executor::worker {
  public:
-  explicit worker(lane where)
+  explicit worker(lane job_lane)
       : queue_(std::make_shared<job_queue>()),
-        thread_([q = queue_, where] { work_off(q, where); }) {}
+        thread_([q = queue_, job_lane] { run_worker(q, job_lane); }) {}
   ~worker() {
     queue_->close();
     if (thread_.get_id() == std::this_thread::get_id()) thread_.detach();  // else it joins
   }
   void push(queued_job next) { queue_->push(std::move(next)); }
-  bool idle() { return queue_->idle(); }
+  bool is_idle() { return queue_->is_idle(); }
   void finish() {
     queue_->close();
     if (thread_.joinable()) thread_.join();
@@ -144,8 +144,8 @@ class live_executor::worker {
   std::jthread thread_;
 };
 
-live_executor::live_executor(std::chrono::nanoseconds distrust, std::chrono::nanoseconds starvation_timeout)
-    : distrust_(distrust), starvation_timeout_(starvation_timeout), hurried_(std::make_shared<worker>(lane::bulk)) {
+live_executor::live_executor(std::chrono::nanoseconds inline_backoff, std::chrono::nanoseconds starvation_timeout)
+    : inline_backoff_(inline_backoff), starvation_timeout_(starvation_timeout), fallback_worker_(std::make_shared<worker>(lane::bulk)) {
   for (std::size_t i = 0; i < workers_.size(); ++i)
     workers_[i] = std::make_unique<worker>(static_cast<lane>(i));
 }
@@ -154,47 +154,47 @@ live_executor::~live_executor() = default;
 
 void live_executor::finish() {
   for (auto& each : workers_) each->finish();
-  hurried_->finish();  // last: the idle lane may have left it something
+  fallback_worker_->finish();  // last: the idle lane may have left it something
 }
 
-void live_executor::run(lane where, std::function<void()> job, caf::actor receiver, task then) {
-  workers_[static_cast<std::size_t>(where)]->push(
-      {std::move(job), std::move(receiver), std::move(then)});
+void live_executor::run(lane job_lane, std::function<void()> job, caf::actor receiver, task on_done) {
+  workers_[static_cast<std::size_t>(job_lane)]->push(
+      {std::move(job), std::move(receiver), std::move(on_done)});
 }
 
-void live_executor::run_steps(std::function<bool()> step, caf::actor receiver, task then) {
-  queued_job all{[step] {
+void live_executor::run_steps(std::function<bool()> step, caf::actor receiver, task on_done) {
+  queued_job remaining_steps{[step] {
                    while (step()) {
                    }
                  },
-                 std::move(receiver), std::move(then)};
+                 std::move(receiver), std::move(on_done)};
   // It may be at work for minutes.
-  if (!workers_[static_cast<std::size_t>(lane::idle)]->idle())
-    return hurried_->push(std::move(all));
-  auto job = [step = std::move(step), all = std::move(all), starvation_timeout = starvation_timeout_,
-              hurried = hurried_] {
-    if (!work_in_idle_time(step, starvation_timeout)) return hurried->push(all);
-    run_and_complete({[] {}, all.receiver, all.then});
+  if (!workers_[static_cast<std::size_t>(lane::idle)]->is_idle())
+    return fallback_worker_->push(std::move(remaining_steps));
+  auto job = [step = std::move(step), remaining_steps = std::move(remaining_steps), starvation_timeout = starvation_timeout_,
+              fallback = fallback_worker_] {
+    if (!run_steps_until_starved(step, starvation_timeout)) return fallback->push(remaining_steps);
+    run_and_complete({[] {}, remaining_steps.receiver, remaining_steps.on_done});
   };
   run(lane::idle, std::move(job), {}, {});
 }
 
-bool live_executor::busy() const {
+bool live_executor::is_busy() const {
   for (auto each : {lane::log, lane::sync, lane::bulk})
-    if (!workers_[static_cast<std::size_t>(each)]->idle()) return true;
+    if (!workers_[static_cast<std::size_t>(each)]->is_idle()) return true;
   return false;
 }
 
-void live_executor::run_brief(lane where, std::function<void()> job, caf::actor receiver,
-                              task then) {
-  const auto begun = std::chrono::steady_clock::now();
-  if (busy() || begun.time_since_epoch().count() < distrusted_until_.load())
-    return run(where, std::move(job), std::move(receiver), std::move(then));
-  runs_brief_.store(true, std::memory_order_relaxed);
-  run_and_complete({std::move(job), std::move(receiver), std::move(then)});
-  runs_brief_.store(false, std::memory_order_relaxed);
-  const auto ended = std::chrono::steady_clock::now();
-  if (ended - begun > brief_max) distrusted_until_ = (ended + distrust_).time_since_epoch().count();
+void live_executor::try_run_inline(lane job_lane, std::function<void()> job, caf::actor receiver,
+                              task on_done) {
+  const auto started_at = std::chrono::steady_clock::now();
+  if (is_busy() || started_at.time_since_epoch().count() < inline_disabled_until_.load())
+    return run(job_lane, std::move(job), std::move(receiver), std::move(on_done));
+  running_inline_.store(true, std::memory_order_relaxed);
+  run_and_complete({std::move(job), std::move(receiver), std::move(on_done)});
+  running_inline_.store(false, std::memory_order_relaxed);
+  const auto finished_at = std::chrono::steady_clock::now();
+  if (finished_at - started_at > inline_duration_max) inline_disabled_until_ = (finished_at + inline_backoff_).time_since_epoch().count();
 }
 
 }  // namespace us

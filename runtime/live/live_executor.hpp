@@ -24,33 +24,33 @@ class live_executor final : public executor {
  public:
   /// `distrust`: how long brief jobs are handed over after one that was not brief. `patience`: how
   /// long a job in steps may get less than a tenth of a processor.
-  explicit live_executor(std::chrono::nanoseconds distrust = std::chrono::seconds{2},
+  explicit live_executor(std::chrono::nanoseconds inline_backoff = std::chrono::seconds{2},
                          std::chrono::nanoseconds starvation_timeout = std::chrono::seconds{2});
   ~live_executor() override;
   live_executor(const live_executor&) = delete;
   live_executor& operator=(const live_executor&) = delete;
 
-  void run(lane where, std::function<void()> job, caf::actor receiver, task then) override;
-  void run_steps(std::function<bool()> step, caf::actor receiver, task then) override;
+  void run(lane job_lane, std::function<void()> job, caf::actor receiver, task on_done) override;
+  void run_steps(std::function<bool()> step, caf::actor receiver, task on_done) override;
   /// On the caller's thread while no lane but the idle one has a job, which might be a sync that
   /// writes wait for: handing one over costs more than a short write. Not for some time after one
   /// that took over 5 ms.
-  void run_brief(lane where, std::function<void()> job, caf::actor receiver, task then) override;
+  void try_run_inline(lane job_lane, std::function<void()> job, caf::actor receiver, task on_done) override;
   /// Whether such a job runs on a caller's thread now.
-  bool runs_brief() const { return runs_brief_.load(std::memory_order_relaxed); }
+  bool is_running_inline() const { return running_inline_.load(std::memory_order_relaxed); }
   /// Finishes the jobs that are queued; takes no more. Not from a job.
   void finish();
 
  private:
   class worker;
-  bool busy() const;
+  bool is_busy() const;
 
-  std::chrono::nanoseconds distrust_;
+  std::chrono::nanoseconds inline_backoff_;
   std::chrono::nanoseconds starvation_timeout_;
-  std::shared_ptr<worker> hurried_;                              ///< for what starves on lane::idle
+  std::shared_ptr<worker> fallback_worker_;                              ///< for what starves on lane::idle
   std::array<std::unique_ptr<worker>, count_of_lanes> workers_;  ///< by lane
-  std::atomic<std::int64_t> distrusted_until_{0};                ///< steady clock, ns
-  std::atomic<bool> runs_brief_{false};
+  std::atomic<std::int64_t> inline_disabled_until_{0};                ///< steady clock, ns
+  std::atomic<bool> running_inline_{false};
 };
 
 }  // namespace us

@@ -29,8 +29,8 @@ std::vector<peer> nodes_of(const cluster_config& cluster) {
 }
 
 /// Returns a random, nonzero id for this start of the node.
-std::uint64_t new_incarnation(const ports& with) {
-  return with.random->next() | 1;
+std::uint64_t new_incarnation(const ports& node_ports) {
+  return node_ports.random->next() | 1;
 }
 
 struct owned_ports {
@@ -40,19 +40,19 @@ struct owned_ports {
 };
 
 result<owned_ports> make_ports(live_system& system, const cluster_config& cluster,
-                               const node_config& own, live_node_options& options) {
+                               const node_config& self_config, live_node_options& options) {
   owned_ports owned;
-  auto& made = owned.all;
-  made.clock = std::make_shared<live_clock>(system.actors());
-  made.random = std::make_shared<live_random>();
-  made.executor = owned.executor = std::make_shared<live_executor>();
-  if (options.style.node.empty()) options.style.node = own.name;
-  made.log = options.log ? options.log : std::make_shared<live_log_sink>(options.style);
-  auto disk = live_disk::open_directory(own.data);
+  auto& node_ports = owned.all;
+  node_ports.clock = std::make_shared<live_clock>(system.actors());
+  node_ports.random = std::make_shared<live_random>();
+  node_ports.executor = owned.executor = std::make_shared<live_executor>();
+  if (options.style.node.empty()) options.style.node = self_config.name;
+  node_ports.log = options.log ? options.log : std::make_shared<live_log_sink>(options.style);
+  auto disk = live_disk::open_directory(self_config.data);
   if (!disk) return disk.error();
-  if (auto claimed = claim_directory(**disk, cluster.name, own.name); !claimed)
+  if (auto claimed = claim_directory(**disk, cluster.name, self_config.name); !claimed)
     return claimed.error();
-  made.disk = owned.disk = *disk;
+  node_ports.disk = owned.disk = *disk;
   return owned;
 }
 
@@ -80,16 +80,16 @@ void live_node::stop() {
   if (disk_) disk_->release();
 }
 
-status live_node::start_links(const cluster_config& cluster, const node_config& own) {
-  auto listener = listen_on(own.address, "address");
+status live_node::start_links(const cluster_config& cluster, const node_config& self_config) {
+  auto listener = listen_on(self_config.address, "address");
   if (!listener) return listener.error();
   auto network = std::dynamic_pointer_cast<link_network>(node_->ports.network);
-  const endpoint bound{own.address.host, bound_port(*listener)};
+  const endpoint bound{self_config.address.host, bound_port(*listener)};
   const auto heartbeat_started = heartbeat_->start(node_, bound,
-                                   {[jobs = executor_] { return jobs->runs_brief(); },
+                                   {[jobs = executor_] { return jobs->is_running_inline(); },
                                     [network](node_id to) {
                                       const auto* out = network->find(to);
-                                      return out == nullptr ? std::size_t{0} : out->inflight();
+                                      return out == nullptr ? std::size_t{0} : out->inflight_bytes();
                                     }});
   if (!heartbeat_started) node_->ports.log->write(severity::warning, "no_pulse", {{"why", heartbeat_started.error().text}});
   auto setup = std::make_shared<link_setup>();
@@ -97,22 +97,22 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
   setup->limits = cluster.link;
   setup->network = network;
   setup->listener = std::move(*listener);
-  setup->address = own.address;
+  setup->address = self_config.address;
   setup->heartbeat = heartbeat_;
   auto by_node = std::make_shared<std::unordered_map<node_id, dialer*>>();
   // One whose node is elsewhere now stays to the end: it may be at work.
-  setup->move = [this, by_node](node_id to, const endpoint& where) {
-    dialers_.push_back(std::make_unique<dialer>(where));
+  setup->set_address = [this, by_node](node_id to, const endpoint& address) {
+    dialers_.push_back(std::make_unique<dialer>(address));
     (*by_node)[to] = dialers_.back().get();
   };
   for (const auto& other : cluster.nodes) {
-    if (other.name == own.name) continue;
-    setup->move(node_id_of(other.name), other.address);
-    setup->known_at[node_id_of(other.name)] = other.address;
+    if (other.name == self_config.name) continue;
+    setup->set_address(node_id_of(other.name), other.address);
+    setup->peer_addresses[node_id_of(other.name)] = other.address;
   }
   setup->dial = [by_node](node_id to, const caf::actor& broker) {
     by_node->at(to)->dial([to, broker](dial_outcome outcome) {
-      post(broker, dial_ended{to, std::make_shared<dial_outcome>(std::move(outcome))});
+      post(broker, dial_finished{to, std::make_shared<dial_outcome>(std::move(outcome))});
     });
   };
   auto& backend = system_.actors().middleman().backend();
@@ -123,20 +123,20 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
 
 result<std::unique_ptr<live_node>> make_live_node(live_system& system,
                                                   const cluster_config& cluster,
-                                                  const node_config& own,
+                                                  const node_config& self_config,
                                                   live_node_options options) {
-  auto made = make_ports(system, cluster, own, options);
-  if (!made) return made.error();
+  auto owned = make_ports(system, cluster, self_config, options);
+  if (!owned) return owned.error();
   auto context = std::make_shared<node_context>();
   context->cluster = cluster.name;
-  context->name = own.name;
-  context->id = node_id_of(own.name);
-  context->incarnation = new_incarnation(made->all);
+  context->name = self_config.name;
+  context->id = node_id_of(self_config.name);
+  context->incarnation = new_incarnation(owned->all);
   context->nodes = nodes_of(cluster);
   context->timing = cluster.timing;
-  context->ports = std::move(made->all);
+  context->ports = std::move(owned->all);
   context->metrics = std::make_shared<us::metrics>();
-  made->disk->count_syncs(context->metrics->make_counter("understudy_disk_syncs_total",
+  owned->disk->count_syncs(context->metrics->make_counter("understudy_disk_syncs_total",
                                                          "Syncs of files in the data directory"));
   context->directory = std::make_shared<us::directory>();
   context->identity->learn(load_cluster_id(*context->ports.disk));
@@ -154,14 +154,14 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   std::unique_ptr<live_node> live{new live_node{system}};
   live->heartbeat_ = heartbeat;
   live->node_ = context;
-  live->executor_ = made->executor;
-  live->disk_ = made->disk;
+  live->executor_ = owned->executor;
+  live->disk_ = owned->disk;
   if (options.local) {
     live->local_ = options.local;
     options.local->join(live->node_);
   } else if (options.network) {
     return live;
-  } else if (auto started = live->start_links(cluster, own); !started) {
+  } else if (auto started = live->start_links(cluster, self_config); !started) {
     return started.error();
   }
   return live;

@@ -47,7 +47,7 @@ class live_node {
   friend result<std::unique_ptr<live_node>> make_live_node(live_system&, const cluster_config&,
                                                            const node_config&, live_node_options);
   explicit live_node(live_system& system);
-  status start_links(const cluster_config& cluster, const node_config& own);
+  status start_links(const cluster_config& cluster, const node_config& self_config);
 
   live_system& system_;
   node_ptr node_;
@@ -64,7 +64,7 @@ class live_node {
 /// node; an address in use.
 result<std::unique_ptr<live_node>> make_live_node(live_system& system,
                                                   const cluster_config& cluster,
-                                                  const node_config& own,
+                                                  const node_config& self_config,
                                                   live_node_options options = {});
 
 }  // namespace us

@@ -24,41 +24,41 @@ namespace {
 /// Version 2.0 gives blocks of 16 MB and more back at once, unless they lie in memory that was
 /// reserved: then never, so that is no more than a process may keep. A page of it costs nothing
 /// until it is used. With it GET of 16 MB takes 25 ms in place of 80.
-void keep_freed_memory() {
+void retain_freed_memory() {
 #if __has_include(<mimalloc.h>)
-  constexpr long kept_ms = 5000;
+  constexpr long retention_ms = 5000;
 #if MI_MALLOC_VERSION <= 210
   constexpr mi_option_t options[] = {mi_option_decommit_delay, mi_option_segment_decommit_delay};
 #else
   constexpr mi_option_t options[] = {mi_option_purge_delay};
 #endif
-  static std::atomic<bool> kept{false};
-  if (mi_option_set == nullptr || kept.exchange(true)) return;
-  for (const auto option : options) mi_option_set(option, kept_ms);
+  static std::atomic<bool> configured{false};
+  if (mi_option_set == nullptr || configured.exchange(true)) return;
+  for (const auto option : options) mi_option_set(option, retention_ms);
 #if MI_MALLOC_VERSION <= 210
   const auto pages = ::sysconf(_SC_PHYS_PAGES);
   if (mi_reserve_os_memory == nullptr || pages <= 0) return;
-  constexpr std::size_t most = 1u << 30;
-  const auto all = static_cast<std::size_t>(pages * ::sysconf(_SC_PAGESIZE));
-  const auto bytes = std::min(most, all / 16);
+  constexpr std::size_t reserved_max = 1u << 30;
+  const auto physical_bytes = static_cast<std::size_t>(pages * ::sysconf(_SC_PAGESIZE));
+  const auto bytes = std::min(reserved_max, physical_bytes / 16);
   (void)mi_reserve_os_memory(bytes, true, false);  // where it is refused all goes on as before
 #endif
 #endif
 }
 
-void raise_open_files() {
-  constexpr rlim_t enough = 1u << 20;
+void raise_open_file_limit() {
+  constexpr rlim_t wanted = 1u << 20;
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-  limit.rlim_cur = std::min(limit.rlim_max, enough);
+  limit.rlim_cur = std::min(limit.rlim_max, wanted);
   (void)::setrlimit(RLIMIT_NOFILE, &limit);
 }
 
 }  // namespace
 
 live_system::live_system() {
-  keep_freed_memory();
-  raise_open_files();
+  retain_freed_memory();
+  raise_open_file_limit();
   std::signal(SIGPIPE, SIG_IGN);
 }
 

@@ -6,8 +6,8 @@ namespace us {
 
 namespace {
 
-errc code_of(int number) {
-  switch (number) {
+errc code_of(int error_number) {
+  switch (error_number) {
     case ENOSPC:
     case EDQUOT: return errc::disk_full;
     case ENOENT: return errc::not_found;
@@ -17,9 +17,9 @@ errc code_of(int number) {
 
 }  // namespace
 
-failure posix_failure(std::string_view what, std::string_view path, int number) {
-  return {code_of(number), "cannot " + std::string{what} + " " + std::string{path} + ": " +
-                               std::generic_category().message(number)};
+failure posix_failure(std::string_view action, std::string_view path, int error_number) {
+  return {code_of(error_number), "cannot " + std::string{action} + " " + std::string{path} + ": " +
+                               std::generic_category().message(error_number)};
 }
 
 }  // namespace us

@@ -9,7 +9,7 @@
 namespace us {
 
 /// "cannot write data/a/log/1: No space left on device"; code by errno `number`.
-failure posix_failure(std::string_view what, std::string_view path, int number);
+failure posix_failure(std::string_view action, std::string_view path, int error_number);
 
 /// Calls f() again while a signal interrupts it.
 template <class F>

@@ -15,29 +15,29 @@ namespace {
 
 constexpr int backlog = 256;
 
-failure cannot_listen(const endpoint& where, const std::string& what, int number) {
-  auto address = what + " " + to_string(where);
-  if (number == EADDRINUSE)
+failure listen_error(const endpoint& address, const std::string& label, int error_number) {
+  auto subject = label + " " + to_string(address);
+  if (error_number == EADDRINUSE)
     return {errc::io_failed,
-            address + " is in use by another program; stop that one or choose another port"};
-  if (number == EADDRNOTAVAIL)
-    return {errc::io_failed, address + " is no address of this machine; choose one that is"};
+            subject + " is in use by another program; stop that one or choose another port"};
+  if (error_number == EADDRNOTAVAIL)
+    return {errc::io_failed, subject + " is no address of this machine; choose one that is"};
   return {errc::io_failed,
-          "cannot listen on " + address + ": " + std::generic_category().message(number)};
+          "cannot listen on " + subject + ": " + std::generic_category().message(error_number)};
 }
 
-owned_socket bound(const addrinfo& at) {
-  const bool stream = at.ai_socktype == SOCK_STREAM;
+owned_socket bind_socket(const addrinfo& socket_address) {
+  const bool stream = socket_address.ai_socktype == SOCK_STREAM;
   const int type = stream ? SOCK_STREAM | SOCK_NONBLOCK : SOCK_DGRAM;
-  owned_socket s{::socket(at.ai_family, type | SOCK_CLOEXEC, 0)};
+  owned_socket s{::socket(socket_address.ai_family, type | SOCK_CLOEXEC, 0)};
   int on = 1;
   // Datagram sockets that reuse an address would share it.
   if (!s || (stream && ::setsockopt(s.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||
-      ::bind(s.get(), at.ai_addr, at.ai_addrlen) != 0 ||
+      ::bind(s.get(), socket_address.ai_addr, socket_address.ai_addrlen) != 0 ||
       (stream && ::listen(s.get(), backlog) != 0)) {
-    auto number = errno;
+    auto error_number = errno;
     s = owned_socket{};
-    errno = number;
+    errno = error_number;
   }
   return s;
 }
@@ -55,52 +55,52 @@ owned_socket::~owned_socket() {
 
 namespace {
 
-result<owned_socket> bind_to(const endpoint& where, const std::string& what, int type) {
+result<owned_socket> bind_to(const endpoint& address, const std::string& label, int type) {
   addrinfo hints{};
   hints.ai_family = AF_UNSPEC;
   hints.ai_socktype = type;
   hints.ai_flags = AI_PASSIVE;
   addrinfo* found = nullptr;
   auto error =
-      ::getaddrinfo(where.host.c_str(), std::to_string(where.port).c_str(), &hints, &found);
+      ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
   if (error != 0)
-    return failure{errc::invalid_config, what + " " + to_string(where) +
+    return failure{errc::invalid_config, label + " " + to_string(address) +
                                              " cannot be resolved: " + ::gai_strerror(error)};
   std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> addresses{found, ::freeaddrinfo};
-  auto s = bound(*addresses);
-  if (!s) return cannot_listen(where, what, errno);
+  auto s = bind_socket(*addresses);
+  if (!s) return listen_error(address, label, errno);
   return s;
 }
 
 }  // namespace
 
-result<owned_socket> listen_on(const endpoint& where, const std::string& what) {
-  return bind_to(where, what, SOCK_STREAM);
+result<owned_socket> listen_on(const endpoint& address, const std::string& label) {
+  return bind_to(address, label, SOCK_STREAM);
 }
 
-result<owned_socket> bind_datagrams(const endpoint& where, const std::string& what) {
-  return bind_to(where, what, SOCK_DGRAM);
+result<owned_socket> bind_datagrams(const endpoint& address, const std::string& label) {
+  return bind_to(address, label, SOCK_DGRAM);
 }
 
 std::uint16_t bound_port(const owned_socket& s) {
-  sockaddr_storage at{};
-  socklen_t size = sizeof at;
-  if (::getsockname(s.get(), reinterpret_cast<sockaddr*>(&at), &size) != 0) return 0;
-  if (at.ss_family == AF_INET6) return ntohs(reinterpret_cast<sockaddr_in6&>(at).sin6_port);
-  return ntohs(reinterpret_cast<sockaddr_in&>(at).sin_port);
+  sockaddr_storage socket_address{};
+  socklen_t size = sizeof socket_address;
+  if (::getsockname(s.get(), reinterpret_cast<sockaddr*>(&socket_address), &size) != 0) return 0;
+  if (socket_address.ss_family == AF_INET6) return ntohs(reinterpret_cast<sockaddr_in6&>(socket_address).sin6_port);
+  return ntohs(reinterpret_cast<sockaddr_in&>(socket_address).sin_port);
 }
 
-std::string peer_text(int descriptor) {
-  sockaddr_storage at{};
-  socklen_t size = sizeof at;
-  if (::getpeername(descriptor, reinterpret_cast<sockaddr*>(&at), &size) != 0) return "unknown";
-  return address_text(at);
+std::string peer_address_text(int descriptor) {
+  sockaddr_storage socket_address{};
+  socklen_t size = sizeof socket_address;
+  if (::getpeername(descriptor, reinterpret_cast<sockaddr*>(&socket_address), &size) != 0) return "unknown";
+  return address_text(socket_address);
 }
 
-std::string address_text(const sockaddr_storage& at) {
+std::string address_text(const sockaddr_storage& socket_address) {
   char host[64];
   char port[16];
-  if (::getnameinfo(reinterpret_cast<const sockaddr*>(&at), sizeof at, host, sizeof host, port,
+  if (::getnameinfo(reinterpret_cast<const sockaddr*>(&socket_address), sizeof socket_address, host, sizeof host, port,
                     sizeof port, NI_NUMERICHOST | NI_NUMERICSERV) != 0)
     return "unknown";
   return std::string{host} + ":" + port;

@@ -30,16 +30,16 @@ class owned_socket {
 
 /// A listening socket. Blocks for a name that must be resolved. `what` names the address in
 /// errors: "address 127.0.0.1:7101 of node a is in use ...". Port 0: the system chooses.
-result<owned_socket> listen_on(const endpoint& where, const std::string& what);
+result<owned_socket> listen_on(const endpoint& address, const std::string& label);
 
 /// A UDP socket, blocking; otherwise as listen_on().
-result<owned_socket> bind_datagrams(const endpoint& where, const std::string& what);
+result<owned_socket> bind_datagrams(const endpoint& address, const std::string& label);
 
 /// The port that a socket is bound to; 0 when it is not.
 std::uint16_t bound_port(const owned_socket& s);
 
 /// "127.0.0.1:41234" of the other side; "unknown" when there is none.
-std::string peer_text(int descriptor);
-std::string address_text(const sockaddr_storage& at);
+std::string peer_address_text(int descriptor);
+std::string address_text(const sockaddr_storage& socket_address);
 
 }  // namespace us

@@ -19,44 +19,44 @@ class stall_detector {
  public:
   // -- from the loop
   void on_loop_iteration(time_point now) {
-    turned_.store(now.time_since_epoch().count(), std::memory_order_relaxed);
+    last_iteration_.store(now.time_since_epoch().count(), std::memory_order_relaxed);
   }
-  void runs(const char* what) {
-    const auto run = runs_.load(std::memory_order_relaxed);
-    runs_.store(run + 1, std::memory_order_relaxed);
+  void set_current_handler(const char* label) {
+    const auto sequence = sequence_.load(std::memory_order_relaxed);
+    sequence_.store(sequence + 1, std::memory_order_relaxed);
     std::atomic_thread_fence(std::memory_order_release);
-    running_.store(what, std::memory_order_relaxed);
-    runs_.store(run + 2, std::memory_order_release);
+    current_handler_.store(label, std::memory_order_relaxed);
+    sequence_.store(sequence + 2, std::memory_order_release);
   }
 
   // -- from the thread that watches, at least every 50 ms
   /// So long it has had no turn; 0: it has turns, or has not begun.
-  std::chrono::milliseconds look(const node_context& node);
+  std::chrono::milliseconds check(const node_context& node);
 
  private:
   /// What the loop runs, or null; and its number.
-  struct seen_run {
-    std::uint64_t number = 0;
-    const char* what = nullptr;
-    time_point first;  ///< when it was seen running
-    time_point last;   ///< still
-    duration length() const { return last - first; }
+  struct handler_sample {
+    std::uint64_t sequence = 0;
+    const char* label = nullptr;
+    time_point first_seen;  ///< when it was seen running
+    time_point last_seen;   ///< still
+    duration length() const { return last_seen - first_seen; }
   };
 
-  seen_run running(time_point now) const;
-  void look_for_stop(const node_context& node, time_point now);
-  void look_at_handler(const node_context& node, time_point now);
-  void look_at_work(const node_context& node, std::chrono::milliseconds busy);
+  handler_sample sample_handler(time_point now) const;
+  void check_process_pause(const node_context& node, time_point now);
+  void check_slow_handler(const node_context& node, time_point now);
+  void report_stall(const node_context& node, std::chrono::milliseconds busy);
 
-  std::atomic<time_point::rep> turned_{0};
-  std::atomic<std::uint64_t> runs_{0};  ///< odd: running_ changes
-  std::atomic<const char*> running_{nullptr};
+  std::atomic<time_point::rep> last_iteration_{0};
+  std::atomic<std::uint64_t> sequence_{0};  ///< odd: running_ changes
+  std::atomic<const char*> current_handler_{nullptr};
 
   // The watching thread's.
-  time_point looked_;      ///< the last time
-  time_point runs_since_;  ///< the process
-  seen_run seen_;
-  std::chrono::milliseconds to_tell_{0};
+  time_point checked_at_;      ///< the last time
+  time_point resumed_at_;  ///< the process
+  handler_sample sample_;
+  std::chrono::milliseconds next_report_{0};
 };
 
 }  // namespace us

@@ -308,7 +308,7 @@ void segmented_log::write_next_group() {
   if (write_job_->sync || write_job_->previous_segment || write_job_->bytes > brief_bytes_max) {
     executor_->run(lane::log, std::move(job), attachment_->owner, write_done_task_);
   } else {
-    executor_->run_brief(lane::log, std::move(job), attachment_->owner, write_done_task_);
+    executor_->try_run_inline(lane::log, std::move(job), attachment_->owner, write_done_task_);
   }
   if (!next_segment_) preallocate_segment();
 }

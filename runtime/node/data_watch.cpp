@@ -26,7 +26,7 @@ class data_watch final : public node_actor {
   void look_later() {
     after(look_every, [this] {
       run_job(
-          lane::bulk, [disk = node().ports.disk] { return disk->in_place(); },
+          lane::bulk, [disk = node().ports.disk] { return disk->is_in_place(); },
           [this](bool in_place) { looked(in_place); });
     });
   }
@@ -45,7 +45,7 @@ class data_watch final : public node_actor {
 
 caf::actor spawn_data_watch(caf::actor_system& system, const node_ptr& node) {
   auto& disk = *node->ports.disk;
-  if (!disk.in_place())
+  if (!disk.is_in_place())
     if (auto claimed = disk.claim(node->cluster, node->name); !claimed)
       throw std::runtime_error{claimed.error().text};
   return system.spawn<data_watch>(node);

@@ -62,7 +62,7 @@ class disk {
   virtual std::uint64_t boot() = 0;
   /// False: the directory that this disk was opened on is no longer at its place. Somebody deleted
   /// it, or put another one there.
-  virtual bool in_place() { return true; }
+  virtual bool is_in_place() { return true; }
   /// Goes on with the directory that is at the place now, made when missing, as that node's.
   virtual status claim(const std::string& cluster, const std::string& node) {
     (void)cluster, (void)node;

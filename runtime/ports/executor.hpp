@@ -41,7 +41,7 @@ class executor {
   /// As run(), for a job that waits for no device: it writes a little into the system's cache.
   /// If the lane has nothing to do, the job may be over before this returns; `then` is sent all
   /// the same.
-  virtual void run_brief(lane where, std::function<void()> job, caf::actor receiver, task then) {
+  virtual void try_run_inline(lane where, std::function<void()> job, caf::actor receiver, task then) {
     run(where, std::move(job), std::move(receiver), std::move(then));
   }
 };

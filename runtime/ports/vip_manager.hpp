@@ -49,7 +49,7 @@ class vip_manager {
   /// Tells one watcher what happens unasked; replaces the former one.
   virtual void watch(caf::actor watcher, watch_function f) = 0;
   /// Adds the addresses and announces them once. On failure none is held.
-  virtual void assume(time_point until, caf::actor receiver, status_callback then) = 0;
+  virtual void acquire(time_point until, caf::actor receiver, status_callback then) = 0;
   /// Held until then at the latest; may only be moved on. No effect when they are not held.
   virtual void hold_until(time_point until) = 0;
   virtual void release(caf::actor receiver, status_callback then) = 0;
@@ -61,7 +61,7 @@ class vip_manager {
   virtual void probe(duration wait, caf::actor receiver, probe_callback then) = 0;
 
   virtual const std::vector<ip_prefix>& addresses() const = 0;
-  virtual hardware_address hardware() const = 0;
+  virtual hardware_address mac_address() const = 0;
   virtual bool is_link_up() const = 0;
 };
 

@@ -191,7 +191,7 @@ TEST(NodeCall, TakesNoOtherProgramForANode) {
   ASSERT_TRUE(bound) << bound.error().text;
   auto& server = **bound;
   server.serve([](const http_request&, const http_reply& reply) {
-    reply.give({200, "<html>it works</html>", "text/html"});
+    reply.send({200, "<html>it works</html>", "text/html"});
   });
   cluster_config cluster;
   cluster.name = "demo";

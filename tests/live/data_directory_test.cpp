@@ -80,15 +80,15 @@ TEST_F(DataDirectory, IsMissedWithEachFolderThatWasMadeInIt) {
   ASSERT_TRUE(user->make_directory("kv/log"));
   ASSERT_TRUE(user->make_directory("kv/old"));
   ASSERT_TRUE(user->remove("kv/old"));
-  EXPECT_TRUE(user->in_place()) << "what its user removes is not missed";
+  EXPECT_TRUE(user->is_in_place()) << "what its user removes is not missed";
   std::filesystem::remove_all(path + "/kv/log");
-  EXPECT_FALSE(user->in_place());
+  EXPECT_FALSE(user->is_in_place());
   ASSERT_TRUE(user->claim("demo", "a"));
-  EXPECT_TRUE(user->in_place());
+  EXPECT_TRUE(user->is_in_place());
   std::filesystem::remove_all(path);
-  EXPECT_FALSE(user->in_place());
+  EXPECT_FALSE(user->is_in_place());
   ASSERT_TRUE(user->claim("demo", "a"));
-  EXPECT_TRUE(user->in_place());
+  EXPECT_TRUE(user->is_in_place());
 }
 
 TEST_F(DataDirectory, IsFreeOnceItsUserReleasesIt) {

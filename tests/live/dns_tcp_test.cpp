@@ -95,7 +95,7 @@ TEST_F(DnsTcp, AnswersSeveralQueriesInTheirOrderHoweverTheyArrive) {
 }
 
 TEST_F(DnsTcp, BeyondTheBoundTheOneThatIsSilentLongestGivesWay) {
-  open({.connections_max = 3, .idle = 60s});
+  open({.connections_max = 3, .idle_timeout = 60s});
   client first{port()};
   client second{port()};
   client third{port()};
@@ -116,7 +116,7 @@ TEST_F(DnsTcp, BeyondTheBoundTheOneThatIsSilentLongestGivesWay) {
 }
 
 TEST_F(DnsTcp, HundredsThatSayNothingKeepNobodyOut) {
-  open({.connections_max = 16, .idle = 60s});
+  open({.connections_max = 16, .idle_timeout = 60s});
   std::vector<std::unique_ptr<client>> silent;
   for (int i = 0; i < 200; ++i) {
     silent.push_back(std::make_unique<client>(port()));
@@ -129,7 +129,7 @@ TEST_F(DnsTcp, HundredsThatSayNothingKeepNobodyOut) {
 }
 
 TEST_F(DnsTcp, ClosesWhoeverSendsNoWholeQueryForTooLong) {
-  open({.idle = 200ms});
+  open({.idle_timeout = 200ms});
   client silent{port()};
   client half{port()};
   ASSERT_TRUE(half.send({query_.begin(), query_.begin() + 5}));
@@ -149,7 +149,7 @@ TEST_F(DnsTcp, ClosesWhoeverAnnouncesMoreThanAQueryHas) {
 
 // It asks and asks and reads nothing: it is not read from any more, then it is closed.
 TEST_F(DnsTcp, WhoReadsNoAnswersIsNotReadFrom) {
-  open({.idle = 300ms});
+  open({.idle_timeout = 300ms});
   client greedy{port()};
   bytes many;
   for (int i = 0; i < 2000; ++i) many.insert(many.end(), query_.begin(), query_.end());

@@ -59,17 +59,17 @@ TEST(LiveExecutor, FinishesWhatIsQueuedAndTakesNoMore) {
 TEST(LiveExecutor, RunsABriefJobAtOnceWhenTheLaneIsIdle) {
   live_executor jobs;
   std::thread::id ran_on;
-  jobs.run_brief(lane::log, [&ran_on] { ran_on = std::this_thread::get_id(); }, {}, {});
+  jobs.try_run_inline(lane::log, [&ran_on] { ran_on = std::this_thread::get_id(); }, {}, {});
   EXPECT_EQ(ran_on, std::this_thread::get_id());
 }
 
 TEST(LiveExecutor, RunsNoBriefJobAtOnceAfterOneThatTookLong) {
   live_executor jobs{std::chrono::hours{1}};
   std::promise<void> never;
-  jobs.run_brief(lane::log,
+  jobs.try_run_inline(lane::log,
                  [&never] { never.get_future().wait_for(std::chrono::milliseconds{20}); }, {}, {});
   std::thread::id ran_on;
-  jobs.run_brief(lane::log, [&ran_on] { ran_on = std::this_thread::get_id(); }, {}, {});
+  jobs.try_run_inline(lane::log, [&ran_on] { ran_on = std::this_thread::get_id(); }, {}, {});
   jobs.finish();
   EXPECT_NE(ran_on, std::this_thread::get_id());
 }
@@ -78,7 +78,7 @@ TEST(LiveExecutor, RunsNoBriefJobAtOnceWhileAnotherLaneIsBusy) {
   live_executor jobs;
   auto release = keep_busy(jobs, lane::bulk);
   std::promise<std::thread::id> ran_on;
-  jobs.run_brief(lane::log, [&ran_on] { ran_on.set_value(std::this_thread::get_id()); }, {}, {});
+  jobs.try_run_inline(lane::log, [&ran_on] { ran_on.set_value(std::this_thread::get_id()); }, {}, {});
   EXPECT_NE(ran_on.get_future().get(), std::this_thread::get_id());
   release.set_value();
 }
@@ -91,7 +91,7 @@ TEST(LiveExecutor, TheIdleLaneGetsTheTimeThatIsLeftAndHoldsUpNobody) {
   EXPECT_EQ(policy.get_future().get(), SCHED_IDLE);
   auto release = keep_busy(jobs, lane::idle);
   std::thread::id ran_on;
-  jobs.run_brief(lane::log, [&ran_on] { ran_on = std::this_thread::get_id(); }, {}, {});
+  jobs.try_run_inline(lane::log, [&ran_on] { ran_on = std::this_thread::get_id(); }, {}, {});
   EXPECT_EQ(ran_on, std::this_thread::get_id());
   release.set_value();
 }
@@ -154,11 +154,11 @@ TEST(LiveExecutor, QueuesABriefJobBehindOneThatRuns) {
   auto release = keep_busy(jobs, lane::log);
   std::vector<int> ran;
   jobs.run(lane::log, [&ran] { ran.push_back(1); }, {}, {});
-  jobs.run_brief(lane::log, [&ran] { ran.push_back(2); }, {}, {});
+  jobs.try_run_inline(lane::log, [&ran] { ran.push_back(2); }, {}, {});
   release.set_value();
   jobs.finish();
   EXPECT_EQ(ran, (std::vector<int>{1, 2}));
-  jobs.run_brief(lane::log, [&ran] { ran.push_back(3); }, {}, {});
+  jobs.try_run_inline(lane::log, [&ran] { ran.push_back(3); }, {}, {});
   EXPECT_EQ(ran.size(), 2u) << "it takes no more";
 }
 

@@ -52,7 +52,7 @@ TEST(FrameStager, LetsSmallFramesPassALargeOne) {
   frame_stager stage;
   stage.add(append(1, 1'000'000, "x"));
   stage.add(append(2, 10, "y"));
-  stage.add_first(append(3, 10, "z"));
+  stage.add_urgent(append(3, 10, "z"));
   EXPECT_EQ(order_of(stage), (numbers{3, 2, 1}));
 }
 

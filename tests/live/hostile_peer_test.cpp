@@ -246,7 +246,7 @@ TEST_F(HostilePeer, ThatNeverReadsCostsNoMoreThanItsBound) {
   std::uint64_t taken = 0;
   for (bool full = false; !full;) {
     const auto answer = b.node()->send(node_id_of("a"), large);
-    ASSERT_LE(out.inflight(), cluster.link.max_inflight);
+    ASSERT_LE(out.inflight_bytes(), cluster.link.max_inflight);
     const auto now = std::chrono::steady_clock::now();
     if (answer == errc::none) {
       ++taken;
@@ -262,9 +262,9 @@ TEST_F(HostilePeer, ThatNeverReadsCostsNoMoreThanItsBound) {
   for (std::uint64_t i = 0; i < taken; ++i) ASSERT_TRUE(a.receive());
   // The peer can have the last bytes before the node has counted them as sent.
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{30};
-  while (out.inflight() > 0 && std::chrono::steady_clock::now() < deadline)
+  while (out.inflight_bytes() > 0 && std::chrono::steady_clock::now() < deadline)
     std::this_thread::yield();
-  EXPECT_EQ(out.inflight(), 0u);
+  EXPECT_EQ(out.inflight_bytes(), 0u);
 }
 
 TEST_F(HostilePeer, ThatNeverReadsDoesNotHoldUpTheEnd) {

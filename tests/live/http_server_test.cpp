@@ -75,18 +75,18 @@ struct HttpServer : testing::Test {
   void serve() {
     server->serve([this](const http_request& request, const http_reply& reply) {
       if (request.path == "/throws") throw std::runtime_error{"x"};
-      if (request.path == "/work") return reply.work([] { throw std::runtime_error{"x"}; });
-      if (request.path == "/drops") return reply.otherwise(enough, {504, "gone"});
+      if (request.path == "/work") return reply.run_on_worker([] { throw std::runtime_error{"x"}; });
+      if (request.path == "/drops") return reply.set_fallback(enough, {504, "gone"});
       if (request.path == "/late") {
         const std::lock_guard lock{mutex};
         kept.push_back(reply);
-        return reply.otherwise(milliseconds{1}, {504, "late"});
+        return reply.set_fallback(milliseconds{1}, {504, "late"});
       }
       if (request.path == "/later") {
         const std::lock_guard lock{mutex};
         return kept.push_back(reply);
       }
-      reply.give({request.path == "/missing" ? 404 : 200,
+      reply.send({request.path == "/missing" ? 404 : 200,
                   request.method + " " + request.path + " " + request.body, "text/plain"});
     });
   }
@@ -143,7 +143,7 @@ TEST_F(HttpServer, AnswersWhileOthersAreSlowOrWait) {
   }
   while (waiting() < 50) std::this_thread::yield();
   EXPECT_EQ(status("/healthz"), 200);
-  for (const auto& reply : take_kept()) reply.give({200, "at last"});
+  for (const auto& reply : take_kept()) reply.send({200, "at last"});
   EXPECT_TRUE(others.front()->rest().ends_with("at last"));
 }
 
@@ -248,7 +248,7 @@ TEST_F(HttpServer, AnswersWhoWaitsWhenItEnds) {
   client.send("GET /later HTTP/1.1\r\n\r\n");
   while (waiting() < 1) std::this_thread::yield();
   std::thread ending{[this] { server.reset(); }};
-  take_kept().front().give({200, "done"});
+  take_kept().front().send({200, "done"});
   ending.join();
   EXPECT_TRUE(client.rest().ends_with("done"));
 }

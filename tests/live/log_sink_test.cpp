@@ -81,7 +81,7 @@ TEST_F(StalledReader, MayEndAndComeBack) {
   live_log_sink sink{{}};
   reader = owned_socket{};
   for (int i = 0; i < 10; ++i) sink.write(severity::info, "lost");  // neither SIGPIPE nor a wait
-  EXPECT_FALSE(stderr_is_read());
+  EXPECT_FALSE(is_stderr_writable());
 }
 
 TEST_F(StalledReader, DoesNotEndAProcessWhoseHandlersPrint) {

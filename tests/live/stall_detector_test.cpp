@@ -35,7 +35,7 @@ struct LoopWatch : testing::Test {
   }
   void look(duration after = 50ms) {
     time->move_to(time->now() + after);
-    (void)watch.look(*node);
+    (void)watch.check(*node);
   }
   void look_for(duration length) {
     for (duration passed{0}; passed < length; passed += 50ms) look();
@@ -48,11 +48,11 @@ struct LoopWatch : testing::Test {
 };
 
 TEST_F(LoopWatch, NamesTheHandlerThatTakesLong) {
-  watch.runs("Add of kv");
+  watch.set_current_handler("Add of kv");
   look_for(1200ms);
-  watch.runs(nullptr);
-  watch.runs("Get of kv");
-  watch.runs(nullptr);
+  watch.set_current_handler(nullptr);
+  watch.set_current_handler("Get of kv");
+  watch.set_current_handler(nullptr);
   watch.on_loop_iteration(time->now());
   look_for(200ms);
   ASSERT_EQ(log->lines.size(), 2u);
@@ -62,13 +62,13 @@ TEST_F(LoopWatch, NamesTheHandlerThatTakesLong) {
 
 // The machine was busy and the watching thread late: a handler that it saw by chance took no time.
 TEST_F(LoopWatch, BlamesNobodyForItsOwnDelay) {
-  watch.runs("Get of kv");
+  watch.set_current_handler("Get of kv");
   look();
-  watch.runs(nullptr);
-  watch.runs("Add of kv");
+  watch.set_current_handler(nullptr);
+  watch.set_current_handler("Add of kv");
   watch.on_loop_iteration(time->now());
   look(300ms);
-  watch.runs(nullptr);
+  watch.set_current_handler(nullptr);
   watch.on_loop_iteration(time->now());
   look(300ms);
   EXPECT_THAT(log->lines, IsEmpty());
@@ -80,13 +80,13 @@ TEST_F(LoopWatch, TellsAStoppedProcessFromWork) {
   look();
   EXPECT_THAT(log->lines, ElementsAre(HasSubstr("a did not run for 20000 ms")));
   watch.on_loop_iteration(time->now());
-  watch.runs("Add of kv");
+  watch.set_current_handler("Add of kv");
   look();
   look(700ms);
-  watch.runs(nullptr);
+  watch.set_current_handler(nullptr);
   look();
   EXPECT_EQ(log->lines.size(), 1u) << log->lines.back();
-  watch.runs("Add of kv");
+  watch.set_current_handler("Add of kv");
   look_for(1200ms);
   EXPECT_THAT(log->lines.back(), HasSubstr("a has been at Add of kv for 1"));
 }
@@ -94,9 +94,9 @@ TEST_F(LoopWatch, TellsAStoppedProcessFromWork) {
 // One turn of many short requests.
 TEST_F(LoopWatch, BlamesNoneOfManyRequests) {
   for (int i = 0; i < 22; ++i) {
-    watch.runs("Get of kv");
+    watch.set_current_handler("Get of kv");
     look();
-    watch.runs(nullptr);
+    watch.set_current_handler(nullptr);
   }
   EXPECT_THAT(log->lines, ElementsAre(HasSubstr("a has been at many requests at once for 1")));
 }

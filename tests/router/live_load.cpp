@@ -141,7 +141,7 @@ live_backends::live_backends(const std::string& echo_program) {
     if (!process->line_with(name + " is up"))
       throw std::runtime_error{name + " is not up:\n" + process->output()};
   live_node_options quiet;
-  quiet.style.least = severity::error;
+  quiet.style.min_severity = severity::error;
   live_ = value_of(make_live_node(system_, config_, *config_.find_node("client"), quiet));
   monitor_ = spawn_heartbeat_monitor(system_.actors(), live_->node(), nullptr);
 }

@@ -66,7 +66,7 @@ TEST_F(SimulatedExecutor, EndsSomeBriefJobsAtOnceButNoneBehindAnotherOrOnAHangin
   auto answered = 0;
   const auto ends_at_once = [&] {
     auto ran = std::make_shared<bool>(false);
-    a()->ports.executor->run_brief(
+    a()->ports.executor->try_run_inline(
         lane::log, [ran] { *ran = true; }, sim.node("a").root(), task{[&] { ++answered; }});
     return *ran;
   };

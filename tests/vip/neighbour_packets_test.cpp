@@ -20,7 +20,7 @@ std::string hex(const neighbour::packet& packet) {
 }
 
 TEST(NeighbourPackets, AnnounceIPv4AsRequestAndAsReply) {
-  const auto made = neighbour::announcements(own, *parse_ip_prefix("10.0.0.100/24"));
+  const auto made = neighbour::make_announcements(own, *parse_ip_prefix("10.0.0.100/24"));
   ASSERT_EQ(made.size(), 2u);
   EXPECT_EQ(hex(made[0]),
             "ffffffffffff020000000001080600010800060400010200000000010a000064"
@@ -31,7 +31,7 @@ TEST(NeighbourPackets, AnnounceIPv4AsRequestAndAsReply) {
 }
 
 TEST(NeighbourPackets, AnnounceIPv6WithOverrideAndChecksum) {
-  const auto made = neighbour::announcements(own, *parse_ip_prefix("fd00::100/64"));
+  const auto made = neighbour::make_announcements(own, *parse_ip_prefix("fd00::100/64"));
   ASSERT_EQ(made.size(), 1u);
   EXPECT_EQ(hex(made[0]),
             "33330000000102000000000186dd6000000000203aff"
@@ -45,19 +45,19 @@ TEST(NeighbourPackets, AnnounceIPv6WithOverrideAndChecksum) {
 TEST(NeighbourPackets, AreReadBackAsClaims) {
   for (const auto* text : {"10.0.0.100", "fd00::100"}) {
     const auto address = *parse_ip_prefix(text);
-    for (const auto& packet : neighbour::announcements(own, address)) {
+    for (const auto& packet : neighbour::make_announcements(own, address)) {
       const auto read = neighbour::read_claim(packet);
       ASSERT_TRUE(read);
       EXPECT_EQ(read->address, address);
-      EXPECT_EQ(read->who, own);
+      EXPECT_EQ(read->mac, own);
     }
-    EXPECT_FALSE(neighbour::read_claim(neighbour::probe(own, address))) << "a probe claims nothing";
+    EXPECT_FALSE(neighbour::read_claim(neighbour::make_probe(own, address))) << "a probe claims nothing";
   }
 }
 
 TEST(NeighbourPackets, CutAnywhereAreNoClaims) {
   for (const auto* text : {"10.0.0.100", "fd00::100"}) {
-    const auto packet = neighbour::announcements(own, *parse_ip_prefix(text)).front();
+    const auto packet = neighbour::make_announcements(own, *parse_ip_prefix(text)).front();
     // Without its option an advertisement is still one; the sender's address stands for it.
     const auto whole = packet.size() - (packet.size() > 42 ? 8 : 0);
     for (std::size_t size = 0; size < whole; ++size)

@@ -49,7 +49,7 @@ class told {
 };
 
 time_point in(duration from_now) {
-  return machine_time() + from_now;
+  return monotonic_now() + from_now;
 }
 
 class AddressOwner : public ::testing::Test {
@@ -59,21 +59,21 @@ class AddressOwner : public ::testing::Test {
     net_.emplace(std::vector<std::string>{"a", "b", "c"});
   }
 
-  std::unique_ptr<address_worker> open_at(const std::string& host, unsigned lifetime_s = 0) {
+  std::unique_ptr<vip_worker> open_at(const std::string& host, unsigned lifetime_s = 0) {
     inside there{*net_, host};
     left_.clear();
-    auto made = address_worker::open({"e0", {v4_, v6_}, lifetime_s}, left_);
+    auto made = vip_worker::open({"e0", {v4_, v6_}, lifetime_s}, left_);
     EXPECT_TRUE(made) << made.error().text;
     (*made)->watch([this](const address_event& event) { events_.add(event); });
     release(**made);  // commands run in order: only from here on no event is missed
     return std::move(*made);
   }
-  bool assume(address_worker& owner, duration length = 1h) {
+  bool assume(vip_worker& owner, duration length = 1h) {
     told<bool> answer;
-    owner.assume(in(length), [&](const status& s) { answer.add(static_cast<bool>(s)); });
+    owner.acquire(in(length), [&](const status& s) { answer.add(static_cast<bool>(s)); });
     return answer.wait_for([](bool) { return true; }).value_or(false);
   }
-  void release(address_worker& owner) {
+  void release(vip_worker& owner) {
     told<bool> answer;
     owner.release([&](const status& s) { answer.add(static_cast<bool>(s)); });
     EXPECT_TRUE(answer.wait_for([](bool well) { return well; }));
@@ -106,7 +106,7 @@ class AddressOwner : public ::testing::Test {
     while (in(0s) < end) {
       pollfd watched{s.descriptor(), POLLIN, 0};
       (void)::poll(&watched, 1, 1000);
-      while (auto claim = s.next())
+      while (auto claim = s.next_claim())
         if (claim->address.bytes == address.bytes) return claim;
     }
     return std::nullopt;
@@ -142,7 +142,7 @@ TEST_F(AddressOwner, AnnouncesWhatItAssumes) {
   for (const auto& [s, address] : {std::pair{&listening[0], v4_}, {&listening[1], v6_}}) {
     const auto claim = hear(*s, address);
     ASSERT_TRUE(claim) << to_string(address);
-    EXPECT_EQ(claim->who, owner->interface().hardware);
+    EXPECT_EQ(claim->mac, owner->interface().hardware);
   }
 }
 
@@ -255,7 +255,7 @@ TEST_F(AddressOwner, AnnouncesTheHardwareAddressThatTheInterfaceHasNow) {
   ASSERT_TRUE(assume(*owner));
   const auto claim = hear(*listening, v4_);
   ASSERT_TRUE(claim);
-  EXPECT_EQ(to_string(claim->who), "02:00:00:00:00:0a");
+  EXPECT_EQ(to_string(claim->mac), "02:00:00:00:00:0a");
 }
 
 TEST_F(AddressOwner, GoesOnWithAnInterfaceThatWasTakenAwayAndCameBack) {
@@ -346,7 +346,7 @@ TEST_F(AddressOwner, SeesItsLinkGoDownAndUp) {
 
 TEST_F(AddressOwner, SaysThatAnInterfaceIsMissing) {
   inside there{*net_, "a"};
-  const auto made = address_worker::open({"nosuch0", {v4_}, 0}, left_);
+  const auto made = vip_worker::open({"nosuch0", {v4_}, 0}, left_);
   ASSERT_FALSE(made);
   EXPECT_NE(made.error().text.find("there is no interface nosuch0"), std::string::npos);
 }

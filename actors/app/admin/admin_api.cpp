@@ -140,9 +140,9 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
 }
 
 void admin_api::handle(http_request request, const http_reply& reply) const {
-  if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.give(*rejection);
+  if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.send(*rejection);
   if (request.method == "GET" && request.path == "/healthz") return handle_health(reply);
-  reply.work([this, request = std::move(request), reply] {
+  reply.run_on_worker([this, request = std::move(request), reply] {
     return request.method == "GET" ? handle_get(request, reply) : handle_post(request, reply);
   });
 }
@@ -153,24 +153,24 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
     const auto parameter = request.query.find("partitions");
     const bool per_partition = parameter != request.query.end() && parameter->second == "true";
     if (const auto error = validate_query(request, {"partitions"}); !error.empty())
-      return reply.give(error_response(400, error));
+      return reply.send(error_response(400, error));
     return with_node_view(reply, [this, reply, per_partition](const node_view& view) {
-      reply.give({200, node_status_json(*node_, view, reported_, per_partition, extension_)});
+      reply.send({200, node_status_json(*node_, view, reported_, per_partition, extension_)});
     });
   }
   if (path == "/readyz")
     return with_node_view(reply, [this, reply](const node_view& view) {
       const auto reason = node_unready_reason(view, reported_);
-      reply.give(reason.empty() ? http_response{200, ready_body(services_with_full_disk(view))}
+      reply.send(reason.empty() ? http_response{200, ready_body(services_with_full_disk(view))}
                              : error_response(503, reason));
     });
   if (path == "/metrics")
-    return reply.give({200, node_->metrics->text(), "text/plain; version=0.0.4; charset=utf-8"});
+    return reply.send({200, node_->metrics->text(), "text/plain; version=0.0.4; charset=utf-8"});
   if (path == "/")
-    return reply.give({200, std::string{dashboard_page}, "text/html; charset=utf-8"});
+    return reply.send({200, std::string{dashboard_page}, "text/html; charset=utf-8"});
   if (path.starts_with(services_path))
-    return reply.give(error_response(405, "send requests with POST and a JSON body"));
-  reply.give(error_response(404, "no such path"));
+    return reply.send(error_response(405, "send requests with POST and a JSON body"));
+  reply.send(error_response(404, "no such path"));
 }
 
 void admin_api::handle_post(const http_request& request, const http_reply& reply) const {
@@ -178,29 +178,29 @@ void admin_api::handle_post(const http_request& request, const http_reply& reply
   if (path.starts_with(services_path))
     return handle_call(path.substr(services_path.size()), request, reply);
   if (path.starts_with(singletons_path))
-    return reply.give(handle_singleton_handover(path.substr(singletons_path.size())));
+    return reply.send(handle_singleton_handover(path.substr(singletons_path.size())));
   if (path.starts_with(leaders_path))
     return handle_leader_transfer(std::string{path.substr(leaders_path.size())}, request, reply);
-  reply.give(error_response(404, "no such path"));
+  reply.send(error_response(404, "no such path"));
 }
 
 void admin_api::handle_health(const http_reply& reply) const {
   // At one long piece of work it lives, and a restart would cost more than waiting.
   const bool is_busy =
       node_->ports.clock->now() - node_->ports.busy_heartbeat->last_busy_at(node_->id) < event_loop_grace;
-  reply.otherwise(event_loop_grace,
+  reply.set_fallback(event_loop_grace,
                   is_busy ? http_response{200, "{\"status\":\"at work\"}"}
                         : error_response(503, "the node's loop did not answer within 1 s"));
   if (auto admin = node_->directory->find(admin_key()))
-    us::post(admin, task{[reply] { reply.give({200, "{\"status\":\"ok\"}"}); }});
+    us::post(admin, task{[reply] { reply.send({200, "{\"status\":\"ok\"}"}); }});
 }
 
 void admin_api::with_node_view(const http_reply& reply,
                           std::function<void(const node_view&)> callback) const {
-  reply.otherwise(status_timeout, error_response(503, "the node does not answer"));
+  reply.set_fallback(status_timeout, error_response(503, "the node does not answer"));
   if (auto admin = node_->directory->find(admin_key()))
     us::post(admin, node_view_query{[reply, callback = std::move(callback)](const view_ptr& view) {
-               reply.work([view, callback] { callback(*view); });
+               reply.run_on_worker([view, callback] { callback(*view); });
              }});
 }
 
@@ -238,7 +238,7 @@ result<std::optional<std::uint32_t>> admin_api::parse_partition(const std::strin
 void admin_api::handle_call(std::string_view target, const http_request& request,
                      const http_reply& reply) const {
   const auto reject = [&](int status, const std::string& reason) {
-    reply.give(error_response(status, reason));
+    reply.send(error_response(status, reason));
   };
   auto slash = target.find('/');
   if (slash == std::string_view::npos)
@@ -275,20 +275,20 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
                         const http_reply& reply) const {
   auto request = std::make_shared<capnp::MallocMessageBuilder>();
   auto parsed = from_json(body, request->initRoot<capnp::DynamicStruct>(type.request));
-  if (!parsed) return reply.give(error_response(400, parsed.error().text));
+  if (!parsed) return reply.send(error_response(400, parsed.error().text));
   const auto missing = find_missing_key_field(body, type, request->getRoot<capnp::AnyPointer>().asReader());
-  if (!missing.empty()) return reply.give(error_response(400, missing));
+  if (!missing.empty()) return reply.send(error_response(400, missing));
   auto gateway = node_->directory->find(gateway_key(name));
-  if (!gateway) return reply.give(failure_response(503, "rejected", "stopping", "the node is not serving"));
-  reply.otherwise(
+  if (!gateway) return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
+  reply.set_fallback(
       node_->timing.request_timeout + event_loop_grace,
       options.read_only
           ? rejected_response(message::Reason::TIMED_OUT,
                               "the node ended or was silent: send it again")
           : unknown_response("the node ended or was silent; it may or may not have happened"));
   auto on_outcome = [reply, schema = type.reply](call_outcome outcome) {
-    reply.work(
-        [reply, schema, outcome = std::move(outcome)] { reply.give(response_of(outcome, schema)); });
+    reply.run_on_worker(
+        [reply, schema, outcome = std::move(outcome)] { reply.send(response_of(outcome, schema)); });
   };
   const auto* settings = find_config(name);
   const bool has_explicit_reads = settings == nullptr || options.read_only || options.idempotency_key != 0;
@@ -299,7 +299,7 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
 void admin_api::handle_members_change(const std::string& name, const http_request& request,
                                const http_reply& reply) const {
   const auto reject = [&](int status, const std::string& reason) {
-    reply.give(error_response(status, reason));
+    reply.send(error_response(status, reason));
   };
   if (const auto error = validate_query(request, {"partition"}); !error.empty())
     return reject(400, error);
@@ -341,15 +341,15 @@ http_response admin_api::handle_singleton_handover(std::string_view target) cons
 void admin_api::handle_leader_transfer(const std::string& service, const http_request& request,
                      const http_reply& reply) const {
   if (find_service(service) == nullptr)
-    return reply.give(error_response(404, "there is no service " + service));
+    return reply.send(error_response(404, "there is no service " + service));
   if (const auto error = validate_query(request, {"partition"}); !error.empty())
-    return reply.give(error_response(400, error));
+    return reply.send(error_response(400, error));
   capnp::MallocMessageBuilder arena;
   auto transfer = arena.initRoot<message::LeaderTransferRequest>();
   if (auto parsed = from_json(request.body, transfer); !parsed)
-    return reply.give(error_response(400, parsed.error().text));
+    return reply.send(error_response(400, parsed.error().text));
   const auto selected = parse_partition(service, request);
-  if (!selected) return reply.give(error_response(400, selected.error().text));
+  if (!selected) return reply.send(error_response(400, selected.error().text));
   const std::string name{transfer.getNode().cStr()};
   with_node_view(reply, [this, service, target = peer{node_id_of(name), name}, selected = *selected,
                     reply](const node_view& view) { handle_leader_transfer(service, target, selected, view, reply); });
@@ -360,7 +360,7 @@ void admin_api::handle_leader_transfer(const std::string& service, const peer& t
                      const http_reply& reply) const {
   // The groups know who belongs to them; the configuration says only where it began.
   if (!node_->has_node(target.id) && !has_member(view, service, target.name))
-    return reply.give(error_response(
+    return reply.send(error_response(
         400, "there is no node " + target.name + ", and no member of " + service + " has that name"));
   const auto count = partitions_of(service);
   if (partition) return transfer_group_leaders(*node_, service, target, {{*partition, count}}, reply);
@@ -369,7 +369,7 @@ void admin_api::handle_leader_transfer(const std::string& service, const peer& t
   if (const auto it = view.services.find(service); it != view.services.end())
     for (const auto i : partitions_led_by(it->second, node_->name)) led.push_back({i, count});
   if (led.empty())
-    return reply.give(
+    return reply.send(
         failure_response(409, "rejected", "refused", node_->name + " leads no partition of " + service));
   transfer_group_leaders(*node_, service, target, led, reply);
 }

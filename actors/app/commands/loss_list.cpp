@@ -68,7 +68,7 @@ std::string format_keys(const loss& lost) {
 }
 
 status load_losses(loss_list& list, const app& application, const std::string& data) {
-  auto disk = live_disk::look_at(data);
+  auto disk = live_disk::open_read_only(data);
   if (!disk) return disk.error();
   bool has_journal = false;
   for (const auto& service : application.services) {

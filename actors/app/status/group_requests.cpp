@@ -50,7 +50,7 @@ struct outcome_collector {
         reply(std::move(to)) {}
   outcome_collector(const outcome_collector&) = delete;
   outcome_collector& operator=(const outcome_collector&) = delete;
-  ~outcome_collector() { reply.give(summarize_outcomes(service, groups, outcomes)); }
+  ~outcome_collector() { reply.send(summarize_outcomes(service, groups, outcomes)); }
 
   std::string service;
   std::vector<partition_id> groups;
@@ -62,7 +62,7 @@ struct outcome_collector {
 template <class Send>
 void request_all(const node_context& node, const std::string& service,
              const std::vector<partition_id>& groups, const http_reply& reply, Send send) {
-  reply.otherwise(node.timing.request_timeout + event_loop_grace, unknown_response(no_reply_outcome().text));
+  reply.set_fallback(node.timing.request_timeout + event_loop_grace, unknown_response(no_reply_outcome().text));
   const auto collector = std::make_shared<outcome_collector>(service, groups, reply);
   for (std::size_t i = 0; i < groups.size(); ++i)
     send(groups[i], [collector, i](const change_outcome& outcome) { collector->outcomes[i] = outcome; });
@@ -77,7 +77,7 @@ http_response stopping_response() {
 void change_group_members(const node_context& node, const members_client::change_request& change,
                        const std::vector<partition_id>& groups, const http_reply& reply) {
   const auto admin = node.directory->find(admin_key());
-  if (!admin) return reply.give(stopping_response());
+  if (!admin) return reply.send(stopping_response());
   request_all(node, change.service, groups, reply, [&](const partition_id& group, auto callback) {
     auto group_change = change;
     group_change.partition = group;
@@ -88,7 +88,7 @@ void change_group_members(const node_context& node, const members_client::change
 void transfer_group_leaders(const node_context& node, const std::string& service, const peer& target,
                        const std::vector<partition_id>& groups, const http_reply& reply) {
   const auto admin = node.directory->find(admin_key());
-  if (!admin) return reply.give(stopping_response());
+  if (!admin) return reply.send(stopping_response());
   request_all(node, service, groups, reply, [&](const partition_id& group, auto callback) {
     post(admin, leader_transfer_command{service, group, target, node.timing.request_timeout, std::move(callback)});
   });

@@ -38,7 +38,7 @@ bool would_block() {
 }  // namespace
 
 duration tcp_client::now() const {
-  return machine_time().time_since_epoch();
+  return monotonic_now().time_since_epoch();
 }
 
 void tcp_client::call(const tcp_request& request, duration limit,

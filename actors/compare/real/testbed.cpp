@@ -103,7 +103,7 @@ void real_testbed::heal() {
 std::set<write_ref> real_testbed::journaled_writes() {
   std::set<write_ref> journaled;
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    const auto disk = live_disk::look_at(nodes_.layout(i).data_directory);
+    const auto disk = live_disk::open_read_only(nodes_.layout(i).data_directory);
     if (!disk) throw std::runtime_error{disk.error().text};
     if (const auto read = collect_journaled_writes(**disk, service_.name(), clients_, journaled); !read)
       throw std::runtime_error{read.error().text};

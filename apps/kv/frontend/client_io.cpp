@@ -45,7 +45,7 @@ void client_io::on_accepted(caf::io::connection_handle handle) {
   if (draining_ || server_.clients >= options_.clients_max) return reject_connection(handle);
   session initial;
   initial.id = ++last_serial_;
-  initial.peer = us::peer_text(static_cast<int>(handle.id()));
+  initial.peer = us::peer_address_text(static_cast<int>(handle.id()));
   initial.reads = server_.default_reads;
   initial.connected_at = node_.ports.clock->now();
   clients_.add(handle, std::move(initial));

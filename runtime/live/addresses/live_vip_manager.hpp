@@ -2,7 +2,7 @@
 /// The address owner on a real interface: netlink adds and removes, raw packets announce and probe
 /// (see address_worker). Thread-safe.
 
-#include "runtime/live/addresses/address_worker.hpp"
+#include "runtime/live/addresses/vip_worker.hpp"
 #include "runtime/ports/vip_manager.hpp"
 
 namespace us {
@@ -11,23 +11,23 @@ class live_vip_manager final : public vip_manager {
  public:
   /// `left`: what a former process had left on the interface, removed now. Errors are one line for
   /// a person: missing capabilities, no such interface.
-  static result<std::shared_ptr<live_vip_manager>> open(vip_options setup,
-                                                          std::vector<ip_prefix>& left);
+  static result<std::shared_ptr<live_vip_manager>> open(vip_options options,
+                                                          std::vector<ip_prefix>& stale_addresses);
 
   void watch(caf::actor watcher, watch_function f) override;
-  void assume(time_point until, caf::actor receiver, status_callback then) override;
+  void acquire(time_point until, caf::actor receiver, status_callback on_done) override;
   void hold_until(time_point until) override;
-  void release(caf::actor receiver, status_callback then) override;
+  void release(caf::actor receiver, status_callback on_done) override;
   void announce() override;
-  void probe(duration wait, caf::actor receiver, probe_callback then) override;
+  void probe(duration wait, caf::actor receiver, probe_callback on_done) override;
   const std::vector<ip_prefix>& addresses() const override;
-  hardware_address hardware() const override;
+  hardware_address mac_address() const override;
   bool is_link_up() const override;
 
  private:
-  explicit live_vip_manager(std::unique_ptr<address_worker> worker)
+  explicit live_vip_manager(std::unique_ptr<vip_worker> worker)
       : worker_(std::move(worker)) {}
-  std::unique_ptr<address_worker> worker_;
+  std::unique_ptr<vip_worker> worker_;
 };
 
 }  // namespace us

@@ -16,14 +16,14 @@ namespace us::neighbour {
 using packet = std::vector<unsigned char>;
 
 /// "I have it, at this hardware address": every form that neighbours are known to learn from.
-std::vector<packet> announcements(const hardware_address& own, const ip_prefix& address);
+std::vector<packet> make_announcements(const hardware_address& local_mac, const ip_prefix& address);
 /// "Who has it?", asked without claiming anything.
-packet probe(const hardware_address& own, const ip_prefix& address);
+packet make_probe(const hardware_address& local_mac, const ip_prefix& address);
 
 /// Somebody says that an address is at `who`.
 struct claim {
   ip_prefix address;  ///< its length is that of a single address
-  hardware_address who{};
+  hardware_address mac{};
 };
 /// Nothing when the frame is no claim, or is malformed. ARP: replies, requests and announcements,
 /// but no probes. Neighbour discovery: advertisements.

@@ -23,8 +23,8 @@ namespace us {
 
 namespace {
 
-constexpr std::uint32_t for_ever = 0xffffffff;
-constexpr std::uint32_t last_metric = 1u << 30;
+constexpr std::uint32_t infinite_lifetime = 0xffffffff;
+constexpr std::uint32_t lowest_priority_metric = 1u << 30;
 
 struct socket_deleter {
   void operator()(nl_sock* s) const { nl_socket_free(s); }
@@ -45,14 +45,14 @@ using socket_ptr = std::unique_ptr<nl_sock, socket_deleter>;
 using address_ptr = std::unique_ptr<rtnl_addr, address_deleter>;
 using link_ptr = std::unique_ptr<rtnl_link, link_deleter>;
 
-failure netlink_failure(const std::string& what, int error) {
+failure netlink_failure(const std::string& action, int error) {
   std::string reason = nl_geterror(error);
   if (error == -NLE_PERM)
     reason += "; that needs CAP_NET_ADMIN: run it as root, or setcap cap_net_admin,cap_net_raw+ep";
-  return {errc::io_failed, what + ": " + reason};
+  return {errc::io_failed, action + ": " + reason};
 }
 
-result<socket_ptr> connected() {
+result<socket_ptr> connect_netlink() {
   socket_ptr s{nl_socket_alloc()};
   if (!s) return failure{errc::io_failed, "netlink: no memory"};
   if (const auto error = nl_connect(s.get(), NETLINK_ROUTE); error < 0)
@@ -69,18 +69,18 @@ int bytes_of(const ip_prefix& address) {
 }
 
 address_ptr make_address(int interface, const ip_prefix& address, unsigned lifetime_s) {
-  address_ptr made{rtnl_addr_alloc()};
+  address_ptr entry{rtnl_addr_alloc()};
   std::unique_ptr<nl_addr, bytes_deleter> bytes{
       nl_addr_build(family_of(address), address.bytes.data(), bytes_of(address))};
-  rtnl_addr_set_ifindex(made.get(), interface);
-  rtnl_addr_set_family(made.get(), family_of(address));
-  rtnl_addr_set_local(made.get(), bytes.get());
-  rtnl_addr_set_prefixlen(made.get(), 8 * bytes_of(address));
+  rtnl_addr_set_ifindex(entry.get(), interface);
+  rtnl_addr_set_family(entry.get(), family_of(address));
+  rtnl_addr_set_local(entry.get(), bytes.get());
+  rtnl_addr_set_prefixlen(entry.get(), 8 * bytes_of(address));
   // We look for duplicates ourselves: the kernel would keep the address from answering meanwhile.
-  if (address.v6) rtnl_addr_set_flags(made.get(), IFA_F_NODAD | IFA_F_NOPREFIXROUTE);
-  rtnl_addr_set_preferred_lifetime(made.get(), 0);  // deprecated
-  rtnl_addr_set_valid_lifetime(made.get(), lifetime_s != 0 ? lifetime_s : for_ever);
-  return made;
+  if (address.v6) rtnl_addr_set_flags(entry.get(), IFA_F_NODAD | IFA_F_NOPREFIXROUTE);
+  rtnl_addr_set_preferred_lifetime(entry.get(), 0);  // deprecated
+  rtnl_addr_set_valid_lifetime(entry.get(), lifetime_s != 0 ? lifetime_s : infinite_lifetime);
+  return entry;
 }
 
 /// The address's subnet, on the interface. Another address there makes the same route with a lesser
@@ -101,7 +101,7 @@ int change_route(nl_sock* socket, int type, int interface, const ip_prefix& addr
   nlmsg_append(message, &head, sizeof head, NLMSG_ALIGNTO);
   nla_put(message, RTA_DST, bytes_of(address), subnet.data());
   nla_put_u32(message, RTA_OIF, static_cast<std::uint32_t>(interface));
-  nla_put_u32(message, RTA_PRIORITY, last_metric);
+  nla_put_u32(message, RTA_PRIORITY, lowest_priority_metric);
   // The kernel removes the route with its source address (IPv4), or when its time is over (IPv6).
   if (!address.v6) nla_put(message, RTA_PREFSRC, bytes_of(address), address.bytes.data());
   if (address.v6 && lifetime_s != 0) nla_put_u32(message, RTA_EXPIRES, lifetime_s);
@@ -141,7 +141,7 @@ netlink::netlink(std::unique_ptr<impl> state) : impl_(std::move(state)) {}
 netlink::~netlink() = default;
 
 result<std::unique_ptr<netlink>> netlink::open() {
-  auto s = connected();
+  auto s = connect_netlink();
   if (!s) return s.error();
   auto state = std::make_unique<impl>();
   state->socket = std::move(*s);
@@ -167,30 +167,30 @@ result<interface_state> netlink::interface(const std::string& name) {
 }
 
 result<address_origin> netlink::origin(int interface, const ip_prefix& address) {
-  nl_cache* all = nullptr;
-  if (const auto error = rtnl_addr_alloc_cache(impl_->socket.get(), &all); error < 0)
+  nl_cache* raw_cache = nullptr;
+  if (const auto error = rtnl_addr_alloc_cache(impl_->socket.get(), &raw_cache); error < 0)
     return netlink_failure("cannot list addresses", error);
-  const std::unique_ptr<nl_cache, cache_deleter> cache{all};
+  const std::unique_ptr<nl_cache, cache_deleter> cache{raw_cache};
   address_origin found;
-  for (auto* each = nl_cache_get_first(all); each != nullptr; each = nl_cache_get_next(each)) {
-    auto* is = reinterpret_cast<rtnl_addr*>(each);
-    auto* local = rtnl_addr_get_local(is);
-    if (rtnl_addr_get_ifindex(is) != interface || rtnl_addr_get_family(is) != family_of(address) ||
+  for (auto* each = nl_cache_get_first(raw_cache); each != nullptr; each = nl_cache_get_next(each)) {
+    auto* entry = reinterpret_cast<rtnl_addr*>(each);
+    auto* local = rtnl_addr_get_local(entry);
+    if (rtnl_addr_get_ifindex(entry) != interface || rtnl_addr_get_family(entry) != family_of(address) ||
         local == nullptr ||
         std::memcmp(nl_addr_get_binary_addr(local), address.bytes.data(),
                     static_cast<std::size_t>(bytes_of(address))) != 0)
       continue;
-    const bool ours = rtnl_addr_get_prefixlen(is) == 8 * bytes_of(address) &&
-                      (rtnl_addr_get_flags(is) & IFA_F_DEPRECATED) != 0;
+    const bool ours = rtnl_addr_get_prefixlen(entry) == 8 * bytes_of(address) &&
+                      (rtnl_addr_get_flags(entry) & IFA_F_DEPRECATED) != 0;
     (ours ? found.ours : found.foreign) = true;
   }
   return found;
 }
 
 status netlink::add(int interface, const ip_prefix& address, unsigned lifetime_s) {
-  const auto made = make_address(interface, address, lifetime_s);
+  const auto entry = make_address(interface, address, lifetime_s);
   auto* socket = impl_->socket.get();
-  auto error = rtnl_addr_add(socket, made.get(), NLM_F_CREATE | NLM_F_REPLACE);
+  auto error = rtnl_addr_add(socket, entry.get(), NLM_F_CREATE | NLM_F_REPLACE);
   if (error < 0) return netlink_failure("cannot add " + to_string(address), error);
   if (!has_subnet(address)) return done{};
   error = change_route(socket, RTM_NEWROUTE, interface, address, lifetime_s);
@@ -201,8 +201,8 @@ status netlink::add(int interface, const ip_prefix& address, unsigned lifetime_s
 status netlink::remove(int interface, const ip_prefix& address) {
   auto* socket = impl_->socket.get();
   if (has_subnet(address)) (void)change_route(socket, RTM_DELROUTE, interface, address, 0);
-  const auto made = make_address(interface, address, 0);
-  const auto error = rtnl_addr_delete(socket, made.get(), 0);
+  const auto entry = make_address(interface, address, 0);
+  const auto error = rtnl_addr_delete(socket, entry.get(), 0);
   if (error == -NLE_NOADDR || error == -NLE_OBJ_NOTFOUND || error == -NLE_NODEV)
     return failure{errc::not_found, to_string(address) + " is not there"};
   if (error < 0) return netlink_failure("cannot remove " + to_string(address), error);
@@ -211,7 +211,7 @@ status netlink::remove(int interface, const ip_prefix& address) {
 
 struct netlink_monitor::impl {
   socket_ptr socket;
-  listener to;
+  listener callbacks;
 
   void on_link(nlmsghdr* header) {
     const auto* info = static_cast<const ifinfomsg*>(nlmsg_data(header));
@@ -220,13 +220,13 @@ struct netlink_monitor::impl {
     if (!nlmsg_valid_hdr(header, sizeof *info) || info->ifi_family != AF_UNSPEC) return;
     const auto* name = nlmsg_find_attr(header, sizeof *info, IFLA_IFNAME);
     if (name == nullptr || nlmsg_find_attr(header, sizeof *info, IFLA_WIRELESS) != nullptr) return;
-    interface_state now;
-    if (header->nlmsg_type == RTM_NEWLINK) now.index = info->ifi_index;
-    now.up = now.index != 0 && is_up(info->ifi_flags);
+    interface_state current;
+    if (header->nlmsg_type == RTM_NEWLINK) current.index = info->ifi_index;
+    current.up = current.index != 0 && is_up(info->ifi_flags);
     if (const auto* hardware = nlmsg_find_attr(header, sizeof *info, IFLA_ADDRESS);
-        hardware != nullptr && nla_len(hardware) == static_cast<int>(now.hardware.size()))
-      std::memcpy(now.hardware.data(), nla_data(hardware), now.hardware.size());
-    to.link(nla_get_string(name), info->ifi_index, now);
+        hardware != nullptr && nla_len(hardware) == static_cast<int>(current.hardware.size()))
+      std::memcpy(current.hardware.data(), nla_data(hardware), current.hardware.size());
+    callbacks.on_link(nla_get_string(name), info->ifi_index, current);
   }
   void on_removed(nlmsghdr* header) {
     const auto* info = static_cast<const ifaddrmsg*>(nlmsg_data(header));
@@ -240,7 +240,7 @@ struct netlink_monitor::impl {
     const std::size_t size = address.v6 ? 16 : 4;
     if (bytes == nullptr || nla_len(bytes) < static_cast<int>(size)) return;
     std::memcpy(address.bytes.data(), nla_data(bytes), size);
-    to.removed(static_cast<int>(info->ifa_index), address);
+    callbacks.on_removed(static_cast<int>(info->ifa_index), address);
   }
   static int receive(nl_msg* message, void* self) {
     auto* header = nlmsg_hdr(message);
@@ -257,12 +257,12 @@ struct netlink_monitor::impl {
 netlink_monitor::netlink_monitor(std::unique_ptr<impl> state) : impl_(std::move(state)) {}
 netlink_monitor::~netlink_monitor() = default;
 
-result<std::unique_ptr<netlink_monitor>> netlink_monitor::open(listener to) {
-  auto s = connected();
+result<std::unique_ptr<netlink_monitor>> netlink_monitor::open(listener callbacks) {
+  auto s = connect_netlink();
   if (!s) return s.error();
   auto state = std::make_unique<impl>();
   state->socket = std::move(*s);
-  state->to = std::move(to);
+  state->callbacks = std::move(callbacks);
   auto* raw = state->socket.get();
   nl_socket_disable_seq_check(raw);
   nl_socket_modify_cb(raw, NL_CB_VALID, NL_CB_CUSTOM, &impl::receive, state.get());

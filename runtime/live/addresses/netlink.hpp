@@ -63,11 +63,11 @@ class netlink_monitor {
  public:
   struct listener {
     /// An interface as it is now; without an index when it has gone, which `index` was.
-    std::function<void(const std::string& name, int index, const interface_state& now)> link;
-    std::function<void(int index, const ip_prefix&)> removed;  ///< an address, by whomever
+    std::function<void(const std::string& name, int index, const interface_state& current)> on_link;
+    std::function<void(int index, const ip_prefix&)> on_removed;  ///< an address, by whomever
   };
 
-  static result<std::unique_ptr<netlink_monitor>> open(listener to);
+  static result<std::unique_ptr<netlink_monitor>> open(listener callbacks);
   ~netlink_monitor();
   netlink_monitor(const netlink_monitor&) = delete;
   netlink_monitor& operator=(const netlink_monitor&) = delete;

@@ -13,16 +13,16 @@ namespace us {
 
 namespace {
 
-failure cannot(const char* what) {
-  const int number = errno;
-  if (number == EPERM)
+failure socket_failure(const char* action) {
+  const int error = errno;
+  if (error == EPERM)
     return {errc::io_failed,
             "raw packets need CAP_NET_RAW: run it as root, or setcap cap_net_admin,cap_net_raw+ep"};
-  return posix_failure(what, "a packet socket", number);
+  return posix_failure(action, "a packet socket", error);
 }
 
 /// Of IPv6 only neighbour advertisements: next header at 20, ICMPv6 type at 54.
-bool keep_advertisements(int descriptor) {
+bool attach_advertisement_filter(int descriptor) {
   sock_filter program[] = {
       BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 20), BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 58, 0, 3),
       BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 54), BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 136, 0, 1),
@@ -33,19 +33,19 @@ bool keep_advertisements(int descriptor) {
 
 }  // namespace
 
-result<packet_socket> packet_socket::open(int interface, family what) {
-  const auto protocol = what == family::arp ? ETH_P_ARP : ETH_P_IPV6;
+result<packet_socket> packet_socket::open(int interface, family kind) {
+  const auto protocol = kind == family::arp ? ETH_P_ARP : ETH_P_IPV6;
   // Without a protocol nothing arrives until the filter and the interface are set.
   owned_socket s{::socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
-  if (!s) return cannot("cannot open");
-  if (what == family::neighbour_discovery && !keep_advertisements(s.get()))
-    return cannot("cannot filter");
-  sockaddr_ll at{};
-  at.sll_family = AF_PACKET;
-  at.sll_protocol = htons(static_cast<std::uint16_t>(protocol));
-  at.sll_ifindex = interface;
-  if (::bind(s.get(), reinterpret_cast<const sockaddr*>(&at), sizeof at) != 0)
-    return cannot("cannot bind");
+  if (!s) return socket_failure("cannot open");
+  if (kind == family::neighbour_discovery && !attach_advertisement_filter(s.get()))
+    return socket_failure("cannot filter");
+  sockaddr_ll address{};
+  address.sll_family = AF_PACKET;
+  address.sll_protocol = htons(static_cast<std::uint16_t>(protocol));
+  address.sll_ifindex = interface;
+  if (::bind(s.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
+    return socket_failure("cannot bind");
   return packet_socket{std::move(s)};
 }
 
@@ -54,7 +54,7 @@ void packet_socket::send(const neighbour::packet& frame) const {
       [&] { return ::send(socket_.get(), frame.data(), frame.size(), MSG_DONTWAIT); });
 }
 
-std::optional<neighbour::claim> packet_socket::next() const {
+std::optional<neighbour::claim> packet_socket::next_claim() const {
   std::array<unsigned char, 256> frame;
   for (;;) {
     const auto size = retry_interrupted(

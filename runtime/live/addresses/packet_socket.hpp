@@ -13,13 +13,13 @@ namespace us {
 class packet_socket {
  public:
   enum class family { arp, neighbour_discovery };
-  static result<packet_socket> open(int interface, family what);
+  static result<packet_socket> open(int interface, family kind);
 
   int descriptor() const { return socket_.get(); }
   /// A frame that cannot be sent now is dropped: announcements are repeated anyway.
   void send(const neighbour::packet& frame) const;
   /// The next claim that has arrived; nothing when there is none. Other frames are skipped.
-  std::optional<neighbour::claim> next() const;
+  std::optional<neighbour::claim> next_claim() const;
 
  private:
   explicit packet_socket(owned_socket s) : socket_(std::move(s)) {}

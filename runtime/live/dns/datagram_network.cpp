@@ -26,30 +26,30 @@ namespace {
 
 /// One turn takes at most so many datagrams of a path, so that others have theirs.
 constexpr int datagrams_per_poll_max = 64;
-constexpr std::chrono::seconds greet_every{1};
+constexpr std::chrono::seconds hello_interval{1};
 
-struct resolved {
-  sockaddr_storage where{};
+struct resolved_address {
+  sockaddr_storage socket_address{};
   socklen_t size = 0;
 };
 
-result<resolved> resolve(const endpoint& where) {
+result<resolved_address> resolve(const endpoint& address) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_DGRAM;
   addrinfo* found = nullptr;
   const auto error =
-      ::getaddrinfo(where.host.c_str(), std::to_string(where.port).c_str(), &hints, &found);
+      ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
   if (error != 0)
     return failure{errc::invalid_config,
-                   to_string(where) + " cannot be resolved: " + ::gai_strerror(error)};
+                   to_string(address) + " cannot be resolved: " + ::gai_strerror(error)};
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> addresses{found, ::freeaddrinfo};
-  resolved made;
-  made.size = addresses->ai_addrlen;
-  std::memcpy(&made.where, addresses->ai_addr, made.size);
-  return made;
+  resolved_address result_address;
+  result_address.size = addresses->ai_addrlen;
+  std::memcpy(&result_address.socket_address, addresses->ai_addr, result_address.size);
+  return result_address;
 }
 
-bool same(const sockaddr_storage& x, const sockaddr_storage& y) {
+bool is_same_socket_address(const sockaddr_storage& x, const sockaddr_storage& y) {
   if (x.ss_family != y.ss_family) return false;
   if (x.ss_family == AF_INET6) {
     const auto& a = reinterpret_cast<const sockaddr_in6&>(x);
@@ -66,36 +66,36 @@ bool same(const sockaddr_storage& x, const sockaddr_storage& y) {
 
 result<std::shared_ptr<datagram_network>> datagram_network::open(
     const std::vector<datagram_path>& paths) {
-  std::shared_ptr<datagram_network> made{new datagram_network};
+  std::shared_ptr<datagram_network> created{new datagram_network};
   for (const auto& each : paths)
-    if (auto added = made->add(each); !added) return added.error();
-  made->wakeup_ = owned_socket{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-  if (!made->wakeup_) return posix_failure("cannot make", "an eventfd", errno);
-  return made;
+    if (auto added = created->add(each); !added) return added.error();
+  created->wakeup_ = owned_socket{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+  if (!created->wakeup_) return posix_failure("cannot make", "an eventfd", errno);
+  return created;
 }
 
 status datagram_network::add(const datagram_path& from) {
-  auto own = resolve(from.own);
-  if (!own) return own.error();
-  path made;
-  made.own = from.own;
-  made.socket =
-      owned_socket{::socket((*own).where.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
+  auto local = resolve(from.local);
+  if (!local) return local.error();
+  path new_path;
+  new_path.local = from.local;
+  new_path.socket =
+      owned_socket{::socket((*local).socket_address.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   const int on = 1;
-  const bool v6 = (*own).where.ss_family == AF_INET6;
-  if (!made.socket ||
-      ::setsockopt(made.socket.get(), v6 ? IPPROTO_IPV6 : IPPROTO_IP,
+  const bool v6 = (*local).socket_address.ss_family == AF_INET6;
+  if (!new_path.socket ||
+      ::setsockopt(new_path.socket.get(), v6 ? IPPROTO_IPV6 : IPPROTO_IP,
                    v6 ? IPV6_RECVERR : IP_RECVERR, &on, sizeof on) != 0 ||
-      ::bind(made.socket.get(), reinterpret_cast<const sockaddr*>(&(*own).where), (*own).size) != 0)
-    return failure{errc::io_failed, "cannot take heartbeats on " + to_string(from.own) +
+      ::bind(new_path.socket.get(), reinterpret_cast<const sockaddr*>(&(*local).socket_address), (*local).size) != 0)
+    return failure{errc::io_failed, "cannot take heartbeats on " + to_string(from.local) +
                                         "/udp: " + std::string{std::strerror(errno)} +
                                         "; name an address of this machine and a free port"};
-  for (const auto& [node, where] : from.peers) {
-    auto found = resolve(where);
+  for (const auto& [node, address] : from.peers) {
+    auto found = resolve(address);
     if (!found) return found.error();
-    made.peers[node] = {(*found).where, (*found).size, where};
+    new_path.peers[node] = {(*found).socket_address, (*found).size, address};
   }
-  paths_.push_back(std::move(made));
+  paths_.push_back(std::move(new_path));
   return done{};
 }
 
@@ -122,38 +122,38 @@ errc datagram_network::send(node_id to, const frame& f) {
   if (wire_header(f).size() + f.payload().size() > datagram_max) return errc::overloaded;
   auto outcome = errc::unreachable;
   for (auto& path : paths_) {
-    const auto at = path.peers.find(to);
-    if (at == path.peers.end()) continue;
-    greet(path, to, at->second);
-    if (send_over(path, at->second, f)) outcome = errc::none;
+    const auto it = path.peers.find(to);
+    if (it == path.peers.end()) continue;
+    send_hello(path, to, it->second);
+    if (send_over(path, it->second, f)) outcome = errc::none;
   }
   return outcome;
 }
 
-void datagram_network::greet(const path& over, node_id to, target& at) {
+void datagram_network::send_hello(const path& route, node_id to, target& destination) {
   if (!node_) return;
   const auto now = node_->ports.clock->now();
   {
-    std::lock_guard lock{greeting_};
-    if (at.greeted && now - *at.greeted < greet_every) return;
-    at.greeted = now;
+    std::lock_guard lock{hello_mutex_};
+    if (destination.hello_sent_at && now - *destination.hello_sent_at < hello_interval) return;
+    destination.hello_sent_at = now;
   }
-  (void)send_over(over, at, make_hello(*node_, over.own, node_->name_of(to)));
+  (void)send_over(route, destination, make_hello(*node_, route.local, node_->name_of(to)));
 }
 
-bool datagram_network::send_over(const path& over, const target& at, const frame& f) {
+bool datagram_network::send_over(const path& route, const target& destination, const frame& f) {
   auto header = wire_header(f);
   const auto payload = f.payload();
   std::array<iovec, 2> parts{
       {{header.data(), header.size()}, {const_cast<std::byte*>(payload.data()), payload.size()}}};
   msghdr message{};
-  message.msg_name = const_cast<sockaddr_storage*>(&at.where);
-  message.msg_namelen = at.size;
+  message.msg_name = const_cast<sockaddr_storage*>(&destination.socket_address);
+  message.msg_namelen = destination.size;
   message.msg_iov = parts.data();
   message.msg_iovlen = parts.size();
   // The first call may only bring the error of an earlier datagram; the receiving thread reads it.
   for (int attempt = 0; attempt < 2; ++attempt)
-    if (::sendmsg(over.socket.get(), &message, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0) return true;
+    if (::sendmsg(route.socket.get(), &message, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0) return true;
   return false;
 }
 
@@ -174,72 +174,72 @@ void datagram_network::run() {
 void datagram_network::receive(path& from) {
   alignas(8) std::array<std::byte, datagram_max> buffer;
   for (int i = 0; i < datagrams_per_poll_max; ++i) {
-    sockaddr_storage by{};
-    socklen_t size = sizeof by;
-    const auto got = ::recvfrom(from.socket.get(), buffer.data(), buffer.size(), MSG_DONTWAIT,
-                                reinterpret_cast<sockaddr*>(&by), &size);
-    if (got < 0) return;
-    deliver(from, {buffer.data(), static_cast<std::size_t>(got)}, by);
+    sockaddr_storage source{};
+    socklen_t size = sizeof source;
+    const auto received = ::recvfrom(from.socket.get(), buffer.data(), buffer.size(), MSG_DONTWAIT,
+                                reinterpret_cast<sockaddr*>(&source), &size);
+    if (received < 0) return;
+    deliver(from, {buffer.data(), static_cast<std::size_t>(received)}, source);
   }
 }
 
 void datagram_network::deliver(path& from, std::span<const std::byte> datagram,
-                               const sockaddr_storage& by) {
-  const auto sender = sender_of(from, by);
+                               const sockaddr_storage& source) {
+  const auto sender = sender_of(from, source);
   const auto drop = [this](std::string_view reason) {
     node_->metrics
         ->make_counter("understudy_datagrams_dropped_total", "Datagrams that were not delivered",
                        {{"reason", std::string{reason}}})
         .add();
   };
-  const auto read = read_datagram(datagram);
-  if (!read) return drop("malformed");
-  const auto& f = *read;
-  const bool greets = f.type() == capnp::typeId<message::Hello>() && f.head().to.none();
+  const auto parsed = read_datagram(datagram);
+  if (!parsed) return drop("malformed");
+  const auto& f = *parsed;
+  const bool is_hello = f.type() == capnp::typeId<message::Hello>() && f.head().to.none();
   if (sender.none()) {
-    if (greets) greeted_from_elsewhere(f, from, by);
+    if (is_hello) on_hello_from_unknown_address(f, from, source);
     return drop("unknown_sender");
   }
   if (f.head().from.node != sender) return drop("wrong_sender");
-  auto& known = from.peers.at(sender);
-  if (greets) return greeted(f, sender, known);
-  if (known.is_foreign) return drop("stranger");
+  auto& origin = from.peers.at(sender);
+  if (is_hello) return on_hello(f, sender, origin);
+  if (origin.is_foreign) return drop("stranger");
   if (!node_->directory->deliver(f)) report_dropped(*node_, f, "no_actor");
 }
 
-void datagram_network::greeted(const frame& hello, node_id by, target& from) {
-  auto said = read_hello(hello);
-  if (!said) return;
-  said->address.clear();  // it is where it should be: the datagram came from there
-  const auto reason = check_hello(*node_, *said, "", &from.address);
-  const bool known = std::exchange(from.is_foreign, !reason.reason.empty());
-  if (from.is_foreign) report_foreign_node(by, to_string(from.address), reason.reason, !known);
+void datagram_network::on_hello(const frame& hello, node_id source, target& from) {
+  auto handshake = read_hello(hello);
+  if (!handshake) return;
+  handshake->address.clear();  // it is where it should be: the datagram came from there
+  const auto rejection = check_hello(*node_, *handshake, "", &from.address);
+  const bool already_logged = std::exchange(from.is_foreign, !rejection.reason.empty());
+  if (from.is_foreign) report_foreign_node(source, to_string(from.address), rejection.reason, !already_logged);
 }
 
 /// A test system whose configuration file has this node's address, or a node that has moved.
-void datagram_network::greeted_from_elsewhere(const frame& hello, path& at,
-                                              const sockaddr_storage& by) {
-  const auto said = read_hello(hello);
-  const auto it = at.peers.find(hello.head().from.node);
-  if (!said || it == at.peers.end()) return;
-  const bool known = std::exchange(it->second.elsewhere_told, true);
-  report_foreign_node(it->first, address_text(by),
-                   "it says that it is node '" + said->node + "', which is at " +
+void datagram_network::on_hello_from_unknown_address(const frame& hello, path& route,
+                                              const sockaddr_storage& source) {
+  const auto handshake = read_hello(hello);
+  const auto it = route.peers.find(hello.head().from.node);
+  if (!handshake || it == route.peers.end()) return;
+  const bool already_logged = std::exchange(it->second.wrong_address_logged, true);
+  report_foreign_node(it->first, address_text(source),
+                   "it says that it is node '" + handshake->node + "', which is at " +
                        to_string(it->second.address) + " by the configuration file",
-                   !known);
+                   !already_logged);
 }
 
 void datagram_network::report_foreign_node(node_id node, const std::string& from,
-                                        const std::string& reason, bool log) {
+                                        const std::string& reason, bool should_log) {
   node_->identity->record_foreign_node(node, reason, node_->ports.clock->now());
-  if (log)
+  if (should_log)
     node_->ports.log->write(severity::event,
                             node_->name + " does not listen to " + from + ": " + reason);
 }
 
-node_id datagram_network::sender_of(const path& from, const sockaddr_storage& by) {
+node_id datagram_network::sender_of(const path& from, const sockaddr_storage& source) {
   for (const auto& [node, target] : from.peers)
-    if (same(target.where, by)) return node;
+    if (is_same_socket_address(target.socket_address, source)) return node;
   return {};
 }
 
@@ -258,11 +258,11 @@ void datagram_network::read_errors(const path& from) {
       const bool error = (control_message->cmsg_level == IPPROTO_IP && control_message->cmsg_type == IP_RECVERR) ||
                          (control_message->cmsg_level == IPPROTO_IPV6 && control_message->cmsg_type == IPV6_RECVERR);
       if (!error) continue;
-      sock_extended_err what{};
-      std::memcpy(&what, CMSG_DATA(control_message), sizeof what);
+      sock_extended_err extended_error{};
+      std::memcpy(&extended_error, CMSG_DATA(control_message), sizeof extended_error);
       // Only "port unreachable" counts, which the other machine itself sends. Without a route to
       // it, its silence tells enough.
-      if (what.ee_errno != ECONNREFUSED || what.ee_origin == SO_EE_ORIGIN_LOCAL) continue;
+      if (extended_error.ee_errno != ECONNREFUSED || extended_error.ee_origin == SO_EE_ORIGIN_LOCAL) continue;
       const auto node = sender_of(from, to);
       if (!node.none() && on_refused_) on_refused_(node);
     }

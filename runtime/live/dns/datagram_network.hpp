@@ -29,7 +29,7 @@ namespace us {
 
 /// A network that joins the nodes; those that have no address on it are reached over others.
 struct datagram_path {
-  endpoint own;
+  endpoint local;
   std::map<node_id, endpoint> peers;
 };
 
@@ -50,35 +50,35 @@ class datagram_network final : public network {
 
  private:
   struct target {
-    sockaddr_storage where{};
+    sockaddr_storage socket_address{};
     socklen_t size = 0;
     endpoint address;
-    std::optional<time_point> greeted = {};  ///< guarded by greeting_
+    std::optional<time_point> hello_sent_at = {};  ///< guarded by greeting_
     // for the receiving thread
     bool is_foreign = false;
-    bool elsewhere_told = false;
+    bool wrong_address_logged = false;
   };
   struct path {
     owned_socket socket;
-    endpoint own;
+    endpoint local;
     std::map<node_id, target> peers;
   };
 
   datagram_network() = default;
   status add(const datagram_path& from);
-  void greet(const path& over, node_id to, target& at);
-  static bool send_over(const path& over, const target& at, const frame& f);
+  void send_hello(const path& route, node_id to, target& destination);
+  static bool send_over(const path& route, const target& destination, const frame& f);
   void run();
   void receive(path& from);
   void read_errors(const path& from);
-  void deliver(path& from, std::span<const std::byte> datagram, const sockaddr_storage& by);
-  void greeted(const frame& hello, node_id by, target& from);
-  void greeted_from_elsewhere(const frame& hello, path& at, const sockaddr_storage& by);
-  void report_foreign_node(node_id node, const std::string& from, const std::string& reason, bool log);
-  static node_id sender_of(const path& from, const sockaddr_storage& by);
+  void deliver(path& from, std::span<const std::byte> datagram, const sockaddr_storage& source);
+  void on_hello(const frame& hello, node_id source, target& from);
+  void on_hello_from_unknown_address(const frame& hello, path& route, const sockaddr_storage& source);
+  void report_foreign_node(node_id node, const std::string& from, const std::string& reason, bool should_log);
+  static node_id sender_of(const path& from, const sockaddr_storage& source);
 
   std::vector<path> paths_;
-  std::mutex greeting_;
+  std::mutex hello_mutex_;
   owned_socket wakeup_;
   node_ptr node_;
   refused_callback on_refused_;

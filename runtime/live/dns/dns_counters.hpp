@@ -13,20 +13,20 @@ namespace us {
 
 class dns_counters {
  public:
-  dns_counters(metrics& into, const std::string& transport);
+  dns_counters(metrics& registry, const std::string& transport);
 
-  void query() { ++queries_; }
+  void count_query() { ++queries_; }
   void count_response(const dns::response& r) {
     ++codes_[static_cast<std::size_t>(r.code) % codes_.size()];
     if (r.truncated) ++truncated_;
   }
-  void limited() { ++limited_; }
+  void count_rate_limited() { ++limited_; }
   /// Adds what was gathered to the metrics.
   void flush();
 
  private:
   static constexpr std::size_t code_count = 17;
-  static void move(std::uint64_t& from, metrics::counter& into);
+  static void flush_counter(std::uint64_t& from, metrics::counter& registry);
 
   std::uint64_t queries_ = 0;
   std::uint64_t truncated_ = 0;

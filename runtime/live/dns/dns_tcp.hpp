@@ -20,14 +20,14 @@ namespace us {
 
 struct dns_tcp_options {
   std::size_t connections_max = 256;
-  std::chrono::milliseconds idle{5000};
+  std::chrono::milliseconds idle_timeout{5000};
 };
 
 class dns_tcp {
  public:
-  static result<std::unique_ptr<dns_tcp>> open(const endpoint& where, const dns_tcp_options& how,
+  static result<std::unique_ptr<dns_tcp>> open(const endpoint& address, const dns_tcp_options& options,
                                                std::shared_ptr<const dns::answer_table_holder> answers,
-                                               std::shared_ptr<metrics> count_into);
+                                               std::shared_ptr<metrics> registry);
   ~dns_tcp();
   dns_tcp(const dns_tcp&) = delete;
   dns_tcp& operator=(const dns_tcp&) = delete;
@@ -38,7 +38,7 @@ class dns_tcp {
   explicit dns_tcp(owned_socket s) : listener_(std::move(s)) {}
 
   owned_socket listener_;
-  std::atomic<bool> ending_{false};
+  std::atomic<bool> stopping_{false};
   std::thread thread_;
 };
 

@@ -19,7 +19,7 @@ constexpr unsigned batch_max = 64;
 constexpr std::size_t query_max = 4096;  ///< more than any query needs; the rest is cut off
 constexpr int receive_buffer = 4 << 20;
 // Only how late an end is seen when the kernel does not tell.
-constexpr timeval look_up_every{0, 250'000};
+constexpr timeval receive_timeout{0, 250'000};
 
 std::span<const std::uint8_t> bytes_of(const sockaddr_storage& from) {
   if (from.ss_family == AF_INET6)
@@ -35,16 +35,16 @@ bool is_loopback(const sockaddr_storage& from) {
 }
 
 /// Memory of one batch, and the calls that fill and empty it.
-class batch {
+class datagram_batch {
  public:
-  batch() {
+  datagram_batch() {
     for (unsigned i = 0; i < batch_max; ++i) {
       in_[i] = {queries_[i].data(), query_max};
       out_[i] = {responses_[i].data(), 0};
     }
   }
-  batch(const batch&) = delete;
-  batch& operator=(const batch&) = delete;
+  datagram_batch(const datagram_batch&) = delete;
+  datagram_batch& operator=(const datagram_batch&) = delete;
 
   /// The number of queries; 0: none came.
   unsigned receive(int socket) {
@@ -59,18 +59,18 @@ class batch {
       head.msg_controllen = control_[i].size();
     }
     const auto count = ::recvmmsg(socket, received_.data(), batch_max, MSG_WAITFORONE, nullptr);
-    sending_ = 0;
+    response_count_ = 0;
     return count > 0 ? static_cast<unsigned>(count) : 0;
   }
 
   dns::packet_bytes query(unsigned i) const { return {queries_[i].data(), received_[i].msg_len}; }
   const sockaddr_storage& from(unsigned i) const { return from_[i]; }
-  std::span<std::uint8_t> room(unsigned i) { return responses_[i]; }
+  std::span<std::uint8_t> response_buffer(unsigned i) { return responses_[i]; }
 
   /// The response to query i is ready. It leaves from the address that the query came to.
   void respond(unsigned i, std::size_t size) {
     out_[i].iov_len = size;
-    auto& head = sent_[sending_++].msg_hdr;
+    auto& head = sent_[response_count_++].msg_hdr;
     head = {};
     head.msg_name = &from_[i];
     head.msg_namelen = received_[i].msg_hdr.msg_namelen;
@@ -83,16 +83,16 @@ class batch {
 
   // What the kernel does not take is lost, as datagrams are: the client asks again.
   void send(int socket) {
-    for (unsigned at = 0; at < sending_;) {
-      const auto count = ::sendmmsg(socket, &sent_[at], sending_ - at, 0);
+    for (unsigned index = 0; index < response_count_;) {
+      const auto count = ::sendmmsg(socket, &sent_[index], response_count_ - index, 0);
       if (count < 0 && errno == EINTR) continue;
-      at += count > 0 ? static_cast<unsigned>(count) : 1;
+      index += count > 0 ? static_cast<unsigned>(count) : 1;
     }
   }
 
  private:
   template <class T>
-  using each = std::array<T, batch_max>;
+  using per_datagram = std::array<T, batch_max>;
 
   each<std::array<std::uint8_t, query_max>> queries_;
   each<std::array<std::uint8_t, dns::datagram_max>> responses_;
@@ -102,54 +102,54 @@ class batch {
   each<iovec> out_;
   each<mmsghdr> received_;
   each<mmsghdr> sent_;
-  unsigned sending_ = 0;
+  unsigned response_count_ = 0;
 };
 
-struct responder {
-  responder(int socket_of, const dns_udp_options& options,
-            std::shared_ptr<const dns::answer_table_holder> from, metrics& count_into)
-      : socket(socket_of),
-        how(options),
+struct udp_responder {
+  udp_responder(int descriptor, const dns_udp_options& options,
+            std::shared_ptr<const dns::answer_table_holder> from, metrics& registry)
+      : socket(descriptor),
+        settings(options),
         answers(std::move(from)),
-        counters(count_into, "udp"),
-        limiter(how.responses_per_second, how.seed),
-        rotation(static_cast<std::uint32_t>(how.seed)) {}
+        counters(registry, "udp"),
+        limiter(settings.responses_per_second, settings.seed),
+        rotation(static_cast<std::uint32_t>(settings.seed)) {}
 
   int socket;
-  dns_udp_options how;
+  dns_udp_options settings;
   std::shared_ptr<const dns::answer_table_holder> answers;
   dns_counters counters;
   dns::rate_limiter limiter;
   std::uint32_t rotation;
-  batch work;
+  datagram_batch datagrams;
 
-  dns::ruling judge(unsigned i, std::chrono::steady_clock::time_point now) {
-    if (!limiter.limits() || is_loopback(work.from(i))) return dns::ruling::send;
-    return limiter.judge(bytes_of(work.from(i)), now);
+  dns::ruling check_rate(unsigned i, std::chrono::steady_clock::time_point now) {
+    if (!limiter.limits() || is_loopback(datagrams.from(i))) return dns::ruling::send;
+    return limiter.judge(bytes_of(datagrams.from(i)), now);
   }
 
-  void answer(unsigned i, const dns::answer_table* table, dns::ruling ruled) {
-    counters.query();
-    if (ruled != dns::ruling::send) counters.limited();
-    if (ruled == dns::ruling::drop) return;
-    const auto done =
-        ruled == dns::ruling::truncate
-            ? dns::respond_truncated(work.query(i), work.room(i))
-            : dns::respond(table, work.query(i), dns::transport::udp, rotation, work.room(i));
-    if (done.size == 0) return;
-    counters.count_response(done);
-    work.respond(i, done.size);
+  void answer(unsigned i, const dns::answer_table* table, dns::ruling action) {
+    counters.count_query();
+    if (action != dns::ruling::send) counters.count_rate_limited();
+    if (action == dns::ruling::drop) return;
+    const auto summary =
+        action == dns::ruling::truncate
+            ? dns::respond_truncated(datagrams.query(i), datagrams.response_buffer(i))
+            : dns::respond(table, datagrams.query(i), dns::transport::udp, rotation, datagrams.response_buffer(i));
+    if (summary.size == 0) return;
+    counters.count_response(summary);
+    datagrams.respond(i, summary.size);
   }
 
-  void run(const std::atomic<bool>& ending) {
-    while (!ending) {
-      const auto count = work.receive(socket);
+  void run(const std::atomic<bool>& stopping) {
+    while (!stopping) {
+      const auto count = datagrams.receive(socket);
       if (count == 0) continue;
       const auto table = answers->get();
       const auto now = limiter.limits() ? std::chrono::steady_clock::now()
                                         : std::chrono::steady_clock::time_point{};
-      for (unsigned i = 0; i < count; ++i) answer(i, table.get(), judge(i, now));
-      work.send(socket);
+      for (unsigned i = 0; i < count; ++i) answer(i, table.get(), check_rate(i, now));
+      datagrams.send(socket);
       counters.flush();
     }
   }
@@ -157,35 +157,35 @@ struct responder {
 
 // A socket at the wildcard address says to which address a query came, so that the response
 // leaves from there.
-status configure(int socket, const endpoint& where) {
+status configure(int socket, const endpoint& address) {
   int on = 1;
   (void)::setsockopt(socket, SOL_SOCKET, SO_RCVBUF, &receive_buffer, sizeof receive_buffer);
-  if (where.host == "0.0.0.0") (void)::setsockopt(socket, IPPROTO_IP, IP_PKTINFO, &on, sizeof on);
-  if (where.host == "::")
+  if (address.host == "0.0.0.0") (void)::setsockopt(socket, IPPROTO_IP, IP_PKTINFO, &on, sizeof on);
+  if (address.host == "::")
     (void)::setsockopt(socket, IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof on);
-  if (::setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &look_up_every, sizeof look_up_every) != 0)
+  if (::setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &receive_timeout, sizeof receive_timeout) != 0)
     return failure{errc::io_failed, std::string{"dns: "} + std::strerror(errno)};
   return done{};
 }
 
 }  // namespace
 
-result<std::unique_ptr<dns_udp>> dns_udp::open(const endpoint& where, const dns_udp_options& how,
+result<std::unique_ptr<dns_udp>> dns_udp::open(const endpoint& address, const dns_udp_options& options,
                                                std::shared_ptr<const dns::answer_table_holder> answers,
-                                               std::shared_ptr<metrics> count_into) {
-  auto bound = bind_datagrams(where, "dns (UDP)");
+                                               std::shared_ptr<metrics> registry) {
+  auto bound = bind_datagrams(address, "dns (UDP)");
   if (!bound) return bound.error();
-  if (auto ready = configure(bound->get(), where); !ready) return ready.error();
-  std::unique_ptr<dns_udp> made{new dns_udp{std::move(*bound)}};
-  auto work =
-      std::make_unique<responder>(made->socket_.get(), how, std::move(answers), *count_into);
-  made->thread_ = std::thread{
-      [own = made.get(), work = std::move(work), count_into] { work->run(own->ending_); }};
-  return made;
+  if (auto ready = configure(bound->get(), address); !ready) return ready.error();
+  std::unique_ptr<dns_udp> server{new dns_udp{std::move(*bound)}};
+  auto worker =
+      std::make_unique<udp_responder>(server->socket_.get(), options, std::move(answers), *registry);
+  server->thread_ = std::thread{
+      [self = server.get(), worker = std::move(worker), registry] { worker->run(self->stopping_); }};
+  return server;
 }
 
 dns_udp::~dns_udp() {
-  ending_ = true;
+  stopping_ = true;
   ::shutdown(socket_.get(), SHUT_RDWR);  // wakes the thread
   if (thread_.joinable()) thread_.join();
 }

@@ -24,9 +24,9 @@ struct dns_udp_options {
 class dns_udp {
  public:
   /// Takes the port and starts answering. Errors are one line for a person.
-  static result<std::unique_ptr<dns_udp>> open(const endpoint& where, const dns_udp_options& how,
+  static result<std::unique_ptr<dns_udp>> open(const endpoint& address, const dns_udp_options& options,
                                                std::shared_ptr<const dns::answer_table_holder> answers,
-                                               std::shared_ptr<metrics> count_into);
+                                               std::shared_ptr<metrics> registry);
   ~dns_udp();
   dns_udp(const dns_udp&) = delete;
   dns_udp& operator=(const dns_udp&) = delete;
@@ -37,7 +37,7 @@ class dns_udp {
   explicit dns_udp(owned_socket s) : socket_(std::move(s)) {}
 
   owned_socket socket_;
-  std::atomic<bool> ending_{false};
+  std::atomic<bool> stopping_{false};
   std::thread thread_;
 };
 

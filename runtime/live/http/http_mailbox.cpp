@@ -12,10 +12,10 @@ http_response http_error(int code, const std::string& text) {
 }
 
 void http_connection::respond(const http_response& response) {
-  if (now != phase::reading && now != phase::waiting) return;
+  if (state != phase::reading && state != phase::waiting) return;
   out = http_text(response, !reader.head_only());
   body_size = 0;
-  now = phase::answering;
+  state = phase::responding;
   deadline = steady_clock::now() + progress_timeout;
 }
 
@@ -23,32 +23,32 @@ owned_socket http_mailbox::make_bell() {
   return owned_socket{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
 }
 
-void http_mailbox::ring() const {
+void http_mailbox::wake() const {
   (void)::eventfd_write(bell_.get(), 1);
 }
 
-void http_mailbox::post(std::uint64_t connection, change what) {
+void http_mailbox::post(std::uint64_t connection, change update) {
   const std::lock_guard lock{mutex_};
   if (closed_) return;
-  changes_.emplace_back(connection, std::move(what));
-  ring();
+  changes_.emplace_back(connection, std::move(update));
+  wake();
 }
 
-std::vector<std::pair<std::uint64_t, http_mailbox::change>> http_mailbox::take() {
+std::vector<std::pair<std::uint64_t, http_mailbox::change>> http_mailbox::take_changes() {
   eventfd_t rung = 0;
   (void)::eventfd_read(bell_.get(), &rung);
   const std::lock_guard lock{mutex_};
   return std::exchange(changes_, {});
 }
 
-void http_mailbox::add(std::function<void()> job) {
+void http_mailbox::add_job(std::function<void()> job) {
   const std::lock_guard lock{mutex_};
   if (closed_) return;
   jobs_.push_back(std::move(job));
   filled_.notify_one();
 }
 
-void http_mailbox::work() {
+void http_mailbox::run_jobs() {
   for (;;) {
     std::unique_lock lock{mutex_};
     filled_.wait(lock, [this] { return closed_ || !jobs_.empty(); });
@@ -74,7 +74,7 @@ struct http_reply::state {
   state(const state&) = delete;
   state& operator=(const state&) = delete;
   ~state() {
-    mailbox->post(connection, [](http_connection& c) { c.respond(c.instead); });
+    mailbox->post(connection, [](http_connection& c) { c.respond(c.fallback); });
   }
 
   std::shared_ptr<http_mailbox> mailbox;
@@ -85,28 +85,28 @@ http_reply http_mailbox::reply_to(std::uint64_t connection) {
   return http_reply{std::make_shared<http_reply::state>(shared_from_this(), connection)};
 }
 
-void http_reply::give(http_response response) const {
+void http_reply::send(http_response response) const {
   state_->mailbox->post(state_->connection, [response = std::move(response)](http_connection& c) {
     c.respond(response);
   });
 }
 
-void http_reply::otherwise(milliseconds timeout, http_response instead) const {
+void http_reply::set_fallback(milliseconds timeout, http_response fallback) const {
   const auto until = steady_clock::now() + timeout;
   state_->mailbox->post(state_->connection,
-                        [until, instead = std::move(instead)](http_connection& c) {
-                          if (c.now != http_connection::phase::waiting) return;
+                        [until, fallback = std::move(fallback)](http_connection& c) {
+                          if (c.state != http_connection::phase::waiting) return;
                           c.deadline = until;
-                          c.instead = instead;
+                          c.fallback = fallback;
                         });
 }
 
-void http_reply::work(std::function<void()> job) const {
-  state_->mailbox->add([reply = *this, job = std::move(job)] {
+void http_reply::run_on_worker(std::function<void()> job) const {
+  state_->mailbox->add_job([reply = *this, job = std::move(job)] {
     try {
       job();
     } catch (...) {
-      reply.give(http_error(500, "internal error"));
+      reply.send(http_error(500, "internal error"));
     }
   });
 }

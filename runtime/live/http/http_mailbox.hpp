@@ -25,20 +25,20 @@ http_response http_error(int code, const std::string& text);
 struct http_connection {
   /// closing: the answer is sent. What the client still sends is read and dropped: to close before
   /// would reset the connection, and the reset overtakes the answer.
-  enum class phase { reading, waiting, answering, closing, over };
+  enum class phase { reading, waiting, responding, closing, closed };
   /// For what the client must do next: send or take some bytes.
   static constexpr std::chrono::milliseconds progress_timeout{5000};
 
   owned_socket socket;
   std::chrono::steady_clock::time_point deadline;
-  phase now = phase::reading;
+  phase state = phase::reading;
   request_reader reader;
   std::size_t body_size = 0;  ///< waiting: of the request
-  http_response instead = http_error(500, "internal error");
+  http_response fallback = http_error(500, "internal error");
   std::string out;
   std::size_t sent = 0;
 
-  std::size_t held() const { return reader.body_size() + body_size + out.size(); }
+  std::size_t buffered_bytes() const { return reader.body_size() + body_size + out.size(); }
   /// Only the first counts.
   void respond(const http_response& response);
 };
@@ -50,15 +50,15 @@ struct http_mailbox : std::enable_shared_from_this<http_mailbox> {
 
   http_reply reply_to(std::uint64_t connection);
 
-  void post(std::uint64_t connection, change what);
-  std::vector<std::pair<std::uint64_t, change>> take();
+  void post(std::uint64_t connection, change update);
+  std::vector<std::pair<std::uint64_t, change>> take_changes();
   /// Readable when there is something to take.
-  int bell() const { return bell_.get(); }
-  void ring() const;
+  int wakeup_descriptor() const { return bell_.get(); }
+  void wake() const;
 
-  void add(std::function<void()> job);
+  void add_job(std::function<void()> job);
   /// Runs jobs until it is closed.
-  void work();
+  void run_jobs();
   void close();
 
  private:

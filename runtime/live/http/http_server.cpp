@@ -37,7 +37,7 @@ class http_loop {
   void run(const std::atomic<bool>& ending) {
     while (!ending) poll_once(true);
     const auto last = steady_clock::now() + shutdown_timeout;
-    std::erase_if(connections_, [](const auto& each) { return each.second.now == phase::reading; });
+    std::erase_if(connections_, [](const auto& each) { return each.second.state == phase::reading; });
     while (!idle() && steady_clock::now() < last) poll_once(false);
   }
 
@@ -55,26 +55,26 @@ class http_loop {
   void poll_once(bool accepting) {
     wait(accepting);
     now_ = steady_clock::now();
-    for (auto& [id, change] : mailbox_.take())
+    for (auto& [id, change] : mailbox_.take_changes())
       if (const auto at = connections_.find(id); at != connections_.end()) change(at->second);
     for (std::size_t i = 0; i < served_.size(); ++i)
       if (watched_[i + 2].revents != 0) serve(served_[i], connections_.at(served_[i]));
     for (auto& [id, c] : connections_)
       if (now_ >= c.deadline) expire(c);
     if (accepting && watched_[1].revents != 0) accept_all();
-    std::erase_if(connections_, [](const auto& each) { return each.second.now == phase::over; });
+    std::erase_if(connections_, [](const auto& each) { return each.second.state == phase::closed; });
     keep_bounds();
   }
 
   void wait(bool accepting) {
     auto until = steady_clock::now() + poll_timeout;
     const bool paused = steady_clock::now() < accept_again_;
-    watched_ = {{mailbox_.bell(), POLLIN, 0}, {accepting && !paused ? listener_ : -1, POLLIN, 0}};
+    watched_ = {{mailbox_.wakeup_descriptor(), POLLIN, 0}, {accepting && !paused ? listener_ : -1, POLLIN, 0}};
     if (paused) until = accept_again_;
     served_.clear();
     for (const auto& [id, c] : connections_) {
-      const short reads = c.now == phase::reading || c.now == phase::closing ? POLLIN : 0;
-      const short writes = c.now == phase::answering ? POLLOUT : 0;
+      const short reads = c.state == phase::reading || c.state == phase::closing ? POLLIN : 0;
+      const short writes = c.state == phase::responding ? POLLOUT : 0;
       watched_.push_back({c.socket.get(), static_cast<short>(reads | writes), 0});
       served_.push_back(id);
       until = std::min(until, c.deadline);
@@ -101,18 +101,18 @@ class http_loop {
   }
 
   void serve(std::uint64_t id, http_connection& c) {
-    switch (c.now) {
+    switch (c.state) {
       case phase::reading: return read(id, c);
-      case phase::answering: return write(c);
+      case phase::responding: return write(c);
       case phase::closing: return discard(c);
-      case phase::waiting: c.now = phase::over; return;  // the client has given up
-      case phase::over: return;
+      case phase::waiting: c.state = phase::closed; return;  // the client has given up
+      case phase::closed: return;
     }
   }
 
   std::string_view receive(http_connection& c) {
     const auto count = ::recv(c.socket.get(), read_buffer_.data(), read_buffer_.size(), 0);
-    if (count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR)) c.now = phase::over;
+    if (count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR)) c.state = phase::closed;
     return {read_buffer_.data(), static_cast<std::size_t>(std::max<ssize_t>(count, 0))};
   }
 
@@ -139,13 +139,13 @@ class http_loop {
       return c.respond({503, R"({"outcome":"rejected","reason":"overloaded",)"
                             R"("text":"too many requests wait at this node"})"});
     c.body_size = request.body.size();
-    c.now = phase::waiting;
+    c.state = phase::waiting;
     c.deadline = steady_clock::time_point::max();
     const auto reply = mailbox_.reply_to(id);
     try {
       answer_(std::move(request), reply);
     } catch (...) {
-      reply.give(http_error(500, "internal error"));
+      reply.send(http_error(500, "internal error"));
     }
   }
 
@@ -155,7 +155,7 @@ class http_loop {
     std::size_t count = 0;
     auto size = request.body.size();
     for (const auto& [id, c] : connections_) {
-      count += c.now == phase::waiting ? 1 : 0;
+      count += c.state == phase::waiting ? 1 : 0;
       size += c.body_size;
     }
     return request.method == "POST" ? count < waiting_max && size < held_max / 2
@@ -165,45 +165,45 @@ class http_loop {
   void write(http_connection& c) {
     const auto count =
         ::send(c.socket.get(), c.out.data() + c.sent, c.out.size() - c.sent, MSG_NOSIGNAL);
-    if (count < 0 && errno != EAGAIN && errno != EINTR) c.now = phase::over;
+    if (count < 0 && errno != EAGAIN && errno != EINTR) c.state = phase::closed;
     if (count <= 0) return;
     c.sent += static_cast<std::size_t>(count);
     c.deadline = now_ + http_connection::progress_timeout;
     if (c.sent < c.out.size()) return;
     c.out = {};
-    c.now = phase::closing;
+    c.state = phase::closing;
     (void)::shutdown(c.socket.get(), SHUT_WR);
   }
 
   void discard(http_connection& c) { (void)receive(c); }
 
   void expire(http_connection& c) {
-    if (c.now == phase::waiting)
-      c.respond(c.instead);
-    else if (c.now == phase::reading && c.reader.begun())
+    if (c.state == phase::waiting)
+      c.respond(c.fallback);
+    else if (c.state == phase::reading && c.reader.begun())
       c.respond(http_error(408, "the request did not come in time"));
     else
-      c.now = phase::over;
+      c.state = phase::closed;
   }
 
   bool idle() const {
     return std::ranges::all_of(connections_,
-                               [](const auto& each) { return each.second.now == phase::closing; });
+                               [](const auto& each) { return each.second.state == phase::closing; });
   }
 
   /// The newest is never closed for what it holds: one large answer must be possible.
   void keep_bounds() {
     std::size_t held = 0;
-    for (const auto& [id, c] : connections_) held += c.held();
+    for (const auto& [id, c] : connections_) held += c.buffered_bytes();
     for (auto at = connections_.begin();
          at != connections_.end() && (connections_.size() > connections_max || held > held_max);) {
       const auto& c = at->second;
-      const bool helps = connections_.size() > connections_max || c.held() > 0;
-      if (c.now == phase::waiting || !helps || at->first == last_id_) {
+      const bool helps = connections_.size() > connections_max || c.buffered_bytes() > 0;
+      if (c.state == phase::waiting || !helps || at->first == last_id_) {
         ++at;
         continue;
       }
-      held -= c.held();
+      held -= c.buffered_bytes();
       at = connections_.erase(at);
     }
   }
@@ -233,14 +233,14 @@ struct http_server::impl {
 
 http_server::http_server(std::unique_ptr<impl> state) : impl_(std::move(state)) {}
 
-result<std::unique_ptr<http_server>> http_server::bind(const endpoint& where,
+result<std::unique_ptr<http_server>> http_server::bind(const endpoint& address,
                                                        std::vector<std::string> names) {
-  auto bound = listen_on(where, "admin");
+  auto bound = listen_on(address, "admin");
   if (!bound) return bound.error();
   auto state = std::make_unique<impl>();
   state->listener = std::move(*bound);
   state->names = std::move(names);
-  state->names.push_back(where.host);
+  state->names.push_back(address.host);
   std::array<char, 256> own{};
   if (::gethostname(own.data(), own.size() - 1) == 0) state->names.emplace_back(own.data());
   return std::unique_ptr<http_server>{new http_server{std::move(state)}};
@@ -251,7 +251,7 @@ std::uint16_t http_server::port() const {
 }
 
 void http_server::serve(handler on_request) {
-  impl_->worker = std::thread{[mailbox = impl_->mailbox] { mailbox->work(); }};
+  impl_->worker = std::thread{[mailbox = impl_->mailbox] { mailbox->run_jobs(); }};
   impl_->answer = std::move(on_request);
   impl_->loop = std::thread{[own = impl_.get()] {
     http_loop{own->listener.get(), own->names, own->answer, *own->mailbox}.run(own->ending);
@@ -260,7 +260,7 @@ void http_server::serve(handler on_request) {
 
 http_server::~http_server() {
   impl_->ending = true;
-  impl_->mailbox->ring();
+  impl_->mailbox->wake();
   if (impl_->loop.joinable()) impl_->loop.join();
   impl_->mailbox->close();
   if (impl_->worker.joinable()) impl_->worker.join();

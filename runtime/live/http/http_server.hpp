@@ -35,13 +35,13 @@ struct http_mailbox;
 /// that is given counts.
 class http_reply {
  public:
-  void give(http_response response) const;
+  void send(http_response response) const;
   /// What is answered when nobody has given an answer within `patience`, or when the last copy of
   /// this is gone. The newest counts; without one it is status 500.
-  void otherwise(std::chrono::milliseconds timeout, http_response instead) const;
+  void set_fallback(std::chrono::milliseconds timeout, http_response fallback) const;
   /// Has the server's working thread run `job`, after those that came before. What it throws
   /// becomes status 500.
-  void work(std::function<void()> job) const;
+  void run_on_worker(std::function<void()> job) const;
 
  private:
   friend struct http_mailbox;
@@ -58,7 +58,7 @@ class http_server {
 
   /// Takes the port; connections wait until serve(). `names`: what clients may call this server,
   /// beside `where` and this machine's own name. Errors are as listen_on() has them.
-  static result<std::unique_ptr<http_server>> bind(const endpoint& where,
+  static result<std::unique_ptr<http_server>> bind(const endpoint& address,
                                                    std::vector<std::string> names = {});
   ~http_server();
 

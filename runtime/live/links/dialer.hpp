@@ -21,24 +21,24 @@ struct dial_outcome {
 
 class dialer {
  public:
-  explicit dialer(endpoint where);
+  explicit dialer(endpoint address);
   ~dialer();
   dialer(const dialer&) = delete;
   dialer& operator=(const dialer&) = delete;
 
   /// One attempt, of a second at most per address; not while another one is under way. `done` is
   /// called on the dialer's thread, even when it is being destroyed (the attempt then failed).
-  void dial(std::function<void(dial_outcome)> done);
+  void dial(std::function<void(dial_outcome)> on_done);
 
  private:
   void run();
   dial_outcome attempt();
 
-  endpoint where_;
+  endpoint address_;
   owned_socket stop_;  ///< an eventfd, readable when it is time to end
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::function<void(dial_outcome)> wanted_;  ///< whom to tell of the attempt to be made
+  std::function<void(dial_outcome)> pending_callback_;  ///< whom to tell of the attempt to be made
   bool stopping_ = false;
   std::jthread thread_;
 };

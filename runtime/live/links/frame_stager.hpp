@@ -21,26 +21,26 @@ class frame_stager {
 
   void add(frame next);
   /// In front of all that has not begun.
-  void add_first(frame next);
+  void add_urgent(frame next);
   bool empty() const { return small_.empty() && large_.empty(); }
   void clear();
 
   /// Appends bytes to `into` until it holds about `bytes_max` or nothing is left. A large frame
   /// begins once all that was there before it is out; then there is some of it in each, however
   /// much that is small there is.
-  void fill(std::vector<char>& into, std::size_t bytes_max);
+  void fill(std::vector<char>& out, std::size_t bytes_max);
 
  private:
-  struct staged {
-    frame what;
-    std::uint64_t number;  ///< grows from one that was added to the next
+  struct staged_frame {
+    frame content;
+    std::uint64_t sequence;  ///< grows from one that was added to the next
   };
-  void append_large(std::vector<char>& into);
+  void append_large(std::vector<char>& out);
 
-  std::deque<staged> small_;
-  std::deque<staged> large_;  ///< and what may not overtake them
-  std::uint64_t added_ = 0;
-  std::size_t at_ = 0;  ///< bytes of the first large one that are out
+  std::deque<staged_frame> small_;
+  std::deque<staged_frame> large_;  ///< and what may not overtake them
+  std::uint64_t last_sequence_ = 0;
+  std::size_t sent_bytes_ = 0;  ///< bytes of the first large one that are out
 };
 
 }  // namespace us

@@ -38,7 +38,7 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
     : broker(config),
       node_(setup->node),
       setup_(std::move(setup)),
-      admission_(std::in_place, node_, setup_->known_at) {
+      admission_(std::in_place, node_, setup_->peer_addresses) {
   limits_.bytes_max = setup_->limits.max_frame;
   for (const auto& member : node_->nodes)
     if (member.id != node_->id) add_peer(member);
@@ -58,7 +58,7 @@ caf::behavior link_broker::make_behavior() {
   for (auto& other : peers_) dial(*other);
   poll_busy_peers();
   const local_handlers local{[this](link_flush) { flush_all(); },
-                             [this](const dial_ended& m) {
+                             [this](const dial_finished& m) {
                                if (auto* other = find_peer(m.peer))
                                  on_dial_ended(*other, *m.outcome);
                              },
@@ -118,7 +118,7 @@ void link_broker::add_connection(connection_handle handle, link_peer* dialed) {
   connection->serial = ++last_serial_;
   connection->dialed = dialed;
   connection->reader = wire_reader{limits_};
-  connection->remote_address = peer_text(connection->descriptor());
+  connection->remote_address = peer_address_text(connection->descriptor());
   connections_[handle.id()] = connection;
   configure_read(handle, caf::io::receive_policy::at_most(read_bytes_max));
   start_handshake_timer(*connection);
@@ -259,7 +259,7 @@ void link_broker::establish(const link_connection_ptr& connection, link_peer& ot
   if (connection->dialed == nullptr)
     --unauthenticated_count_;
   else
-    setup_->heartbeat->linked(other.id(), connection->descriptor());
+    setup_->heartbeat->on_link_up(other.id(), connection->descriptor());
   // A peer opens a new connection only if the previous connection is dead.
   if (auto previous = other.attach(connection))
     disconnect(std::move(previous));
@@ -302,7 +302,7 @@ void link_broker::on_node_learnt(const node_learnt& message) {
                                    {{"node", message.name}, {"error", address.error().text}});
   auto* other = find_peer(message.node);
   if (other == nullptr) other = &add_peer({message.node, message.name});
-  setup_->move(message.node, *address);
+  setup_->set_address(message.node, *address);
   admission_->set_address(message.node, *address);
   other->reconnect().reset_backoff();
   dial(*other);
@@ -371,7 +371,7 @@ void link_broker::on_dial_ended(link_peer& other, dial_outcome& outcome) {
 
 void link_broker::flush_all() {
   if (!setup_) return;
-  setup_->network->flush_begins();
+  setup_->network->begin_flush();
   for (auto& other : peers_) flush_peer(*other);
 }
 

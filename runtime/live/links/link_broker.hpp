@@ -35,7 +35,7 @@
 namespace us {
 
 /// The result of a TCP connect. A dialer's thread sends this message to the broker.
-struct dial_ended {
+struct dial_finished {
   node_id peer;
   std::shared_ptr<dial_outcome> outcome;
 };
@@ -47,12 +47,12 @@ struct link_setup {
   std::shared_ptr<live_busy_heartbeat> heartbeat;  ///< Learns the addresses of the peers from the broker.
   owned_socket listener;
   endpoint address;                           ///< The address of this node.
-  std::map<node_id, endpoint> known_at = {};  ///< The configured addresses of the other nodes.
+  std::map<node_id, endpoint> peer_addresses = {};  ///< The configured addresses of the other nodes.
   /// Starts a TCP connect, which ends with a dial_ended message to `broker`. The broker runs at
   /// most one connect per node at a time.
   std::function<void(node_id, const caf::actor& broker)> dial;
   /// Changes the address that later calls of `dial` use for a node.
-  std::function<void(node_id, const endpoint&)> move;
+  std::function<void(node_id, const endpoint&)> set_address;
 };
 
 class link_broker final : public caf::io::broker {

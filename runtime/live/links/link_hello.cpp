@@ -10,29 +10,29 @@ namespace {
 constexpr std::size_t name_length_max = 128;
 constexpr std::size_t reason_length_max = 512;
 
-std::string short_text(capnp::Text::Reader text, std::size_t length_max = name_length_max) {
+std::string truncated_text(capnp::Text::Reader text, std::size_t length_max = name_length_max) {
   return std::string{text.begin(), std::min(text.size(), length_max)};
 }
 
 }  // namespace
 
-frame make_hello(const node_context& self, const endpoint& address, std::string_view expects) {
+frame make_hello(const node_context& self, const endpoint& address, std::string_view expected_node) {
   return make_frame<message::Hello>({0, {self.id, {}}, {}, {}}, [&](message::Hello::Builder hello) {
     hello.setVersion(link_version);
     hello.setCluster(self.cluster);
     hello.setNode(self.name);
-    hello.setExpects(std::string{expects});
+    hello.setExpects(std::string{expected_node});
     hello.setIncarnation(self.incarnation);
     hello.setClusterId(self.identity->id().value);
     hello.setAddress(to_string(address));
   });
 }
 
-frame make_rejection(const node_context& self, const link_rejection& reason) {
+frame make_rejection(const node_context& self, const link_rejection& rejection) {
   return make_frame<message::HelloRejected>({0, {self.id, {}}, {}, {}},
                                       [&](message::HelloRejected::Builder body) {
-                                        body.setReason(reason.reason);
-                                        body.setForeignCluster(!reason.foreign_node.none());
+                                        body.setReason(rejection.reason);
+                                        body.setForeignCluster(!rejection.foreign_node.none());
                                       });
 }
 
@@ -43,12 +43,12 @@ std::optional<hello> read_hello(const frame& f) {
     auto body = opened.body<message::Hello>();
     if (body.getAddress().size() == 0) return std::nullopt;
     return hello{.version = body.getVersion(),
-                 .cluster = short_text(body.getCluster()),
-                 .node = short_text(body.getNode()),
-                 .expects = short_text(body.getExpects()),
+                 .cluster = truncated_text(body.getCluster()),
+                 .node = truncated_text(body.getNode()),
+                 .expected_node = truncated_text(body.getExpects()),
                  .incarnation = body.getIncarnation(),
                  .id = {body.getClusterId()},
-                 .address = short_text(body.getAddress())};
+                 .address = truncated_text(body.getAddress())};
   } catch (const kj::Exception&) {
     return std::nullopt;
   }
@@ -59,32 +59,32 @@ std::optional<link_rejection> read_rejection(const frame& f) {
   try {
     opened_frame opened{f};
     auto body = opened.body<message::HelloRejected>();
-    return link_rejection{short_text(body.getReason(), reason_length_max),
+    return link_rejection{truncated_text(body.getReason(), reason_length_max),
                         body.getForeignCluster() ? f.head().from.node : node_id{}};
   } catch (const kj::Exception&) {
     return std::nullopt;
   }
 }
 
-link_rejection check_hello(const node_context& self, const hello& h, std::string_view dialled,
-                     const endpoint* known_at) {
-  if (h.version < link_version)
-    return {"protocol version " + std::to_string(h.version) + " is too old"};
-  if (h.cluster != self.cluster)
-    return {"this is cluster '" + self.cluster + "', not '" + h.cluster + "'"};
-  if (h.node == self.name) return {"both nodes are named '" + self.name + "'"};
-  if (!dialled.empty() && h.node != dialled)
-    return {"node '" + h.node + "' answers where '" + std::string{dialled} + "' should be"};
-  if (dialled.empty() && h.expects != self.name)
-    return {"this is node '" + self.name + "', not '" + h.expects + "'"};
-  if (known_at == nullptr)
-    return {"node '" + h.node + "' is no member of cluster '" + self.cluster + "'"};
+link_rejection check_hello(const node_context& self, const hello& handshake, std::string_view dialled,
+                     const endpoint* expected_address) {
+  if (handshake.version < link_version)
+    return {"protocol version " + std::to_string(handshake.version) + " is too old"};
+  if (handshake.cluster != self.cluster)
+    return {"this is cluster '" + self.cluster + "', not '" + handshake.cluster + "'"};
+  if (handshake.node == self.name) return {"both nodes are named '" + self.name + "'"};
+  if (!dialled.empty() && handshake.node != dialled)
+    return {"node '" + handshake.node + "' answers where '" + std::string{dialled} + "' should be"};
+  if (dialled.empty() && handshake.expected_node != self.name)
+    return {"this is node '" + self.name + "', not '" + handshake.expected_node + "'"};
+  if (expected_address == nullptr)
+    return {"node '" + handshake.node + "' is no member of cluster '" + self.cluster + "'"};
   // Whoever was dialled is where this node has it.
   auto reason =
       rules::check_same_cluster(self.cluster, {self.name, self.identity->id(), {}},
-                      {h.node, h.id, dialled.empty() ? h.address : std::string{}}, *known_at);
+                      {handshake.node, handshake.id, dialled.empty() ? handshake.address : std::string{}}, *expected_address);
   if (reason.empty()) return {};
-  return {std::move(reason), node_id_of(h.node)};
+  return {std::move(reason), node_id_of(handshake.node)};
 }
 
 }  // namespace us

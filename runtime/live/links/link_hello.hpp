@@ -24,7 +24,7 @@ struct hello {
   std::uint32_t version = 0;
   std::string cluster;
   std::string node;
-  std::string expects;
+  std::string expected_node;
   std::uint64_t incarnation = 0;
   cluster_id id;
   /// The sender's address in the sender's configuration file. A caller that has verified the
@@ -40,8 +40,8 @@ struct link_rejection {
 };
 
 /// `address`: this node's own.
-frame make_hello(const node_context& self, const endpoint& address, std::string_view expects);
-frame make_rejection(const node_context& self, const link_rejection& reason);
+frame make_hello(const node_context& self, const endpoint& address, std::string_view expected_node);
+frame make_rejection(const node_context& self, const link_rejection& rejection);
 
 /// Returns nullopt if the frame is not a Hello, is malformed or lacks the sender's address.
 std::optional<hello> read_hello(const frame& f);
@@ -51,11 +51,11 @@ std::optional<link_rejection> read_rejection(const frame& f);
 /// Why this node does not talk to who says `h`. `dialled`: the node that this side wanted to reach,
 /// empty on the accepting side. `known_at`: where this node reaches one of that name; null: the
 /// cluster has none.
-link_rejection check_hello(const node_context& self, const hello& h, std::string_view dialled,
-                     const endpoint* known_at);
+link_rejection check_hello(const node_context& self, const hello& handshake, std::string_view dialled,
+                     const endpoint* expected_address);
 
 /// Of each pair one node dials, so that there is one connection. The other one only knocks.
-inline bool dials(std::string_view self, std::string_view other) {
+inline bool should_dial(std::string_view self, std::string_view other) {
   return self < other;
 }
 

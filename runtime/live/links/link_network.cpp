@@ -13,17 +13,17 @@ link_network::link_network(const std::vector<peer>& nodes, node_id self,
 }
 
 outbox* link_network::find(node_id node) const {
-  auto at = outboxes_.find(node);
-  if (at != outboxes_.end()) return at->second.get();
+  auto it = outboxes_.find(node);
+  if (it != outboxes_.end()) return it->second.get();
   std::lock_guard lock{mutex_};
-  at = learnt_.find(node);
-  return at == learnt_.end() ? nullptr : at->second.get();
+  it = discovered_.find(node);
+  return it == discovered_.end() ? nullptr : it->second.get();
 }
 
 outbox* link_network::add(node_id node) {
-  if (auto* there = find(node)) return there;
+  if (auto* existing = find(node)) return existing;
   std::lock_guard lock{mutex_};
-  return learnt_.emplace(node, std::make_unique<outbox>(bytes_max_)).first->second.get();
+  return discovered_.emplace(node, std::make_unique<outbox>(bytes_max_)).first->second.get();
 }
 
 errc link_network::send(node_id to, const frame& f) {
@@ -32,7 +32,7 @@ errc link_network::send(node_id to, const frame& f) {
   // The peer would end the connection over it, and take the other frames with it.
   if (f.size() > frame_max_) return errc::overloaded;
   if (auto error = out->push(f); error != errc::none) return error;
-  if (!flush_wanted_.exchange(true)) post(broker_, link_flush{});
+  if (!flush_pending_.exchange(true)) post(broker_, link_flush{});
   return errc::none;
 }
 

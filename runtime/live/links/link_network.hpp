@@ -35,16 +35,16 @@ class link_network final : public network {
   /// Called before any outbox is opened.
   void attach(caf::actor broker) { broker_ = std::move(broker); }
   /// Called before the outboxes are emptied: what is queued later wakes the broker again.
-  void flush_begins() { flush_wanted_.store(false); }
+  void begin_flush() { flush_pending_.store(false); }
 
  private:
   std::unordered_map<node_id, std::unique_ptr<outbox>> outboxes_;  ///< never changes
   mutable std::mutex mutex_;
-  std::unordered_map<node_id, std::unique_ptr<outbox>> learnt_;  ///< only grows
+  std::unordered_map<node_id, std::unique_ptr<outbox>> discovered_;  ///< only grows
   std::size_t bytes_max_;
   std::size_t frame_max_;
   caf::actor broker_;
-  std::atomic<bool> flush_wanted_{false};
+  std::atomic<bool> flush_pending_{false};
 };
 
 }  // namespace us

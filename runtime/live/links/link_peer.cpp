@@ -30,7 +30,7 @@ void limit_unsent_bytes(int descriptor) {
 link_peer::link_peer(const node_context& self, peer identity, outbox& queue)
     : self_(self),
       identity_(std::move(identity)),
-      dialed_by_self_(dials(self.name, identity_.name)),
+      dialed_by_self_(should_dial(self.name, identity_.name)),
       up_gauge_(self.metrics->make_gauge("understudy_link_up", "1 while connected",
                                          {{"peer", identity_.name}})),
       writer_(queue, self.metrics->make_counter("understudy_link_sent_bytes_total",

@@ -26,7 +26,7 @@ void link_writer::close() {
 
 bool link_writer::write(caf::io::abstract_broker& broker, caf::io::connection_handle handle) {
   if (blocked_) return false;
-  outbox_.take(stager_);
+  outbox_.drain_into(stager_);
   for (std::size_t written = 0; !stager_.empty();) {
     if (written >= bytes_per_write_max) return true;
     auto& buffer = broker.wr_buf(handle);
@@ -56,7 +56,7 @@ bool link_writer::on_transferred(std::size_t written, std::size_t remaining) {
 }
 
 void link_writer::count_written(std::size_t bytes) {
-  outbox_.written(bytes);
+  outbox_.on_written(bytes);
   bytes_sent_.add(static_cast<double>(bytes));
 }
 

@@ -20,8 +20,8 @@ errc local_network::send(node_id to, const frame& f) {
   node_ptr receiver;
   {
     std::shared_lock lock{mutex_};
-    auto at = nodes_.find(to);
-    if (at != nodes_.end()) receiver = at->second.lock();
+    auto it = nodes_.find(to);
+    if (it != nodes_.end()) receiver = it->second.lock();
   }
   if (!receiver) return errc::unreachable;
   if (!receiver->directory->deliver(f)) report_dropped(*receiver, f, "no_actor");

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::size_t urgent_max = 16;
 
-bool urgent(const frame& f) {
+bool is_urgent(const frame& f) {
   return f.type() == capnp::typeId<message::Heartbeat>() ||
          f.type() == capnp::typeId<message::Goodbye>();
 }
@@ -22,12 +22,12 @@ bool urgent(const frame& f) {
 
 errc outbox::push(const frame& f) {
   const auto size = f.size() + wire_header_bytes;
-  const bool first = urgent(f);
+  const bool has_priority = is_urgent(f);
   std::lock_guard lock{mutex_};
   if (!open_) return errc::unreachable;
-  if (first ? urgent_.size() >= urgent_max : inflight_ + size > bytes_max_) return errc::overloaded;
-  inflight_ += size;
-  (first ? urgent_ : waiting_).push_back(f);
+  if (has_priority ? urgent_.size() >= urgent_max : inflight_bytes_ + size > bytes_max_) return errc::overloaded;
+  inflight_bytes_ += size;
+  (has_priority ? urgent_ : queued_).push_back(f);
   return errc::none;
 }
 
@@ -40,32 +40,32 @@ void outbox::close() {
   std::deque<frame> dropped[2];  // freed outside the lock
   std::lock_guard lock{mutex_};
   open_ = false;
-  inflight_ = 0;
-  dropped[0].swap(waiting_);
+  inflight_bytes_ = 0;
+  dropped[0].swap(queued_);
   dropped[1].swap(urgent_);
 }
 
-void outbox::take(frame_stager& into) {
-  std::deque<frame> waiting;
+void outbox::drain_into(frame_stager& stager) {
+  std::deque<frame> queued;
   std::deque<frame> urgent;
   {
     std::lock_guard lock{mutex_};
-    waiting.swap(waiting_);
+    queued.swap(queued_);
     urgent.swap(urgent_);
   }
-  for (auto& each : waiting) into.add(std::move(each));
+  for (auto& each : queued) stager.add(std::move(each));
   std::for_each(urgent.rbegin(), urgent.rend(),
-                [&into](frame& each) { into.add_first(std::move(each)); });
+                [&stager](frame& each) { stager.add_urgent(std::move(each)); });
 }
 
-void outbox::written(std::size_t bytes) {
+void outbox::on_written(std::size_t bytes) {
   std::lock_guard lock{mutex_};
-  inflight_ -= std::min(bytes, inflight_);
+  inflight_bytes_ -= std::min(bytes, inflight_bytes_);
 }
 
-std::size_t outbox::inflight() const {
+std::size_t outbox::inflight_bytes() const {
   std::lock_guard lock{mutex_};
-  return inflight_;
+  return inflight_bytes_;
 }
 
 }  // namespace us

@@ -24,18 +24,18 @@ class outbox {
   /// Drops what is queued; from now on push answers unreachable.
   void close();
   /// Moves what is queued there.
-  void take(frame_stager& into);
+  void drain_into(frame_stager& stager);
   /// The kernel has taken about so many bytes.
-  void written(std::size_t bytes);
+  void on_written(std::size_t bytes);
 
-  std::size_t inflight() const;
+  std::size_t inflight_bytes() const;
 
  private:
   const std::size_t bytes_max_;
   mutable std::mutex mutex_;
   bool open_ = false;
-  std::size_t inflight_ = 0;
-  std::deque<frame> waiting_;
+  std::size_t inflight_bytes_ = 0;
+  std::deque<frame> queued_;
   std::deque<frame> urgent_;
 };
 

@@ -23,12 +23,12 @@ namespace us {
 namespace {
 
 constexpr std::size_t queued_max = 1u << 20;
-constexpr std::chrono::milliseconds last_lines_max{1000};
+constexpr std::chrono::milliseconds flush_timeout{1000};
 
 struct queued_line {
-  std::uint64_t number;
+  std::uint64_t sequence;
   std::string text;
-  std::uint64_t stands_for = 1;  ///< lines: more for one that tells of dropped ones
+  std::uint64_t line_count = 1;  ///< lines: more for one that tells of dropped ones
 };
 
 struct line_queue {
@@ -40,8 +40,8 @@ struct line_queue {
   bool write_failed = false;  ///< the last write failed: it is tried again with the next line
 
   // After a drop there must be much room, else every other line would tell one.
-  bool takes(std::size_t more) const {
-    return size + more <= (dropped > 0 ? queued_max / 2 : queued_max);
+  bool has_room(std::size_t bytes) const {
+    return size + bytes <= (dropped > 0 ? queued_max / 2 : queued_max);
   }
   void push(queued_line line) {
     size += line.text.size();
@@ -59,76 +59,76 @@ struct line_queue {
 // Shared with the thread, which is left behind if somebody else fills the pipe just before it
 // writes: then only the reader could end its wait.
 struct line_output::state {
-  telling tell;
-  owned_socket bell{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+  drop_notice_function make_drop_notice;
+  owned_socket wakeup{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   std::mutex mutex;
   std::condition_variable drained;
   std::array<line_queue, 2> queues{{{STDOUT_FILENO}, {STDERR_FILENO}}};
-  std::uint64_t last = 0;
-  bool ending = false;
+  std::uint64_t last_sequence = 0;
+  bool stopping = false;
 
   void run();
   bool empty() const { return queues[0].lines.empty() && queues[1].lines.empty(); }
   /// Between two lines. False: it is over.
-  bool goes_on();
+  bool prepare_next_write();
   /// Of those that can be written; null: none can.
-  line_queue* oldest(bool out, bool err);
+  line_queue* oldest_writable(bool out, bool err);
   void write_first(line_queue& from);
-  void tell_dropped(line_queue& in) {
-    if (in.dropped > 0) in.push({++last, tell(in.dropped), std::exchange(in.dropped, 0)});
+  void push_drop_notice(line_queue& queue) {
+    if (queue.dropped > 0) queue.push({++last_sequence, make_drop_notice(queue.dropped), std::exchange(queue.dropped, 0)});
   }
 };
 
-std::shared_ptr<line_output> line_output::shared(const telling& tell) {
+std::shared_ptr<line_output> line_output::shared(const drop_notice_function& make_drop_notice) {
   static struct holder {
     std::mutex mutex;
     std::weak_ptr<line_output> current;
     ~holder() {
-      if (const auto left = current.lock()) left->flush();
+      if (const auto remaining = current.lock()) remaining->flush();
     }
-  } one;
-  const std::lock_guard lock{one.mutex};
-  auto found = one.current.lock();
-  if (!found) one.current = found = std::make_shared<line_output>(tell);
+  } instance;
+  const std::lock_guard lock{instance.mutex};
+  auto found = instance.current.lock();
+  if (!found) instance.current = found = std::make_shared<line_output>(make_drop_notice);
   return found;
 }
 
-line_output::line_output(telling tell) : state_(std::make_shared<state>()) {
-  state_->tell = std::move(tell);
-  std::thread{[own = state_] { own->run(); }}.detach();
+line_output::line_output(drop_notice_function make_drop_notice) : state_(std::make_shared<state>()) {
+  state_->make_drop_notice = std::move(make_drop_notice);
+  std::thread{[self = state_] { self->run(); }}.detach();
 }
 
 line_output::~line_output() {
   flush();
   const std::lock_guard lock{state_->mutex};
-  state_->ending = true;
-  (void)::eventfd_write(state_->bell.get(), 1);
+  state_->stopping = true;
+  (void)::eventfd_write(state_->wakeup.get(), 1);
 }
 
 void line_output::flush() {
   std::unique_lock lock{state_->mutex};
-  state_->drained.wait_for(lock, last_lines_max, [this] { return state_->empty(); });
+  state_->drained.wait_for(lock, flush_timeout, [this] { return state_->empty(); });
 }
 
 void line_output::write(stream to, std::string line) {
   const std::lock_guard lock{state_->mutex};
   auto& queue = state_->queues.at(static_cast<std::size_t>(to));
-  if (!queue.takes(line.size())) {
+  if (!queue.has_room(line.size())) {
     ++queue.dropped;
     return;
   }
-  state_->tell_dropped(queue);
-  queue.push({++state_->last, std::move(line)});
+  state_->push_drop_notice(queue);
+  queue.push({++state_->last_sequence, std::move(line)});
   queue.write_failed = false;
-  (void)::eventfd_write(state_->bell.get(), 1);
+  (void)::eventfd_write(state_->wakeup.get(), 1);
 }
 
-bool line_output::state::goes_on() {
+bool line_output::state::prepare_next_write() {
   const std::lock_guard lock{mutex};
   for (auto& each : queues)
-    if (each.lines.empty() && !each.write_failed) tell_dropped(each);
+    if (each.lines.empty() && !each.write_failed) push_drop_notice(each);
   if (empty()) drained.notify_all();
-  return !ending;
+  return !stopping;
 }
 
 void line_output::state::run() {
@@ -136,24 +136,24 @@ void line_output::state::run() {
   sigset_t all;
   ::sigfillset(&all);
   ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
-  while (goes_on()) {
-    std::array<pollfd, 3> watched{{{bell.get(), POLLIN, 0}, {-1, POLLOUT, 0}, {-1, POLLOUT, 0}}};
+  while (prepare_next_write()) {
+    std::array<pollfd, 3> watched{{{wakeup.get(), POLLIN, 0}, {-1, POLLOUT, 0}, {-1, POLLOUT, 0}}};
     {
       const std::lock_guard lock{mutex};
       for (std::size_t i = 0; i < queues.size(); ++i)
         if (!queues[i].lines.empty()) watched[i + 1].fd = queues[i].descriptor;
     }
     if (::poll(watched.data(), watched.size(), -1) < 0) continue;
-    eventfd_t rung = 0;
-    if (watched[0].revents != 0) (void)::eventfd_read(bell.get(), &rung);
-    if (auto* next = oldest(watched[1].revents != 0, watched[2].revents != 0)) write_first(*next);
+    eventfd_t count = 0;
+    if (watched[0].revents != 0) (void)::eventfd_read(wakeup.get(), &count);
+    if (auto* next = oldest_writable(watched[1].revents != 0, watched[2].revents != 0)) write_first(*next);
   }
 }
 
-line_queue* line_output::state::oldest(bool out, bool err) {
+line_queue* line_output::state::oldest_writable(bool out, bool err) {
   if (!out && !err) return nullptr;
   const std::lock_guard lock{mutex};
-  if (out && err) err = queues[1].lines.front().number < queues[0].lines.front().number;
+  if (out && err) err = queues[1].lines.front().sequence < queues[0].lines.front().sequence;
   return &queues[err ? 1 : 0];
 }
 
@@ -171,10 +171,10 @@ void line_output::state::write_first(line_queue& from) {
   if (from.written == line.size()) from.pop();
   if (error == 0 || error == EAGAIN || error == EINTR) return;
   from.write_failed = true;  // nobody reads, or the disk is full
-  for (; !from.lines.empty(); from.pop()) from.dropped += from.lines.front().stands_for;
+  for (; !from.lines.empty(); from.pop()) from.dropped += from.lines.front().line_count;
 }
 
-bool stderr_is_read() {
+bool is_stderr_writable() {
   pollfd watched{STDERR_FILENO, POLLOUT, 0};
   return ::poll(&watched, 1, 0) == 1 && watched.revents == POLLOUT;
 }

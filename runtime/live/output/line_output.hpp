@@ -19,13 +19,13 @@ class line_output {
  public:
   enum class stream : unsigned char { out, err };
   /// Makes the line that tells how many were dropped.
-  using telling = std::function<std::string(std::uint64_t count)>;
+  using drop_notice_function = std::function<std::string(std::uint64_t count)>;
 
   /// The one of this process, for all that log. It lives as long as one of them holds it; `tell` is
   /// that of the first.
-  static std::shared_ptr<line_output> shared(const telling& tell);
+  static std::shared_ptr<line_output> shared(const drop_notice_function& make_drop_notice);
 
-  explicit line_output(telling tell);
+  explicit line_output(drop_notice_function make_drop_notice);
   /// After flush().
   ~line_output();
   line_output(const line_output&) = delete;
@@ -44,6 +44,6 @@ class line_output {
 
 /// Whether stderr takes a few lines now. A child process that writes there would wait otherwise, or
 /// be ended by SIGPIPE.
-bool stderr_is_read();
+bool is_stderr_writable();
 
 }  // namespace us

@@ -29,7 +29,7 @@ std::string json_string(std::string_view text) {
   return out + '"';
 }
 
-bool plain(std::string_view text) {
+bool is_plain_text(std::string_view text) {
   if (text.empty()) return false;
   for (char c : text) {
     auto byte = static_cast<unsigned char>(c);
@@ -38,21 +38,21 @@ bool plain(std::string_view text) {
   return true;
 }
 
-std::string text_line(std::string_view what, std::initializer_list<log_field> fields) {
-  std::string line{what};
+std::string text_line(std::string_view summary, std::initializer_list<log_field> fields) {
+  std::string line{summary};
   for (const auto& field : fields) {
     line += ' ';
     line += field.name;
     line += '=';
-    line += plain(field.value) ? field.value : json_string(field.value);
+    line += is_plain_text(field.value) ? field.value : json_string(field.value);
   }
   return line;
 }
 
-std::string json_line(const log_style& style, severity level, std::string_view what,
+std::string json_line(const log_style& style, severity level, std::string_view summary,
                       std::initializer_list<log_field> fields) {
   auto line = "\"level\":" + json_string(name_of(level)) + ",\"node\":" + json_string(style.node) +
-              ",\"what\":" + json_string(what);
+              ",\"what\":" + json_string(summary);
   for (const auto& field : fields)
     line += "," + json_string(field.name) + ":" + json_string(field.value);
   return line;
@@ -60,24 +60,24 @@ std::string json_line(const log_style& style, severity level, std::string_view w
 
 }  // namespace
 
-std::string format_log_line(const log_style& style, severity level, std::string_view what,
+std::string format_log_line(const log_style& style, severity level, std::string_view summary,
                             std::initializer_list<log_field> fields) {
-  return style.json ? json_line(style, level, what, fields) : text_line(what, fields);
+  return style.json ? json_line(style, level, summary, fields) : text_line(summary, fields);
 }
 
 namespace {
 
-std::string whole_line(const log_style& style, severity level, std::string_view what,
+std::string timestamped_line(const log_style& style, severity level, std::string_view summary,
                        std::initializer_list<log_field> fields) {
   using std::chrono::milliseconds;
   const auto now = std::chrono::system_clock::now();
   const auto ms = std::chrono::duration_cast<milliseconds>(now.time_since_epoch()).count() % 1000;
   const auto local = fmt::localtime(std::chrono::system_clock::to_time_t(now));
-  const auto text = format_log_line(style, level, what, fields);
+  const auto text = format_log_line(style, level, summary, fields);
   if (style.json) {
-    const auto ahead = local.tm_gmtoff / 60;
+    const auto utc_offset = local.tm_gmtoff / 60;
     return fmt::format("{{\"time\":\"{:%Y-%m-%dT%H:%M:%S}.{:03}{}{:02}:{:02}\",{}}}\n", local, ms,
-                       ahead < 0 ? '-' : '+', std::abs(ahead) / 60, std::abs(ahead) % 60, text);
+                       utc_offset < 0 ? '-' : '+', std::abs(utc_offset) / 60, std::abs(utc_offset) % 60, text);
   }
   return fmt::format("{:%Y-%m-%d %H:%M:%S}.{:03} {} {}{}{}\n", local, ms,
                      level == severity::event ? "info" : name_of(level), style.node,
@@ -87,18 +87,18 @@ std::string whole_line(const log_style& style, severity level, std::string_view 
 }  // namespace
 
 live_log_sink::live_log_sink(log_style style)
-    : style_(std::move(style)), output_(line_output::shared([how = style_](std::uint64_t count) {
-        return whole_line(how, severity::warning, "log_lines_dropped", {{"lines", count}});
+    : style_(std::move(style)), output_(line_output::shared([line_style = style_](std::uint64_t count) {
+        return timestamped_line(line_style, severity::warning, "log_lines_dropped", {{"lines", count}});
       })) {}
 
-void live_log_sink::write(severity level, std::string_view what,
+void live_log_sink::write(severity level, std::string_view summary,
                           std::initializer_list<log_field> fields) {
-  if (level < style_.least) return;
+  if (level < style_.min_severity) return;
   if (level == severity::event) {
-    output_->write(line_output::stream::out, std::string{what} + '\n');
+    output_->write(line_output::stream::out, std::string{summary} + '\n');
     if (!style_.json) return;
   }
-  output_->write(line_output::stream::err, whole_line(style_, level, what, fields));
+  output_->write(line_output::stream::err, timestamped_line(style_, level, summary, fields));
 }
 
 }  // namespace us

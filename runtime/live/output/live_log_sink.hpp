@@ -13,7 +13,7 @@ class line_output;
 
 struct log_style {
   bool json = false;
-  severity least = severity::info;  ///< below it nothing is written
+  severity min_severity = severity::info;  ///< below it nothing is written
   std::string node;                 ///< named in every line
 };
 
@@ -21,7 +21,7 @@ class live_log_sink final : public log_sink {
  public:
   explicit live_log_sink(log_style style);
 
-  void write(severity level, std::string_view what,
+  void write(severity level, std::string_view summary,
              std::initializer_list<log_field> fields = {}) override;
 
  private:
@@ -30,7 +30,7 @@ class live_log_sink final : public log_sink {
 };
 
 /// One line, for tests: the fields after `what`, as text ("name=value") or JSON members.
-std::string format_log_line(const log_style& style, severity level, std::string_view what,
+std::string format_log_line(const log_style& style, severity level, std::string_view summary,
                             std::initializer_list<log_field> fields);
 
 }  // namespace us

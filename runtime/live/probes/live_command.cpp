@@ -20,14 +20,14 @@ namespace us {
 
 namespace {
 
-std::vector<char*> pointers(const std::vector<std::string>& texts) {
+std::vector<char*> to_c_strings(const std::vector<std::string>& texts) {
   std::vector<char*> all;
   for (const auto& text : texts) all.push_back(const_cast<char*>(text.c_str()));
   all.push_back(nullptr);
   return all;
 }
 
-started_command start(const std::vector<std::string>& words, std::vector<std::string> environment,
+started_command start(const std::vector<std::string>& argv, std::vector<std::string> environment,
                       bool silent) {
   for (char** each = environ; *each != nullptr; ++each) environment.emplace_back(*each);
   posix_spawn_file_actions_t actions;
@@ -45,39 +45,39 @@ started_command start(const std::vector<std::string>& words, std::vector<std::st
   ::sigfillset(&all);
   ::posix_spawnattr_setsigmask(&attributes, &none);
   ::posix_spawnattr_setsigdefault(&attributes, &all);
-  auto arguments = pointers(words);
-  auto variables = pointers(environment);
-  started_command made;
-  const auto error = ::posix_spawnp(&made.pid, arguments[0], &actions, &attributes,
+  auto arguments = to_c_strings(argv);
+  auto variables = to_c_strings(environment);
+  started_command process;
+  const auto error = ::posix_spawnp(&process.pid, arguments[0], &actions, &attributes,
                                     arguments.data(), variables.data());
   ::posix_spawnattr_destroy(&attributes);
   ::posix_spawn_file_actions_destroy(&actions);
   if (error != 0)
-    made.error = words.front() + " cannot be started: " + std::strerror(error);
+    process.error = argv.front() + " cannot be started: " + std::strerror(error);
   else
-    made.ended = owned_socket{static_cast<int>(::syscall(SYS_pidfd_open, made.pid, 0))};
-  return made;
+    process.pidfd = owned_socket{static_cast<int>(::syscall(SYS_pidfd_open, process.pid, 0))};
+  return process;
 }
 
 }  // namespace
 
 command_result run_command(const command_line& line) {
   // If nobody takes a hook's output, the hook still has to run.
-  const auto program = start(line.words, line.environment, !stderr_is_read());
+  const auto program = start(line.arguments, line.environment, !is_stderr_writable());
   if (!program.error.empty()) return {false, program.error};
-  pollfd watched{program.ended.get(), POLLIN, 0};
+  pollfd watched{program.pidfd.get(), POLLIN, 0};
   const auto ready = retry_interrupted(
       [&] { return ::poll(&watched, 1, static_cast<int>(line.timeout.count())); });
-  const bool late = ready == 0;
-  if (late) ::kill(-program.pid, SIGKILL);
+  const bool timed_out = ready == 0;
+  if (timed_out) ::kill(-program.pid, SIGKILL);
   int status = 0;
   retry_interrupted([&] { return ::waitpid(program.pid, &status, 0); });
-  if (late) return {false, "killed after " + std::to_string(line.timeout.count()) + " ms"};
+  if (timed_out) return {false, "killed after " + std::to_string(line.timeout.count()) + " ms"};
   return result_of(status);
 }
 
-started_command start_silently(const std::vector<std::string>& words) {
-  return start(words, {}, true);
+started_command start_without_output(const std::vector<std::string>& argv) {
+  return start(argv, {}, true);
 }
 
 command_result result_of(int status) {

@@ -17,129 +17,129 @@ namespace us {
 
 namespace {
 
-using time_of = std::chrono::steady_clock::time_point;
+using steady_time = std::chrono::steady_clock::time_point;
 
-struct asked {
-  probe_request what;
+struct pending_probe {
+  probe_request request;
   std::chrono::milliseconds timeout;
-  time_of deadline;
+  steady_time deadline;
   caf::actor receiver;
-  std::function<void(const probe_result&)> then;
+  std::function<void(const probe_result&)> on_done;
 
-  void end(probe_result result) {
+  void complete(probe_result result) {
     if (receiver)
-      post(receiver, task{[then = std::move(then), result = std::move(result)] { then(result); }});
+      post(receiver, task{[on_done = std::move(on_done), result = std::move(result)] { on_done(result); }});
     receiver = nullptr;
   }
 };
 
-struct under_way {
-  asked from;
+struct active_probe {
+  pending_probe pending;
   std::unique_ptr<probe_job> job;
-  bool over = false;
+  bool finished = false;
 };
 
 }  // namespace
 
 struct live_prober::impl {
   std::mutex mutex;
-  std::vector<asked> waiting;
-  bool ending = false;
-  owned_socket wake{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+  std::vector<pending_probe> waiting;
+  bool stopping = false;
+  owned_socket wakeup{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
 
-  std::list<under_way> running;  ///< of the thread alone
-  std::vector<pollfd> watched;
+  std::list<active_probe> running;  ///< of the thread alone
+  std::vector<pollfd> poll_set;
 
-  void ring() const {
+  void wake() const {
     const std::uint64_t one = 1;
-    [[maybe_unused]] auto told = ::write(wake.get(), &one, sizeof one);
+    [[maybe_unused]] auto written = ::write(wakeup.get(), &one, sizeof one);
   }
 
   // False: it ends.
-  bool take() {
-    std::uint64_t rung = 0;
-    [[maybe_unused]] auto count = ::read(wake.get(), &rung, sizeof rung);
-    std::vector<asked> now;
+  bool start_pending() {
+    std::uint64_t wakeups = 0;
+    [[maybe_unused]] auto count = ::read(wakeup.get(), &wakeups, sizeof wakeups);
+    std::vector<pending_probe> batch;
     {
       std::lock_guard lock{mutex};
-      if (ending) return false;
-      now.swap(waiting);
+      if (stopping) return false;
+      batch.swap(waiting);
     }
-    for (auto& each : now) {
-      auto started = start_probe(each.what);
+    for (auto& each : batch) {
+      auto started = start_probe(each.request);
       if (started.job)
         running.push_back({std::move(each), std::move(started.job)});
       else
-        each.end(std::move(started.ended));
+        each.complete(std::move(started.result));
     }
     return true;
   }
 
   int poll_timeout_ms() const {
-    auto first = time_of::max();
+    auto first = steady_time::max();
     for (const auto& each : running)
-      if (each.from.receiver) first = std::min(first, each.from.deadline);
-    if (first == time_of::max()) return -1;
-    const auto left =
+      if (each.pending.receiver) first = std::min(first, each.pending.deadline);
+    if (first == steady_time::max()) return -1;
+    const auto remaining =
         std::chrono::ceil<std::chrono::milliseconds>(first - std::chrono::steady_clock::now());
-    return static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, 3'600'000));
+    return static_cast<int>(std::clamp<std::int64_t>(remaining.count(), 0, 3'600'000));
   }
 
   void wait() {
-    watched.assign(1, {wake.get(), POLLIN, 0});
+    poll_set.assign(1, {wakeup.get(), POLLIN, 0});
     for (const auto& each : running)
-      watched.push_back({each.job->descriptor(), each.job->events(), 0});
-    if (::poll(watched.data(), watched.size(), poll_timeout_ms()) < 0)
-      for (auto& each : watched) each.revents = 0;
+      poll_set.push_back({each.job->descriptor(), each.job->events(), 0});
+    if (::poll(poll_set.data(), poll_set.size(), poll_timeout_ms()) < 0)
+      for (auto& each : poll_set) each.revents = 0;
   }
 
-  void look() {
+  void handle_events() {
     const auto now = std::chrono::steady_clock::now();
-    auto at = running.begin();
-    for (std::size_t i = 1; i < watched.size(); ++i, ++at) {
-      if (watched[i].revents != 0)
-        if (auto result = at->job->ready()) {
-          at->over = true;
-          at->from.end(std::move(*result));
+    auto it = running.begin();
+    for (std::size_t i = 1; i < poll_set.size(); ++i, ++it) {
+      if (poll_set[i].revents != 0)
+        if (auto result = it->job->on_ready()) {
+          it->finished = true;
+          it->pending.complete(std::move(*result));
         }
-      if (at->over || !at->from.receiver || now < at->from.deadline) continue;
-      at->from.end({false, "no answer in " + std::to_string(at->from.timeout.count()) + " ms"});
-      at->over = at->job->cancel();
+      if (it->finished || !it->pending.receiver || now < it->pending.deadline) continue;
+      it->pending.complete({false, "no answer in " + std::to_string(it->pending.timeout.count()) + " ms"});
+      it->finished = it->job->cancel();
     }
-    running.remove_if([](const under_way& each) { return each.over; });
+    running.remove_if([](const active_probe& each) { return each.finished; });
   }
 
-  void work() {
-    while (take()) {
+  void run_loop() {
+    while (start_pending()) {
       wait();
-      look();
+      handle_events();
     }
     running.clear();
   }
 };
 
 live_prober::live_prober() : impl_(std::make_shared<impl>()) {
-  if (!impl_->wake) throw std::system_error{errno, std::generic_category(), "eventfd"};
-  thread_ = std::thread{[state = impl_] { state->work(); }};
+  if (!impl_->wakeup) throw std::system_error{errno, std::generic_category(), "eventfd"};
+  thread_ = std::thread{[state = impl_] { state->run_loop(); }};
 }
 
 live_prober::~live_prober() {
   {
     std::lock_guard lock{impl_->mutex};
-    impl_->ending = true;
+    impl_->stopping = true;
   }
-  impl_->ring();
+  impl_->wake();
   thread_.join();
 }
 
-void live_prober::run(const probe_request& what, std::chrono::milliseconds timeout,
-                      caf::actor receiver, std::function<void(const probe_result&)> then) {
+void live_prober::run(const probe_request& request, std::chrono::milliseconds timeout,
+                      caf::actor receiver, std::function<void(const probe_result&)> on_done) {
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   {
     std::lock_guard lock{impl_->mutex};
-    impl_->waiting.push_back({what, timeout, deadline, std::move(receiver), std::move(then)});
+    impl_->waiting.push_back({request, timeout, deadline, std::move(receiver), std::move(on_done)});
   }
-  impl_->ring();
+  impl_->wake();
 }
 
 }  // namespace us

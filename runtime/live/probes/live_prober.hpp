@@ -17,8 +17,8 @@ class live_prober final : public prober {
   live_prober();
   ~live_prober() override;
 
-  void run(const probe_request& what, std::chrono::milliseconds timeout, caf::actor receiver,
-           std::function<void(const probe_result&)> then) override;
+  void run(const probe_request& request, std::chrono::milliseconds timeout, caf::actor receiver,
+           std::function<void(const probe_result&)> on_done) override;
 
  private:
   struct impl;

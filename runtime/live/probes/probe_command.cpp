@@ -21,16 +21,16 @@ class command_job final : public probe_job {
     retry_interrupted([this] { return ::waitpid(running_.pid, nullptr, 0); });
   }
 
-  int descriptor() const override { return running_.ended.get(); }
+  int descriptor() const override { return running_.pidfd.get(); }
   short events() const override { return POLLIN; }
 
-  std::optional<probe_result> ready() override {
+  std::optional<probe_result> on_ready() override {
     int status = 0;
     kill_group();  // what it left behind; its own number is not given away before it is waited for
     if (::waitpid(running_.pid, &status, WNOHANG) != running_.pid) return std::nullopt;
     running_.pid = -1;
-    const auto how = result_of(status);
-    return probe_result{how.well, how.reason};
+    const auto outcome = result_of(status);
+    return probe_result{outcome.succeeded, outcome.reason};
   }
 
   bool cancel() override {
@@ -48,7 +48,7 @@ class command_job final : public probe_job {
 
 started_probe start_command(const std::vector<std::string>& command) {
   if (command.empty()) return {nullptr, {false, "there is no command"}};
-  auto running = start_silently(command);
+  auto running = start_without_output(command);
   if (!running.error.empty()) return {nullptr, {false, running.error}};
   auto job = std::make_unique<command_job>(std::move(running));
   if (job->descriptor() < 0) return {nullptr, {false, "commands cannot be watched"}};

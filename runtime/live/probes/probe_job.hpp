@@ -16,7 +16,7 @@ class probe_job {
   virtual int descriptor() const = 0;
   virtual short events() const = 0;  ///< for poll()
   /// The descriptor is ready. A result ends the probe.
-  virtual std::optional<probe_result> ready() = 0;
+  virtual std::optional<probe_result> on_ready() = 0;
   /// Stops it: the time is over. True: it may be destroyed at once; false: only after
   /// ready() has given a result, which nobody waits for.
   virtual bool cancel() { return true; }
@@ -25,9 +25,9 @@ class probe_job {
 /// Starts a probe, or says at once how it ended.
 struct started_probe {
   std::unique_ptr<probe_job> job;
-  probe_result ended;  ///< when there is no job
+  probe_result result;  ///< when there is no job
 };
-started_probe start_probe(const probe_request& what);
+started_probe start_probe(const probe_request& probe);
 
 /// Defined beside the others in probe_command.cpp.
 started_probe start_command(const std::vector<std::string>& command);

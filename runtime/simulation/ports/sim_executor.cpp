@@ -41,7 +41,7 @@ void executor_port::run(us::lane target_lane, std::function<void()> work, caf::a
   if (jobs.size() == 1) start_job(index);
 }
 
-void executor_port::run_brief(us::lane target_lane, std::function<void()> work, caf::actor receiver,
+void executor_port::try_run_inline(us::lane target_lane, std::function<void()> work, caf::actor receiver,
                               task callback) {
   if (!incarnation_->alive) return;
   const bool idle = lanes_[static_cast<std::size_t>(target_lane)].jobs.empty() && !image_.hanging();

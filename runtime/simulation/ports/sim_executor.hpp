@@ -24,7 +24,7 @@ class executor_port final : public us::executor {
 
   void run(us::lane target_lane, std::function<void()> job, caf::actor receiver, task callback) override;
   /// At once half of the times that the lane is idle and the disk answers, else as run().
-  void run_brief(us::lane target_lane, std::function<void()> job, caf::actor receiver,
+  void try_run_inline(us::lane target_lane, std::function<void()> job, caf::actor receiver,
                  task callback) override;
 
   // -- for the world

@@ -34,7 +34,7 @@ class sim_vip_manager final : public vip_manager {
     if (watcher_) post(watcher_, task{[f = on_event_, event] { f(event); }});
   }
 
-  void assume(time_point until, caf::actor receiver, status_callback callback) override {
+  void acquire(time_point until, caf::actor receiver, status_callback callback) override {
     if (until <= ports_.clock->now())
       return reply(std::move(receiver), std::move(callback), failure{errc::io_failed, "too late"});
     tracker_.latest_hold_[node_] = tracker_.holds_.size();
@@ -72,7 +72,7 @@ class sim_vip_manager final : public vip_manager {
   }
 
   const std::vector<ip_prefix>& addresses() const override { return simulated_addresses(); }
-  hardware_address hardware() const override {
+  hardware_address mac_address() const override {
     const auto id = node_id_of(node_).value;
     hardware_address address{2};
     for (std::size_t i = 1; i < address.size(); ++i)

@@ -32,64 +32,64 @@ struct vip_options {
   unsigned lifetime_s = 0;
 };
 
-class address_worker {
+class vip_worker {
  public:
-  using done_function = std::function<void(status)>;
-  using event_function = std::function<void(const address_event&)>;
-  using probe_function = std::function<void(std::vector<hardware_address>)>;
+  using status_callback = std::function<void(status)>;
+  using event_callback = std::function<void(const address_event&)>;
+  using probe_callback = std::function<void(std::vector<hardware_address>)>;
 
   /// Removes what a former process left, then starts the thread. `left` gets what that was.
-  static result<std::unique_ptr<address_worker>> open(vip_options setup,
-                                                      std::vector<ip_prefix>& left);
+  static result<std::unique_ptr<vip_worker>> open(vip_options settings,
+                                                      std::vector<ip_prefix>& stale_addresses);
   /// Releases and ends the thread.
-  ~address_worker();
+  ~vip_worker();
 
-  const vip_options& setup() const { return setup_; }
+  const vip_options& options() const { return options_; }
   interface_state interface() const;
 
   // Thread-safe. Functions given are called on the worker's thread.
-  void watch(event_function f);
-  void assume(time_point until, done_function then);
-  void hold_until(time_point until) { until_.store(until.time_since_epoch().count()); }
-  void release(done_function then);
+  void watch(event_callback f);
+  void acquire(time_point until, status_callback on_done);
+  void hold_until(time_point until) { hold_deadline_.store(until.time_since_epoch().count()); }
+  void release(status_callback on_done);
   void announce();
-  void probe(duration wait, probe_function then);
+  void probe(duration wait, probe_callback on_done);
 
  private:
   struct running_probe {
-    time_point ends;
-    std::set<hardware_address> who;
-    probe_function then;
+    time_point deadline;
+    std::set<hardware_address> responders;
+    probe_callback on_done;
   };
 
-  explicit address_worker(vip_options setup) : setup_(std::move(setup)) {}
-  status prepare(std::vector<ip_prefix>& left);
-  status open_packets(int interface);
+  explicit vip_worker(vip_options settings) : options_(std::move(settings)) {}
+  status prepare(std::vector<ip_prefix>& stale_addresses);
+  status open_packet_sockets(int interface);
   void post(std::function<void()> command);
   void run();
   void wait();
   void run_commands();
-  void look_at_time();
+  void check_deadlines();
   status check_free();
   status add_all();
   status remove_all();
   void send_announcements() const;
-  void on_claims();
+  void read_claims();
   void on_claim(const neighbour::claim& claim);
   void on_removed(int interface, const ip_prefix& address);
-  void on_link(const interface_state& now);
-  void look_at_link();
-  void tell(address_event_kind kind, std::string reason, const hardware_address& who = {});
-  time_point until() const { return time_point{duration{until_.load()}}; }
+  void on_link(const interface_state& current);
+  void check_link();
+  void notify(address_event_kind kind, std::string reason, const hardware_address& claimed_by = {});
+  time_point hold_deadline() const { return time_point{duration{hold_deadline_.load()}}; }
   /// The one of ours that has the same address, whatever the length; null: none.
-  const ip_prefix* own(const ip_prefix& address) const;
+  const ip_prefix* find_managed(const ip_prefix& address) const;
 
-  vip_options setup_;
+  vip_options options_;
   std::unique_ptr<netlink> netlink_;
   std::unique_ptr<netlink_monitor> monitor_;
-  std::vector<packet_socket> packets_;
+  std::vector<packet_socket> sockets_;
   owned_socket wakeup_;
-  std::atomic<duration::rep> until_{0};
+  std::atomic<duration::rep> hold_deadline_{0};
 
   mutable std::mutex mutex_;
   interface_state interface_;  ///< changed by the thread only
@@ -97,12 +97,12 @@ class address_worker {
   bool stopping_ = false;
 
   // of the thread
-  event_function watcher_;
+  event_callback watcher_;
   bool held_ = false;
   time_point renew_at_{};
-  time_point link_looked_at_{};
+  time_point link_checked_at_{};
   std::vector<running_probe> probes_;
-  std::map<hardware_address, time_point> told_;  ///< duplicates, so that each is told once a while
+  std::map<hardware_address, time_point> reported_duplicates_;  ///< duplicates, so that each is told once a while
   std::thread thread_;
 };
 

@@ -1,0 +1,301 @@
+#include "runtime/live/addresses/vip_worker.hpp"
+
+#include "runtime/live/live_clock.hpp"
+#include "runtime/live/posix_error.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+#include <utility>
+
+namespace us {
+
+namespace {
+
+using namespace std::chrono_literals;
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+constexpr milliseconds duplicate_report_interval{500};
+constexpr seconds link_check_interval{1};
+constexpr seconds renew_interval{1};  ///< what has no lifetime: another program may have removed it
+constexpr std::size_t reported_duplicates_max = 64;
+
+}  // namespace
+
+result<std::unique_ptr<vip_worker>> vip_worker::open(vip_options settings,
+                                                             std::vector<ip_prefix>& stale_addresses) {
+  std::unique_ptr<vip_worker> created{new vip_worker{std::move(settings)}};
+  if (auto prepared = created->prepare(stale_addresses); !prepared) return prepared.error();
+  created->thread_ = std::thread{[worker = created.get()] { worker->run(); }};
+  return created;
+}
+
+status vip_worker::prepare(std::vector<ip_prefix>& stale_addresses) {
+  if (auto permitted = check_network_capabilities(); !permitted) return permitted;
+  auto opened = netlink::open();
+  if (!opened) return opened.error();
+  netlink_ = std::move(*opened);
+  auto found = netlink_->interface(options_.interface);
+  if (!found) return found.error();
+  interface_ = *found;
+  auto monitor = netlink_monitor::open(
+      {[this](const std::string& name, int index, const interface_state& current) {
+         // One of its number and another name is it, renamed.
+         if (name == options_.interface || index == interface_.index)
+           on_link(name == options_.interface ? current : interface_state{});
+       },
+       [this](int index, const ip_prefix& address) { on_removed(index, address); }});
+  if (!monitor) return monitor.error();
+  monitor_ = std::move(*monitor);
+  if (auto listening = open_packet_sockets(interface_.index); !listening) return listening;
+  wakeup_ = owned_socket{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+  if (!wakeup_) return posix_failure("cannot make", "an eventfd", errno);
+  for (const auto& address : options_.addresses) {
+    auto origin = netlink_->origin(interface_.index, address);
+    if (!origin) return origin.error();
+    if (origin->ours && netlink_->remove(interface_.index, address)) stale_addresses.push_back(address);
+  }
+  return done{};
+}
+
+/// They belong to one interface, and hear nothing any more once that is gone.
+status vip_worker::open_packet_sockets(int interface) {
+  sockets_.clear();
+  for (const bool v6 : {false, true}) {
+    if (std::none_of(options_.addresses.begin(), options_.addresses.end(),
+                     [v6](const ip_prefix& a) { return a.v6 == v6; }))
+      continue;
+    using family = packet_socket::family;
+    auto s = packet_socket::open(interface, v6 ? family::neighbour_discovery : family::arp);
+    if (!s) return s.error();
+    sockets_.push_back(std::move(*s));
+  }
+  return done{};
+}
+
+interface_state vip_worker::interface() const {
+  std::lock_guard lock{mutex_};
+  return interface_;
+}
+
+vip_worker::~vip_worker() {
+  if (!thread_.joinable()) return;
+  post([this] { stopping_ = true; });
+  thread_.join();
+}
+
+void vip_worker::post(std::function<void()> command) {
+  {
+    std::lock_guard lock{mutex_};
+    commands_.push_back(std::move(command));
+  }
+  const std::uint64_t one = 1;
+  [[maybe_unused]] const auto written = ::write(wakeup_.get(), &one, sizeof one);
+}
+
+void vip_worker::watch(event_callback f) {
+  post([this, f = std::move(f)]() mutable { watcher_ = std::move(f); });
+}
+
+void vip_worker::acquire(time_point until, status_callback on_done) {
+  post([this, until, on_done = std::move(on_done)] {
+    // A hold that has already ended means that the caller was itself stopped meanwhile: take
+    // nothing.
+    if (monotonic_now() >= until)
+      return on_done(failure{errc::io_failed, "the time to hold the addresses was over"});
+    hold_until(until);
+    auto added = held_ ? status{done{}} : check_free();
+    if (added) added = add_all();
+    if (added) send_announcements();
+    on_done(std::move(added));
+  });
+}
+
+void vip_worker::release(status_callback on_done) {
+  post([this, on_done = std::move(on_done)] { on_done(remove_all()); });
+}
+
+void vip_worker::announce() {
+  post([this] {
+    if (held_) send_announcements();
+  });
+}
+
+void vip_worker::probe(duration wait, probe_callback on_done) {
+  post([this, wait, on_done = std::move(on_done)]() mutable {
+    for (const auto& address : options_.addresses)
+      for (const auto& s : sockets_) s.send(neighbour::make_probe(interface_.hardware, address));
+    running_probe probe{monotonic_now() + wait, {}, std::move(on_done)};
+    if (!held_ && !check_free()) probe.responders.insert(interface_.hardware);
+    probes_.push_back(std::move(probe));
+  });
+}
+
+void vip_worker::run() {
+  while (!stopping_) {
+    check_deadlines();
+    wait();
+    check_deadlines();
+    (void)monitor_->read();
+    check_link();
+    read_claims();
+    run_commands();
+  }
+  (void)remove_all();
+  for (auto& each : probes_) each.on_done({each.responders.begin(), each.responders.end()});
+}
+
+void vip_worker::wait() {
+  auto next = link_checked_at_ + link_check_interval;
+  if (held_) next = std::min(next, hold_deadline());
+  if (held_) next = std::min(next, renew_at_);
+  for (const auto& each : probes_) next = std::min(next, each.deadline);
+  const auto remaining = std::max(next - monotonic_now(), duration{0});
+  const timespec timeout{std::chrono::duration_cast<seconds>(remaining).count(),
+                         (remaining % seconds{1}).count()};
+  std::vector<pollfd> watched{{wakeup_.get(), POLLIN, 0}, {monitor_->descriptor(), POLLIN, 0}};
+  for (const auto& s : sockets_) watched.push_back({s.descriptor(), POLLIN, 0});
+  (void)::ppoll(watched.data(), watched.size(), &timeout, nullptr);
+}
+
+// The kernel may drop a message about a change, and sends none for changes before the monitor was
+// open.
+void vip_worker::check_link() {
+  if (monotonic_now() - link_checked_at_ < link_check_interval) return;
+  link_checked_at_ = monotonic_now();
+  const auto found = netlink_->interface(options_.interface);
+  if (found || found.error().code == errc::not_found) on_link(found ? *found : interface_state{});
+}
+
+void vip_worker::run_commands() {
+  std::uint64_t count = 0;
+  [[maybe_unused]] const auto read = ::read(wakeup_.get(), &count, sizeof count);
+  std::deque<std::function<void()>> commands;
+  {
+    std::lock_guard lock{mutex_};
+    commands.swap(commands_);
+  }
+  for (auto& command : commands) {
+    check_deadlines();  // a stop of the process may have come between any two
+    command();
+  }
+}
+
+void vip_worker::check_deadlines() {
+  if (held_ && monotonic_now() >= hold_deadline()) {
+    const auto late = std::chrono::duration_cast<milliseconds>(monotonic_now() - hold_deadline());
+    (void)remove_all();
+    notify(address_event_kind::expired,
+         "not renewed in time; released " + std::to_string(late.count()) + " ms after its end");
+  }
+  if (held_ && monotonic_now() >= renew_at_)
+    if (auto renewed = add_all(); !renewed) notify(address_event_kind::taken, renewed.error().text);
+  for (auto it = probes_.begin(); it != probes_.end();) {
+    if (it->deadline > monotonic_now()) {
+      ++it;
+      continue;
+    }
+    it->on_done({it->responders.begin(), it->responders.end()});
+    it = probes_.erase(it);
+  }
+}
+
+/// What somebody else has set on this interface is not ours to hold, and to remove.
+status vip_worker::check_free() {
+  for (const auto& address : options_.addresses) {
+    auto origin = netlink_->origin(interface_.index, address);
+    if (!origin) return origin.error();
+    if (origin->foreign)
+      return failure{errc::io_failed, address_text(address) + " is on " + options_.interface +
+                                          " already, and was not added here"};
+  }
+  return done{};
+}
+
+status vip_worker::add_all() {
+  held_ = true;
+  for (const auto& address : options_.addresses) {
+    auto added = netlink_->add(interface_.index, address, options_.lifetime_s);
+    if (added) continue;
+    (void)remove_all();
+    return added;
+  }
+  const auto lifetime = seconds{options_.lifetime_s};
+  renew_at_ = monotonic_now() + (lifetime == 0s ? duration{renew_interval} : duration{lifetime} / 4);
+  return done{};
+}
+
+status vip_worker::remove_all() {
+  held_ = false;
+  status outcome = done{};
+  for (const auto& address : options_.addresses) {
+    if (auto origin = netlink_->origin(interface_.index, address); origin && !origin->ours)
+      continue;
+    auto removed = netlink_->remove(interface_.index, address);
+    if (!removed && removed.error().code != errc::not_found) outcome = removed.error();
+  }
+  // The kernel has told the monitor by now: what is read here was our own doing.
+  (void)monitor_->read();
+  return outcome;
+}
+
+void vip_worker::send_announcements() const {
+  for (const auto& address : options_.addresses)
+    for (const auto& packet : neighbour::make_announcements(interface_.hardware, address))
+      if (!sockets_.empty()) sockets_.front().send(packet);
+}
+
+void vip_worker::read_claims() {
+  for (const auto& s : sockets_)
+    while (auto claim = s.next_claim()) on_claim(*claim);
+}
+
+void vip_worker::on_claim(const neighbour::claim& claim) {
+  const auto* address = find_managed(claim.address);
+  if (address == nullptr || claim.mac == interface_.hardware) return;
+  for (auto& each : probes_) each.responders.insert(claim.mac);
+  if (!held_) return;
+  auto [it, added] = reported_duplicates_.try_emplace(claim.mac, monotonic_now());
+  if (!added && monotonic_now() - it->second < duplicate_report_interval) return;
+  it->second = monotonic_now();
+  notify(address_event_kind::duplicate,
+       to_string(claim.mac) + " says that it has " + address_text(*address), claim.mac);
+  if (reported_duplicates_.size() > reported_duplicates_max) reported_duplicates_.clear();
+}
+
+void vip_worker::on_removed(int interface, const ip_prefix& address) {
+  if (held_ && interface == interface_.index && find_managed(address) != nullptr)
+    notify(address_event_kind::taken, to_string(address) + " was removed by another program");
+}
+
+void vip_worker::on_link(const interface_state& current) {
+  const auto previous = interface_;
+  {
+    std::lock_guard lock{mutex_};
+    interface_ = current;
+  }
+  const bool replaced = current.index != previous.index;
+  if (current.index != 0 && (replaced || sockets_.empty())) (void)open_packet_sockets(current.index);
+  if (previous.up && (replaced || !current.up))
+    notify(address_event_kind::link_down,
+         options_.interface + (current.index == 0 ? " is gone" : " is down"));
+  if (current.up && (replaced || !previous.up))
+    notify(address_event_kind::link_up, options_.interface + " is up");
+  if (current.up && current.hardware != previous.hardware)
+    notify(address_event_kind::moved, options_.interface + " is " + to_string(current.hardware) + " now");
+}
+
+void vip_worker::notify(address_event_kind kind, std::string reason, const hardware_address& claimed_by) {
+  if (watcher_) watcher_({kind, std::move(reason), claimed_by});
+}
+
+const ip_prefix* vip_worker::find_managed(const ip_prefix& address) const {
+  for (const auto& each : options_.addresses)
+    if (same_address(each, address)) return &each;
+  return nullptr;
+}
+
+}  // namespace us

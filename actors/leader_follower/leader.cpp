@@ -224,7 +224,7 @@ void finish_recovery(leader_actor* self) {
 
 void start_group_clock(leader_actor* self) {
   const auto last = self->log().last_index();
-  const auto newest_ms = last.none() ? 0 : self->entry_ms(last).value_or(0);
+  const auto newest_ms = last.none() ? 0 : self->entry_time_ms(last).value_or(0);
   self->store().clock.become_leader(newest_ms, *self->node().ports.clock, *self->node().clocks);
 }
 

@@ -242,7 +242,7 @@ std::optional<std::uint64_t> role_base::entry_digest(log_index index) const {
   return key_hash(*found.front().bytes) + found.front().epoch.value;
 }
 
-std::optional<std::int64_t> role_base::entry_ms(log_index index) const {
+std::optional<std::int64_t> role_base::entry_time_ms(log_index index) const {
   const auto found = store_->log->read_cached(index, 1);
   if (found.empty()) return std::nullopt;
   return created_ms_of(found.front());

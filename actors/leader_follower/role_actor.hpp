@@ -126,7 +126,7 @@ class role_base : public node_actor, public inspected {
   // -- inspected
   replica_view view() const override;
   std::optional<std::uint64_t> entry_digest(log_index index) const override;
-  std::optional<std::int64_t> entry_ms(log_index index) const override;
+  std::optional<std::int64_t> entry_time_ms(log_index index) const override;
   std::uint64_t state_digest() const override;
   std::uint64_t record_bytes() const override;
 

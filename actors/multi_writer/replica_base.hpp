@@ -138,7 +138,7 @@ class replica_base : public node_actor, private inspected {
   replica_view view() const override;
   void check_invariants() const override;
   std::optional<std::uint64_t> entry_digest(log_index) const override { return std::nullopt; }
-  std::optional<std::int64_t> entry_ms(log_index) const override { return std::nullopt; }
+  std::optional<std::int64_t> entry_time_ms(log_index) const override { return std::nullopt; }
   std::uint64_t state_digest() const override;
   std::uint64_t record_bytes() const override;
 

@@ -89,7 +89,7 @@ std::optional<std::string> cluster_invariants::check_entries(group_state& group,
   if (group.entry_digests.size() < commit.value) group.entry_digests.resize(commit.value, 0);
   while (previous.commit < commit) {
     previous.commit = previous.commit.next();
-    const auto entry_ms = replica.entry_ms(previous.commit).value_or(previous.last_entry_ms);
+    const auto entry_ms = replica.entry_time_ms(previous.commit).value_or(previous.last_entry_ms);
     if (entry_ms < previous.last_entry_ms)
       return "entry " + std::to_string(previous.commit.value) + " was made before the one before it";
     previous.last_entry_ms = entry_ms;

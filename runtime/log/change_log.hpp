@@ -123,7 +123,7 @@ class change_log {
   virtual bool is_idle() const = 0;
   virtual std::uint64_t disk_bytes() const = 0;
   /// Of it, what compact() may free now: all but the piece that takes the next entries.
-  virtual std::uint64_t older_bytes() const = 0;
+  virtual std::uint64_t sealed_bytes() const = 0;
 
   // -- changing it
   /// entry.index must be last_index() + 1, its epoch not below last_epoch(): what a peer

@@ -54,7 +54,7 @@ class segmented_log final : public change_log {
   bool has_room(std::uint64_t bytes) const override;
   bool is_idle() const override { return !writing_ && pending_.empty(); }
   std::uint64_t disk_bytes() const override;
-  std::uint64_t older_bytes() const override { return sealed_bytes_; }
+  std::uint64_t sealed_bytes() const override { return sealed_bytes_; }
   void append(log_entry entry, log_index commit) override;
   void truncate_after(log_index last) override;
   void store_vote(us::vote new_vote, std::function<void()> callback) override;

@@ -44,7 +44,7 @@ class inspected {
   /// Of the entry at that index, its epoch and bytes; nullopt when it is no longer in memory.
   virtual std::optional<std::uint64_t> entry_digest(log_index index) const = 0;
   /// The group's time when it was made; nullopt as above.
-  virtual std::optional<std::int64_t> entry_ms(log_index index) const = 0;
+  virtual std::optional<std::int64_t> entry_time_ms(log_index index) const = 0;
   /// Of every record, whatever their order.
   virtual std::uint64_t state_digest() const = 0;
   /// What its records take in memory: keys, values, and what is kept of several writers.

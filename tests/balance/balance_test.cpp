@@ -1,6 +1,6 @@
 // Real balance processes, asked by dig.
 #include "tests/app/program.hpp"
-#include "tests/support/wrong_clock.hpp"
+#include "tests/support/skewed_clock.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -232,7 +232,7 @@ TEST_F(Balance, TheSerialGrowsAlthoughTheClockWasSetBack) {
     words >> server >> mail >> found;
     return found;
   };
-  const us::test::wrong_clock clock{directory.path() + "/clock"};
+  const us::test::skewed_clock clock{directory.path() + "/clock"};
   for (const auto& [name, value] : clock.environment()) setenv(name.c_str(), value.c_str(), 1);
   for (auto name : {"web1", "web2"}) serve(name);
   write(1, 2, "", fast_tcp);
@@ -240,7 +240,7 @@ TEST_F(Balance, TheSerialGrowsAlthoughTheClockWasSetBack) {
   until({"127.0.0.1", "127.0.0.2"});
   const auto first = serial();
   EXPECT_GT(first, 1'000'000'000u);
-  clock.set(-24h);
+  clock.set_offset(-24h);
   backends.erase("web2");
   until({"127.0.0.1"});
   const auto second = serial();

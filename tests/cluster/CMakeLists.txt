@@ -1,7 +1,7 @@
 find_library(HIREDIS_LIBRARY hiredis REQUIRED)
 if(TARGET kv)
   understudy_test(cluster_failover_test LABEL cluster
-                  SOURCES failover_test.cpp once_test.cpp large_requests_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
+                  SOURCES failover_test.cpp idempotency_test.cpp large_requests_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_failover_test kv)
   understudy_test(cluster_faults_test LABEL cluster
                   SOURCES faults_test.cpp foreign_cluster_test.cpp durability_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
@@ -12,9 +12,9 @@ if(TARGET kv)
   understudy_test(cluster_conf_change_test LABEL cluster
                   SOURCES conf_change_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_conf_change_test kv)
-  understudy_test(cluster_leaders_test LABEL cluster
-                  SOURCES leaders_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
-  add_dependencies(cluster_leaders_test kv)
+  understudy_test(cluster_leader_leader_test LABEL cluster
+                  SOURCES leader_leader_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
+  add_dependencies(cluster_leader_leader_test kv)
   understudy_test(cluster_owners_test LABEL cluster
                   SOURCES leaderless_test.cpp process_cluster.cpp LINK ${HIREDIS_LIBRARY} Threads::Threads)
   add_dependencies(cluster_owners_test kv)
@@ -39,7 +39,7 @@ if(TARGET kv)
   target_link_libraries(failing_files PRIVATE ${CMAKE_DL_LIBS})
   set_target_properties(failing_files PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   understudy_test(cluster_disks_test LABEL cluster
-                  SOURCES failing_disk_test.cpp damaged_files_test.cpp failing_rocks_test.cpp older_disk_test.cpp process_cluster.cpp
+                  SOURCES failing_disk_test.cpp damaged_files_test.cpp failing_rocks_test.cpp disk_rollback_test.cpp process_cluster.cpp
                   LINK ${HIREDIS_LIBRARY} Threads::Threads)
   target_compile_definitions(cluster_disks_test PRIVATE FAILING_FILES="$<TARGET_FILE:failing_files>")
   add_dependencies(cluster_disks_test kv failing_files)

@@ -1,7 +1,7 @@
 // Real nodes, one of them without NTP: no machine's clock decides alone what a key holds.
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
-#include "tests/support/wrong_clock.hpp"
+#include "tests/support/skewed_clock.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -34,7 +34,7 @@ class WrongClock : public testing::TestWithParam<milliseconds> {
           clocks_.emplace(node, cluster_.directory() + "/" + node + ".clock").first->second;
       cluster_.set_environment(node, made.environment());
     }
-    clocks_.at("a").set(GetParam());
+    clocks_.at("a").set_offset(GetParam());
     cluster_.start_all();
     EXPECT_NE(cluster_.wait_for_leader(), "");
   }
@@ -60,7 +60,7 @@ class WrongClock : public testing::TestWithParam<milliseconds> {
   }
 
   process_cluster cluster_;
-  std::map<std::string, wrong_clock> clocks_;
+  std::map<std::string, skewed_clock> clocks_;
 };
 
 TEST_P(WrongClock, DecidesNothingWhoeverLeads) {
@@ -75,7 +75,7 @@ TEST_P(WrongClock, DecidesNothingWhoeverLeads) {
   EXPECT_EQ(run({"SET", "lock", "B", "NX", "PX", "1800000"}), "");
   EXPECT_EQ(run({"EXISTS", "short"}), "0");
   EXPECT_EQ(run({"SET", "by-a", "v", "EX", "1800"}), "OK");
-  clocks_.at("a").set(-GetParam());
+  clocks_.at("a").set_offset(-GetParam());
   expect_left("by-a", 30min, begun);
   lead("c");
   expect_left("k", 30min, begun);
@@ -104,7 +104,7 @@ TEST_P(WrongClock, DoesNotSayHowLongAllWereDown) {
   EXPECT_EQ(run({"SET", "an-hour", "v", "EX", "3600"}), "OK");
   EXPECT_EQ(run({"SET", "half-a-day", "v", "EX", "43200"}), "OK");
   for (const auto& node : cluster_.nodes()) cluster_.kill_hard(node);
-  for (const auto& [node, clock] : clocks_) clock.set(2h + (node == "a" ? GetParam() : 0s));
+  for (const auto& [node, clock] : clocks_) clock.set_offset(2h + (node == "a" ? GetParam() : 0s));
   cluster_.start_all();
   EXPECT_NE(cluster_.wait_for_leader(), "");
   EXPECT_EQ(run({"EXISTS", "an-hour"}), "0");

@@ -1,7 +1,7 @@
 set(cluster_sources cluster_hashes.cpp ../leader_follower/sim_cluster.cpp
-    ../leader_follower/list_client.cpp ../leader_follower/list_history.cpp ../leader_follower/loss_reconciliation.cpp ../leader_follower/cut_observer.cpp ../leader_follower/conf_change_driver.cpp)
+    ../leader_follower/list_client.cpp ../leader_follower/list_history.cpp ../leader_follower/loss_reconciliation.cpp ../leader_follower/truncation_observer.cpp ../leader_follower/conf_change_driver.cpp)
 understudy_test(determinism_test LIBC_ALLOCATOR LABEL sim TIMEOUT 900
-                SOURCES determinism_test.cpp reality_probe.cpp ${cluster_sources}
+                SOURCES determinism_test.cpp syscall_counter.cpp ${cluster_sources}
                 LINK understudy::simulation test_leader_follower_schemas)
 understudy_executable(cluster_hashes SOURCES print_hashes.cpp ${cluster_sources}
                       LINK understudy::simulation test_leader_follower_schemas)

@@ -1,7 +1,7 @@
 // A whole cluster under brutal faults: the seed decides every byte, and nothing asks the machine.
 #include "runtime/simulation/gtest.hpp"
 #include "tests/determinism/cluster_hashes.hpp"
-#include "tests/determinism/reality_probe.hpp"
+#include "tests/determinism/syscall_counter.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // What logs and snapshots may rely on of any disk (runtime/ports/disk.hpp): the simulated one is
 // worth as much as it behaves like the real one.
-#include "tests/disk/disk_worlds.hpp"
+#include "tests/disk/disk_backends.hpp"
 
 #include <gtest/gtest.h>
 

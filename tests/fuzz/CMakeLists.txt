@@ -77,7 +77,7 @@ fuzz_target(resp
             PRODUCT apps/kv/resp/resp_parser.cpp apps/kv/resp/inline_words.cpp apps/kv/commands/numbers.cpp
             LIBRARIES -lcapnp -lkj)
 fuzz_target(versions
-            SOURCES tests/fuzz/versions_fuzz.cpp LINK us_versions
+            SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_versions
             PRODUCT runtime/versions/cells.cpp runtime/versions/entry.cpp runtime/versions/sibling_store.cpp
                     runtime/versions/records.cpp runtime/versions/version_vector.cpp
                     runtime/state/memory_state.cpp runtime/state/slot_table.cpp

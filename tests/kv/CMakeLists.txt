@@ -1,5 +1,5 @@
 understudy_test(kv_test LABEL unit
-  SOURCES commands_test.cpp connection_test.cpp glob_test.cpp key_scan_test.cpp numbers_test.cpp placing_test.cpp resp_parser_test.cpp
+  SOURCES commands_test.cpp connection_test.cpp glob_test.cpp key_scan_test.cpp numbers_test.cpp routing_test.cpp resp_parser_test.cpp
           resp_writer_test.cpp scripts_test.cpp
   LINK understudy::kv_service)
 understudy_test(kv_scans_sim_test LABEL sim SOURCES scans_sim_test.cpp

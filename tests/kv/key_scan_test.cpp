@@ -2,7 +2,7 @@
 #include "apps/kv/commands/routing.hpp"
 #include "apps/kv/walks/key_scan.hpp"
 #include "tests/kv/in_process_kv.hpp"
-#include "tests/kv/keys_in.hpp"
+#include "tests/kv/reply_keys.hpp"
 
 #include <gtest/gtest.h>
 

@@ -3,7 +3,7 @@
 #include "actors/simulation/gtest.hpp"
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/walks/key_scan.hpp"
-#include "tests/kv/keys_in.hpp"
+#include "tests/kv/reply_keys.hpp"
 
 #include <string>
 #include <vector>

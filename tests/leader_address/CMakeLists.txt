@@ -1,6 +1,6 @@
 if(TARGET us_counter_service)
   understudy_test(leader_address_sim_test LABEL sim
-                  SOURCES leader_address_sim_test.cpp addressed_cluster.cpp
+                  SOURCES leader_address_sim_test.cpp vip_cluster.cpp
                   LINK understudy::simulation understudy::counter_service)
 endif()
 if(TARGET kv)

@@ -73,7 +73,7 @@ class writer {
 class LeaderAddressHosts : public ::testing::Test {
  protected:
   void SetUp() override {
-    if (auto why = no_namespaces(); !why.empty()) GTEST_SKIP() << why;
+    if (auto why = netns_skip_reason(); !why.empty()) GTEST_SKIP() << why;
   }
 };
 
@@ -81,7 +81,7 @@ class LeaderAddressHosts : public ::testing::Test {
 TEST_F(LeaderAddressHosts, WritesGoOnAtTheAddressAndNoneIsLost) {
   kv_hosts hosts;
   hosts.start_all();
-  const inside there{hosts.net(), "client"};
+  const netns_guard there{hosts.net(), "client"};
   writer client;
   ASSERT_TRUE(client.write(50)) << "nobody answers at the address";
   const auto former = hosts.holder();
@@ -102,13 +102,13 @@ TEST_F(LeaderAddressHosts, WritesGoOnAtTheAddressAndNoneIsLost) {
 TEST_F(LeaderAddressHosts, OwnersGoOnWhileACableIsCutAndLoseNothing) {
   kv_hosts hosts{"e0", "leaderless"};
   hosts.start_all();
-  const inside there{hosts.net(), "client"};
+  const netns_guard there{hosts.net(), "client"};
   writer client;
   ASSERT_TRUE(client.write(50)) << "nobody answers at the address";
   ASSERT_TRUE(hosts.eventually([&] { return hosts.holder() == "a"; }));
-  hosts.net().link("a", false);
+  hosts.net().set_link_up("a", false);
   ASSERT_TRUE(client.write(50)) << "nobody took over";
-  hosts.net().link("a", true);
+  hosts.net().set_link_up("a", true);
   hosts.kill("b");  // now a is needed for a majority
   ASSERT_TRUE(client.write(50)) << "a did not come back";
   EXPECT_EQ(client.lost(), std::set<int>{});
@@ -116,7 +116,7 @@ TEST_F(LeaderAddressHosts, OwnersGoOnWhileACableIsCutAndLoseNothing) {
 
 TEST_F(LeaderAddressHosts, ANodeThatCannotHoldTheAddressDoesNotStart) {
   kv_hosts hosts{"nope0"};
-  const inside there{hosts.net(), "a"};
+  const netns_guard there{hosts.net(), "a"};
   std::string output;
   EXPECT_EQ(run_command({KV_PROGRAM, "run", "--config", hosts.config(), "--node", "a"}, &output),
             1);
@@ -125,7 +125,7 @@ TEST_F(LeaderAddressHosts, ANodeThatCannotHoldTheAddressDoesNotStart) {
 
 TEST_F(LeaderAddressHosts, WithoutCapabilitiesSaysWhichItNeeds) {
   kv_hosts hosts;
-  const inside there{hosts.net(), "a"};
+  const netns_guard there{hosts.net(), "a"};
   std::string command = KV_PROGRAM;
   command += " run --node a --config " + hosts.config();
   std::string output;

@@ -2,7 +2,7 @@
 // first seed of the sweeps, UNDERSTUDY_SEEDS how many of each.
 #include "actors/client/service_client.hpp"
 #include "runtime/simulation/gtest.hpp"
-#include "tests/leader_address/addressed_cluster.hpp"
+#include "tests/leader_address/vip_cluster.hpp"
 
 #include <caf/send.hpp>
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 // A candidate alone, told what to do by frames.
 #include "actors/leader_follower/candidate.hpp"
 #include "tests/leader_follower/fake_log.hpp"
-#include "tests/leader_follower/lone_role.hpp"
+#include "tests/leader_follower/role_fixture.hpp"
 
 #include <gtest/gtest.h>
 

@@ -31,7 +31,7 @@ class fake_log : public change_log {
   bool has_room(std::uint64_t) const override { return true; }
   bool is_idle() const override { return true; }
   std::uint64_t disk_bytes() const override { return 0; }
-  std::uint64_t older_bytes() const override { return 0; }
+  std::uint64_t sealed_bytes() const override { return 0; }
   void append(log_entry entry, log_index) override { epochs_.push_back(entry.epoch.value); }
   void truncate_after(log_index last) override { epochs_.resize(last.value); }
   void store_vote(us::vote v, std::function<void()> then) override {

@@ -4,7 +4,7 @@
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/state/snapshot_format.hpp"
 #include "tests/leader_follower/fake_log.hpp"
-#include "tests/leader_follower/lone_role.hpp"
+#include "tests/leader_follower/role_fixture.hpp"
 
 #include <gtest/gtest.h>
 
@@ -106,7 +106,7 @@ class Follower : public testing::Test {
     at_.run();
   }
   void run_jobs() {
-    while (at_.executor().waiting() > 0) {
+    while (at_.executor().pending_count() > 0) {
       at_.executor().run_one();
       at_.run();
     }
@@ -196,7 +196,7 @@ TEST_F(Follower, LeavesASnapshotThatEntriesWereFasterThan) {
   run_jobs();
   EXPECT_EQ(part_answers(), (std::vector<part_answer>{{0, false}}));
   send_part("b", {1}, id, whole, 0, whole);
-  EXPECT_EQ(at_.executor().waiting(), 1u);
+  EXPECT_EQ(at_.executor().pending_count(), 1u);
   for (int entries = 0; entries < 3; ++entries) append("c", {2}, 1, true, epoch{1});
   coverage_counts reached;
   const coverage_scope counting{reached};

@@ -2,7 +2,7 @@
 #include "actors/leader_follower/leader.hpp"
 #include "tests/leader_follower/append_service.hpp"
 #include "tests/leader_follower/fake_log.hpp"
-#include "tests/leader_follower/lone_role.hpp"
+#include "tests/leader_follower/role_fixture.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -341,9 +341,9 @@ class LeaderWithFailingPeriodicTask : public Leader {
 TEST_F(LeaderWithFailingPeriodicTask, SaysSoOnceAndLeadsOn) {
   const auto last = store_->log->last_index();
   at_.advance(std::chrono::milliseconds{35});
-  const auto said = at_.log().of(severity::error);
+  const auto said = at_.log().matching(severity::error);
   ASSERT_EQ(said.size(), 1u) << "of three times for the same reason";
-  EXPECT_NE(said[0].what.find("not today"), std::string::npos) << said[0].what;
+  EXPECT_NE(said[0].message.find("not today"), std::string::npos) << said[0].message;
   EXPECT_EQ(store_->log->last_index(), last);
   EXPECT_TRUE(leads());
 }

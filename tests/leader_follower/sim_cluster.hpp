@@ -8,7 +8,7 @@
 
 #include "actors/leader_follower/group.hpp"
 #include "actors/simulation/simulated_cluster.hpp"
-#include "tests/leader_follower/cut_observer.hpp"
+#include "tests/leader_follower/truncation_observer.hpp"
 #include "tests/leader_follower/list_client.hpp"
 #include "tests/leader_follower/loss_reconciliation.hpp"
 #include "tests/leader_follower/conf_change_driver.hpp"

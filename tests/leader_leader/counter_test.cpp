@@ -1,5 +1,5 @@
 // The tutorial's service where every node takes writes.
-#include "tests/leader_leader/leaders.hpp"
+#include "tests/leader_leader/cluster_fixture.hpp"
 
 namespace us {
 namespace {

@@ -1,7 +1,7 @@
 // Disks that are lost, that go back in time, and logs that do not reach back far enough.
 #include "runtime/node/cluster_identity.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
-#include "tests/leader_leader/leaders.hpp"
+#include "tests/leader_leader/cluster_fixture.hpp"
 
 namespace us {
 namespace {

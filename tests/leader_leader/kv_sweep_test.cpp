@@ -1,7 +1,7 @@
 // Few keys, changed at every node in all ways that kv has, under all kinds of faults: after every
 // event replicas that have applied the same entries are compared (cluster_checks).
 #include "apps/kv/commands/commands.hpp"
-#include "tests/leader_leader/leaders.hpp"
+#include "tests/leader_leader/cluster_fixture.hpp"
 
 #include <random>
 

@@ -2,7 +2,7 @@
 #include "runtime/loss/conflict_list.hpp"
 #include "runtime/loss/loss_files.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
-#include "tests/leader_leader/leaders.hpp"
+#include "tests/leader_leader/cluster_fixture.hpp"
 
 #include "tests/versions/merges.capnp.h"
 

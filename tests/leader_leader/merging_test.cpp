@@ -1,7 +1,7 @@
 // What two leaders wrote to one record without knowing of each other: merged by its schema, by a
 // function of the service, or shown in all versions.
 #include "apps/tags/tags_service.hpp"
-#include "tests/leader_leader/leaders.hpp"
+#include "tests/leader_leader/cluster_fixture.hpp"
 
 #include "apps/tags/tags.capnp.h"
 

@@ -1,7 +1,7 @@
 // Clients that go on at another leader, and how old an answer may be.
 #include "messages/frame.hpp"
 #include "runtime/caf/post.hpp"
-#include "tests/leader_leader/leaders.hpp"
+#include "tests/leader_leader/cluster_fixture.hpp"
 
 #include <capnp/any.h>
 

@@ -1,6 +1,6 @@
 // Many seeds, all kinds of faults. After every event replicas that have applied the same entries
 // are compared (cluster_checks).
-#include "tests/leader_leader/leaders.hpp"
+#include "tests/leader_leader/cluster_fixture.hpp"
 
 namespace us {
 namespace {

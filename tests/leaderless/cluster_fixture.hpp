@@ -1,7 +1,7 @@
 #pragma once
 /// Clusters of the tutorial's service that nobody leads, and clients that read what they wrote.
 
-#include "tests/leader_leader/leaders.hpp"
+#include "tests/leader_leader/cluster_fixture.hpp"
 
 #include <array>
 #include <cstdlib>

@@ -1,3 +1,3 @@
 understudy_test(loss_test LABEL unit
-                SOURCES loss_files_test.cpp loss_journal_test.cpp ../disk/disk_worlds.cpp
+                SOURCES loss_files_test.cpp loss_journal_test.cpp ../disk/disk_backends.cpp
                 LINK understudy::live understudy::simulator)

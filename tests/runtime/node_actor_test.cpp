@@ -128,7 +128,7 @@ TEST_F(NodeActor, CountsAndLogsWhatItDoesNotKnowAndGoesOn) {
   deliver<message::OpenSession>([](auto) {});
   world.run();
   EXPECT_EQ(dropped("unknown_type"), 1);
-  const auto lines = world.log().of("frame_dropped");
+  const auto lines = world.log().matching("frame_dropped");
   ASSERT_EQ(lines.size(), 1u);
   EXPECT_EQ(lines[0].fields.at("from"), "b");
   EXPECT_FALSE(ended);
@@ -148,7 +148,7 @@ TEST_F(NodeActor, EndsWithTheTextOfAnExceptionAndLeavesTheDirectory) {
   world.run();
   ASSERT_TRUE(ended);
   EXPECT_THAT(world.system().render(*ended), testing::HasSubstr("bye"));
-  EXPECT_EQ(world.log().of("actor_failed").size(), 1u);
+  EXPECT_EQ(world.log().matching("actor_failed").size(), 1u);
   EXPECT_FALSE(world.node()->directory->find(node_key));
   EXPECT_FALSE(deliver<message::Hello>([](auto) {}));
 }

@@ -1,6 +1,6 @@
 // Whose clock is wrong, and what the middle one shows.
 #include "runtime/node/wall_clocks.hpp"
-#include "tests/support/hand_set_clock.hpp"
+#include "tests/support/fake_clock.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -18,11 +18,11 @@ constexpr node_id c{3};
 class WallClocks : public ::testing::Test {
  protected:
   void hear(node_id node, std::int64_t ahead_ms) {
-    all.heard(node, own.right_ms() + ahead_ms, own.now());
+    all.heard(node, own.true_time_ms() + ahead_ms, own.now());
   }
   std::int64_t ahead(node_id node) const { return all.ahead_ms(node, own); }
 
-  test::hand_set_clock own;
+  test::fake_clock own;
   wall_clocks all;
 };
 
@@ -32,7 +32,7 @@ TEST_F(WallClocks, TellWhoseClockIsAheadOfTheOthers) {
   EXPECT_EQ(ahead(self), 0);
   EXPECT_EQ(ahead(b), 0);
   EXPECT_EQ(ahead(c), 60'000);
-  own.ahead_ms = -5'000;
+  own.offset_ms = -5'000;
   EXPECT_EQ(ahead(self), -5'000);
 }
 
@@ -45,8 +45,8 @@ TEST_F(WallClocks, OfTwoThatDisagreeBothAreOff) {
 
 TEST_F(WallClocks, GoOnWhileNothingIsHeard) {
   hear(b, 7);
-  own.passed += 1h;
-  EXPECT_THAT(all.shown(own), UnorderedElementsAre(own.right_ms(), own.right_ms() + 7));
+  own.uptime += 1h;
+  EXPECT_THAT(all.shown(own), UnorderedElementsAre(own.true_time_ms(), own.true_time_ms() + 7));
 }
 
 TEST_F(WallClocks, AMessageThatCameLateIsNotAClockThatIsBehind) {
@@ -54,7 +54,7 @@ TEST_F(WallClocks, AMessageThatCameLateIsNotAClockThatIsBehind) {
   hear(b, -4'000);
   EXPECT_EQ(ahead(b), 0);
   for (int i = 0; i < 11; ++i) {  // all of them late: it was set back
-    own.passed += 1s;
+    own.uptime += 1s;
     hear(b, -4'000);
   }
   EXPECT_EQ(ahead(b), -4'000);

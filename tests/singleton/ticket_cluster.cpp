@@ -125,7 +125,7 @@ std::vector<std::size_t> ticket_cluster::living() const {
     const auto& node = sim.node(life.node);
     const auto context = node.context();
     if (!context || node.start_count() != life.start_of_node) continue;
-    if (life.tenure->is_valid(context->ports.clock->now())) found.push_back(i);
+    if (life.lease->is_valid(context->ports.clock->now())) found.push_back(i);
   }
   return found;
 }

@@ -27,7 +27,7 @@ struct desk_log {
     start_reason why;
     std::string from;
     duration began{};
-    std::shared_ptr<const us::singleton_lease> tenure;
+    std::shared_ptr<const us::singleton_lease> lease;
     bool ended = false;
   };
   struct execution {

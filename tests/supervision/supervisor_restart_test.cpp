@@ -64,7 +64,7 @@ TEST_F(SupervisorRestart, LogsOneLinePerRestartWithItsReason) {
   start("a");
   crash(child("a"), "out of cheese");
   world.advance(seconds{1});
-  const auto lines = world.log().of("child_restarts");
+  const auto lines = world.log().matching("child_restarts");
   ASSERT_EQ(lines.size(), 1u);
   EXPECT_THAT(lines[0].fields.at("reason"), testing::HasSubstr("out of cheese"));
   EXPECT_EQ(lines[0].fields.at("child"), "a");
@@ -94,7 +94,7 @@ TEST_F(SupervisorRestart, LeavesTransientChildrenThatEndedInOrder) {
   crash(child("b"));
   world.advance(seconds{1});
   EXPECT_EQ(story(), "+a+b-a-b+b");
-  EXPECT_EQ(world.log().of("child_ended").size(), 1u);
+  EXPECT_EQ(world.log().matching("child_ended").size(), 1u);
 }
 
 TEST_F(SupervisorRestart, TakesShutdownOfATransientChildAsInOrder) {
@@ -155,7 +155,7 @@ TEST_F(SupervisorRestart, OneForAllCountsOneFailureWhenAllCrashTogether) {
   for (const auto* name : {"a", "b", "c"}) crash(child(name));
   world.advance(seconds{1});
   EXPECT_TRUE(child("a") && child("b") && child("c"));
-  EXPECT_EQ(world.log().of("child_restarts").size(), 1u);
+  EXPECT_EQ(world.log().matching("child_restarts").size(), 1u);
 }
 
 TEST_F(SupervisorRestart, OneForAllDoesNotBringBackTemporarySiblings) {
@@ -174,8 +174,8 @@ TEST_F(SupervisorRestart, CountsAFactoryThatThrowsAsARestart) {
   EXPECT_EQ(story(), "!a+b");
   world.advance(seconds{1});
   EXPECT_EQ(story(), "!a+a");
-  EXPECT_EQ(world.log().of("child_restarts").size(), 2u);
-  EXPECT_THAT(world.log().of("child_restarts")[0].fields.at("reason"),
+  EXPECT_EQ(world.log().matching("child_restarts").size(), 2u);
+  EXPECT_THAT(world.log().matching("child_restarts")[0].fields.at("reason"),
               testing::HasSubstr("cannot start"));
 }
 
@@ -183,7 +183,7 @@ TEST_F(SupervisorRestart, CountsAFactoryThatMakesNoActorAsARestart) {
   auto spec = make_spec(world.node(), on, "a");
   spec.children[0].start = [](caf::actor_system&) { return caf::actor{}; };
   start(std::move(spec));
-  EXPECT_EQ(world.log().of("child_restarts").size(), 1u);
+  EXPECT_EQ(world.log().matching("child_restarts").size(), 1u);
 }
 
 TEST_F(SupervisorRestart, RestForOneHoldsLaterChildrenUntilTheEarlierStarted) {
@@ -215,7 +215,7 @@ TEST_F(SupervisorRestart, IgnoresDownMessagesOfFormerChildrenAndStrangers) {
   }
   world.advance(seconds{5});
   EXPECT_EQ(story(), "");
-  EXPECT_EQ(world.log().of("child_restarts").size(), 1u);
+  EXPECT_EQ(world.log().matching("child_restarts").size(), 1u);
 }
 
 TEST_F(SupervisorRestart, CountsADownMessageThatArrivesTwiceOnce) {
@@ -225,7 +225,7 @@ TEST_F(SupervisorRestart, CountsADownMessageThatArrivesTwiceOnce) {
   world.run();
   caf::anon_send(running.root, caf::down_msg{former.address(), caf::exit_reason::kill});
   world.advance(seconds{5});
-  EXPECT_EQ(world.log().of("child_restarts").size(), 1u);
+  EXPECT_EQ(world.log().matching("child_restarts").size(), 1u);
   EXPECT_EQ(story(), "+a-a+a");
 }
 

@@ -51,7 +51,7 @@ TEST_F(SupervisorStop, StopsChildrenOneAfterAnotherLastFirst) {
   EXPECT_EQ(story(), "~c-c~b-b~a-a");
   ASSERT_TRUE(ended);
   EXPECT_EQ(*ended, caf::exit_reason::user_shutdown);
-  EXPECT_TRUE(world.log().of("child_restarts").empty());
+  EXPECT_TRUE(world.log().matching("child_restarts").empty());
 }
 
 TEST_F(SupervisorStop, EndsAtOnceWithoutChildren) {
@@ -80,7 +80,7 @@ TEST_F(SupervisorStop, KillsAChildThatOutlivesItsDrainTimeout) {
   world.advance(seconds{5});
   EXPECT_EQ(story(), "~b-b~a-a");
   EXPECT_TRUE(ended);
-  EXPECT_EQ(world.log().of("child_killed").size(), 1u);
+  EXPECT_EQ(world.log().matching("child_killed").size(), 1u);
 }
 
 TEST_F(SupervisorStop, CancelsRestartsThatWait) {
@@ -151,9 +151,9 @@ TEST_F(SupervisorStop, EscalatesWhenRestartsExceedTheirIntensity) {
   ASSERT_TRUE(ended);
   EXPECT_TRUE(*ended);
   EXPECT_THAT(world.system().render(*ended), testing::HasSubstr("the last straw"));
-  const auto events = world.log().of(severity::event);
+  const auto events = world.log().matching(severity::event);
   ASSERT_EQ(events.size(), 1u);
-  EXPECT_THAT(events[0].what,
+  EXPECT_THAT(events[0].message,
               testing::HasSubstr("supervisor parent of a gives up after 4 failures in 10000 ms"));
 }
 

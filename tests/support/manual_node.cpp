@@ -11,33 +11,33 @@ void manual_clock::after(duration delay, caf::actor receiver, task work) {
                   std::pair{std::move(receiver), std::move(work)});
 }
 
-time_point manual_clock::next(time_point none_before) const {
-  return timers_.empty() ? none_before : std::min(none_before, timers_.begin()->first);
+time_point manual_clock::next_deadline(time_point limit) const {
+  return timers_.empty() ? limit : std::min(limit, timers_.begin()->first);
 }
 
-void manual_clock::move_to(time_point when) {
-  now_ = std::max(now_, when);
+void manual_clock::advance_to(time_point time) {
+  now_ = std::max(now_, time);
   while (!timers_.empty() && timers_.begin()->first <= now_) {
     auto due = timers_.extract(timers_.begin());
     caf::anon_send(due.mapped().first, std::move(due.mapped().second));
   }
 }
 
-void recorded_log::write(severity level, std::string_view what,
+void recording_log::write(severity level, std::string_view message,
                          std::initializer_list<log_field> fields) {
-  line made{level, std::string{what}, {}};
-  for (const auto& field : fields) made.fields.emplace(field.name, field.value);
-  lines.push_back(std::move(made));
+  line entry{level, std::string{message}, {}};
+  for (const auto& field : fields) entry.fields.emplace(field.name, field.value);
+  lines.push_back(std::move(entry));
 }
 
-std::vector<recorded_log::line> recorded_log::of(std::string_view what) const {
+std::vector<recording_log::line> recording_log::matching(std::string_view message) const {
   std::vector<line> found;
   std::copy_if(lines.begin(), lines.end(), std::back_inserter(found),
-               [&](const line& l) { return l.what == what; });
+               [&](const line& l) { return l.message == message; });
   return found;
 }
 
-std::vector<recorded_log::line> recorded_log::of(severity level) const {
+std::vector<recording_log::line> recording_log::matching(severity level) const {
   std::vector<line> found;
   std::copy_if(lines.begin(), lines.end(), std::back_inserter(found),
                [&](const line& l) { return l.level == level; });
@@ -48,24 +48,24 @@ void queued_executor::run_one() {
   auto next = std::move(jobs_.front());
   jobs_.pop_front();
   next.job();
-  caf::anon_send(next.receiver, std::move(next.then));
+  caf::anon_send(next.receiver, std::move(next.callback));
 }
 
 manual_node::manual_node(const std::string& name) {
-  auto made = std::make_shared<node_context>();
-  made->cluster = "test";
-  made->name = name;
-  made->id = node_id_of(name);
-  made->incarnation = 1;
-  made->nodes = {{node_id_of("a"), "a"}, {node_id_of("b"), "b"}, {node_id_of("c"), "c"}};
-  made->ports.clock = clock_;
-  made->ports.random = random_;
-  made->ports.log = log_;
-  made->ports.network = network_;
-  made->ports.executor = executor_;
-  made->metrics = std::make_shared<us::metrics>();
-  made->directory = std::make_shared<us::directory>();
-  node_ = std::move(made);
+  auto context = std::make_shared<node_context>();
+  context->cluster = "test";
+  context->name = name;
+  context->id = node_id_of(name);
+  context->incarnation = 1;
+  context->nodes = {{node_id_of("a"), "a"}, {node_id_of("b"), "b"}, {node_id_of("c"), "c"}};
+  context->ports.clock = clock_;
+  context->ports.random = random_;
+  context->ports.log = log_;
+  context->ports.network = network_;
+  context->ports.executor = executor_;
+  context->metrics = std::make_shared<us::metrics>();
+  context->directory = std::make_shared<us::directory>();
+  node_ = std::move(context);
 }
 
 manual_node::~manual_node() {
@@ -73,11 +73,11 @@ manual_node::~manual_node() {
   executor_->drop_jobs();
 }
 
-void manual_node::advance(duration by) {
-  const auto end = now() + by;
+void manual_node::advance(duration length) {
+  const auto end = now() + length;
   run();
   while (now() < end) {
-    clock_->move_to(clock_->next(end));
+    clock_->advance_to(clock_->next_deadline(end));
     run();
   }
 }

@@ -24,9 +24,9 @@ class manual_clock final : public clock {
   void after(duration delay, caf::actor receiver, task work) override;
 
   /// The earliest timer's time, or `none_before` when there is none up to it.
-  time_point next(time_point none_before) const;
+  time_point next_deadline(time_point limit) const;
   /// Moves the clock; sends what is due by then.
-  void move_to(time_point when);
+  void advance_to(time_point time);
   /// Drops every timer: they hold actors, which hold the node and with it this clock.
   void drop_timers() { timers_.clear(); }
 
@@ -41,23 +41,23 @@ class fixed_random final : public random_source {
   std::uint64_t value = 0;
 };
 
-class recorded_log final : public log_sink {
+class recording_log final : public log_sink {
  public:
   struct line {
     severity level;
-    std::string what;
+    std::string message;
     std::map<std::string, std::string> fields;
   };
-  void write(severity level, std::string_view what,
+  void write(severity level, std::string_view message,
              std::initializer_list<log_field> fields) override;
   /// The lines with this text or name.
-  std::vector<line> of(std::string_view what) const;
-  std::vector<line> of(severity level) const;
+  std::vector<line> matching(std::string_view message) const;
+  std::vector<line> matching(severity level) const;
 
   std::vector<line> lines;
 };
 
-class recorded_network final : public network {
+class recording_network final : public network {
  public:
   errc send(node_id to, const frame& f) override {
     sent.emplace_back(to, f);
@@ -70,10 +70,10 @@ class recorded_network final : public network {
 /// Jobs wait until the test lets them run; lanes make no difference.
 class queued_executor final : public executor {
  public:
-  void run(lane, std::function<void()> job, caf::actor receiver, task then) override {
-    jobs_.push_back({std::move(job), std::move(receiver), std::move(then)});
+  void run(lane, std::function<void()> job, caf::actor receiver, task callback) override {
+    jobs_.push_back({std::move(job), std::move(receiver), std::move(callback)});
   }
-  std::size_t waiting() const { return jobs_.size(); }
+  std::size_t pending_count() const { return jobs_.size(); }
   /// The oldest job, and tells its receiver.
   void run_one();
   void drop_jobs() { jobs_.clear(); }
@@ -82,7 +82,7 @@ class queued_executor final : public executor {
   struct entry {
     std::function<void()> job;
     caf::actor receiver;
-    task then;
+    task callback;
   };
   std::deque<entry> jobs_;
 };
@@ -94,8 +94,8 @@ class manual_node {
 
   caf::actor_system& system() { return system_.actors(); }
   const node_ptr& node() const { return node_; }
-  recorded_log& log() { return *log_; }
-  recorded_network& network() { return *network_; }
+  recording_log& log() { return *log_; }
+  recording_network& network() { return *network_; }
   queued_executor& executor() { return *executor_; }
   fixed_random& random() { return *random_; }
   time_point now() const { return clock_->now(); }
@@ -103,14 +103,14 @@ class manual_node {
   /// Runs every actor until none has anything to do; no time passes.
   void run() { system_.run(); }
   /// Lets time pass, timer by timer.
-  void advance(duration by);
+  void advance(duration length);
 
  private:
   stepped_system system_;
   std::shared_ptr<manual_clock> clock_ = std::make_shared<manual_clock>();
   std::shared_ptr<fixed_random> random_ = std::make_shared<fixed_random>();
-  std::shared_ptr<recorded_log> log_ = std::make_shared<recorded_log>();
-  std::shared_ptr<recorded_network> network_ = std::make_shared<recorded_network>();
+  std::shared_ptr<recording_log> log_ = std::make_shared<recording_log>();
+  std::shared_ptr<recording_network> network_ = std::make_shared<recording_network>();
   std::shared_ptr<queued_executor> executor_ = std::make_shared<queued_executor>();
   node_ptr node_;
 };

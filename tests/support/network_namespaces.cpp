@@ -16,14 +16,14 @@ extern char** environ;
 
 namespace us::test {
 
-std::string no_namespaces() {
+std::string netns_skip_reason() {
   if (::geteuid() != 0) return "network namespaces need root: run this test as root";
   return {};
 }
 
-int run_command(const std::vector<std::string>& words, std::string* output) {
+int run_command(const std::vector<std::string>& args, std::string* output) {
   std::vector<char*> arguments;
-  for (const auto& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
+  for (const auto& word : args) arguments.push_back(const_cast<char*>(word.c_str()));
   arguments.push_back(nullptr);
   std::array<int, 2> pipe{};
   if (::pipe2(pipe.data(), O_CLOEXEC) != 0) throw std::runtime_error{"pipe"};
@@ -47,34 +47,34 @@ int run_command(const std::vector<std::string>& words, std::string* output) {
   if (output != nullptr) *output = text;
   const int code = WIFEXITED(status) ? WEXITSTATUS(status) : 128;
   if (code != 0 && output == nullptr)
-    ADD_FAILURE() << words.front() << " " << words[1] << "...: " << text;
+    ADD_FAILURE() << args.front() << " " << args[1] << "...: " << text;
   return code;
 }
 
 network_namespaces::network_namespaces(std::vector<std::string> hosts) : hosts_(std::move(hosts)) {
   static int count = 0;
   tag_ = "us" + std::to_string(::getpid()) + "x" + std::to_string(count++);
-  run_command({"ip", "netns", "add", of("switch")});
+  run_command({"ip", "netns", "add", namespace_of("switch")});
   for (const auto& host : hosts_) {
-    run_command({"ip", "netns", "add", of(host)});
+    run_command({"ip", "netns", "add", namespace_of(host)});
     ip(host, {"link", "set", "lo", "up"});
   }
   make_switch("e0", "br0", "10.77.0.", "fd77::");
 }
 
 network_namespaces::~network_namespaces() {
-  for (const auto& host : hosts_) run_command({"ip", "netns", "del", of(host)});
-  run_command({"ip", "netns", "del", of("switch")});
+  for (const auto& host : hosts_) run_command({"ip", "netns", "del", namespace_of(host)});
+  run_command({"ip", "netns", "del", namespace_of("switch")});
 }
 
-std::string network_namespaces::of(const std::string& host) const {
+std::string network_namespaces::namespace_of(const std::string& host) const {
   return tag_ + host;
 }
 
-void network_namespaces::ip(const std::string& host, const std::vector<std::string>& words) const {
-  std::vector<std::string> all{"ip", "-n", of(host)};
-  all.insert(all.end(), words.begin(), words.end());
-  run_command(all);
+void network_namespaces::ip(const std::string& host, const std::vector<std::string>& args) const {
+  std::vector<std::string> command{"ip", "-n", namespace_of(host)};
+  command.insert(command.end(), args.begin(), args.end());
+  run_command(command);
 }
 
 void network_namespaces::make_switch(const std::string& interface, const std::string& bridge,
@@ -84,7 +84,7 @@ void network_namespaces::make_switch(const std::string& interface, const std::st
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     const auto& host = hosts_[i];
     const auto number = std::to_string(i + 1);
-    plug_in(host, interface, bridge);
+    add_interface(host, interface, bridge);
     ip(host, {"addr", "add", subnet4 + number + "/24", "dev", interface});
     if (!subnet6.empty())
       ip(host, {"addr", "add", subnet6 + number + "/64", "dev", interface, "nodad"});
@@ -92,11 +92,11 @@ void network_namespaces::make_switch(const std::string& interface, const std::st
   }
 }
 
-void network_namespaces::plug_in(const std::string& host, const std::string& interface,
+void network_namespaces::add_interface(const std::string& host, const std::string& interface,
                                  const std::string& bridge) const {
   const auto port = interface + host;
-  run_command({"ip", "link", "add", interface, "netns", of(host), "type", "veth", "peer", "name",
-               port, "netns", of("switch")});
+  run_command({"ip", "link", "add", interface, "netns", namespace_of(host), "type", "veth", "peer", "name",
+               port, "netns", namespace_of("switch")});
   ip("switch", {"link", "set", port, "master", bridge, "up"});
 }
 
@@ -104,28 +104,28 @@ void network_namespaces::add_second_switch() {
   make_switch("e1", "br1", "10.78.0.", "");
 }
 
-void network_namespaces::link(const std::string& host, bool up,
+void network_namespaces::set_link_up(const std::string& host, bool up,
                               const std::string& interface) const {
   ip("switch", {"link", "set", interface + host, up ? "up" : "down"});
 }
 
 bool network_namespaces::has_address(const std::string& host, const std::string& address) const {
-  std::string shown;
-  run_command({"ip", "-n", of(host), "-o", "addr", "show", "dev", "e0"}, &shown);
-  return shown.find(" " + address + "/") != std::string::npos;
+  std::string output;
+  run_command({"ip", "-n", namespace_of(host), "-o", "addr", "show", "dev", "e0"}, &output);
+  return output.find(" " + address + "/") != std::string::npos;
 }
 
-inside::inside(const network_namespaces& where, const std::string& host) {
-  before_ = ::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
-  const int there = ::open(("/run/netns/" + where.of(host)).c_str(), O_RDONLY | O_CLOEXEC);
-  if (before_ < 0 || there < 0 || ::setns(there, CLONE_NEWNET) != 0)
+netns_guard::netns_guard(const network_namespaces& namespaces, const std::string& host) {
+  previous_fd_ = ::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
+  const int target_fd = ::open(("/run/netns/" + namespaces.namespace_of(host)).c_str(), O_RDONLY | O_CLOEXEC);
+  if (previous_fd_ < 0 || target_fd < 0 || ::setns(target_fd, CLONE_NEWNET) != 0)
     throw std::runtime_error{std::string{"cannot enter the namespace: "} + std::strerror(errno)};
-  ::close(there);
+  ::close(target_fd);
 }
 
-inside::~inside() {
-  if (::setns(before_, CLONE_NEWNET) != 0) std::abort();
-  ::close(before_);
+netns_guard::~netns_guard() {
+  if (::setns(previous_fd_, CLONE_NEWNET) != 0) std::abort();
+  ::close(previous_fd_);
 }
 
 }  // namespace us::test

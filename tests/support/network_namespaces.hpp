@@ -11,10 +11,10 @@
 namespace us::test {
 
 /// Why tests that need namespaces cannot run here; empty when they can.
-std::string no_namespaces();
+std::string netns_skip_reason();
 
 /// Runs a command without a shell; its exit code, output goes nowhere unless it fails.
-int run_command(const std::vector<std::string>& words, std::string* output = nullptr);
+int run_command(const std::vector<std::string>& args, std::string* output = nullptr);
 
 class network_namespaces {
  public:
@@ -24,18 +24,18 @@ class network_namespaces {
   network_namespaces& operator=(const network_namespaces&) = delete;
 
   /// The namespace of a host, as `ip netns` has it.
-  std::string of(const std::string& host) const;
+  std::string namespace_of(const std::string& host) const;
   /// `ip -n HOST words...`; fails the test when it fails.
-  void ip(const std::string& host, const std::vector<std::string>& words) const;
+  void ip(const std::string& host, const std::vector<std::string>& args) const;
   /// Whether the host's e0 has the address ("10.77.0.100").
   bool has_address(const std::string& host, const std::string& address) const;
   /// A new interface of the host, down and without addresses, on the switch.
-  void plug_in(const std::string& host, const std::string& interface = "e0",
+  void add_interface(const std::string& host, const std::string& interface = "e0",
                const std::string& bridge = "br0") const;
   /// A second switch that joins the same hosts: e1 with 10.78.0.i/24.
   void add_second_switch();
   /// The host's cable on the switch's side of `interface`.
-  void link(const std::string& host, bool up, const std::string& interface = "e0") const;
+  void set_link_up(const std::string& host, bool up, const std::string& interface = "e0") const;
 
  private:
   void make_switch(const std::string& interface, const std::string& bridge,
@@ -46,15 +46,15 @@ class network_namespaces {
 };
 
 /// While it lives, this thread opens its sockets in the host's namespace.
-class inside {
+class netns_guard {
  public:
-  inside(const network_namespaces& where, const std::string& host);
-  ~inside();
-  inside(const inside&) = delete;
-  inside& operator=(const inside&) = delete;
+  netns_guard(const network_namespaces& namespaces, const std::string& host);
+  ~netns_guard();
+  netns_guard(const netns_guard&) = delete;
+  netns_guard& operator=(const netns_guard&) = delete;
 
  private:
-  int before_ = -1;
+  int previous_fd_ = -1;
 };
 
 }  // namespace us::test

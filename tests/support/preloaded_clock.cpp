@@ -16,25 +16,25 @@ namespace {
 
 using shared_ms = const std::atomic<std::int64_t>;
 
-shared_ms right_clock{0};
+shared_ms zero_offset{0};
 
-shared_ms* ahead_of_file() {
+shared_ms* map_offset_file() {
   const char* path = std::getenv("UNDERSTUDY_WRONG_CLOCK");
   const int fd = path == nullptr ? -1 : ::open(path, O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return &right_clock;
+  if (fd < 0) return &zero_offset;
   void* bytes = ::mmap(nullptr, sizeof(shared_ms), PROT_READ, MAP_SHARED, fd, 0);
   ::close(fd);
-  return bytes == MAP_FAILED ? &right_clock : static_cast<shared_ms*>(bytes);
+  return bytes == MAP_FAILED ? &zero_offset : static_cast<shared_ms*>(bytes);
 }
 
 }  // namespace
 
-extern "C" int clock_gettime(clockid_t which, timespec* to) noexcept {
+extern "C" int clock_gettime(clockid_t clock_id, timespec* to) noexcept {
   constexpr std::int64_t second_ns = 1'000'000'000;
-  static shared_ms* const ahead_ms = ahead_of_file();
-  const auto result = static_cast<int>(::syscall(SYS_clock_gettime, which, to));
-  if (result != 0 || which != CLOCK_REALTIME) return result;
-  const auto ns = to->tv_sec * second_ns + to->tv_nsec + *ahead_ms * 1'000'000;
+  static shared_ms* const offset_ms = map_offset_file();
+  const auto result = static_cast<int>(::syscall(SYS_clock_gettime, clock_id, to));
+  if (result != 0 || clock_id != CLOCK_REALTIME) return result;
+  const auto ns = to->tv_sec * second_ns + to->tv_nsec + *offset_ms * 1'000'000;
   to->tv_sec = ns / second_ns;
   to->tv_nsec = ns % second_ns;
   return 0;

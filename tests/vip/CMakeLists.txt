@@ -3,10 +3,10 @@ understudy_test(vip_owner_test LABEL net
                 SOURCES vip_manager_test.cpp ../support/network_namespaces.cpp
                 LINK understudy::live)
 understudy_test(vip_rules_test LABEL unit
-                SOURCES rules_test.cpp promise_file_test.cpp ../disk/disk_worlds.cpp
+                SOURCES rules_test.cpp lease_file_test.cpp ../disk/disk_backends.cpp
                 LINK understudy::actors understudy::live understudy::simulator)
 understudy_test(vip_sim_test LABEL sim
-                SOURCES group_sim_test.cpp news_sim_test.cpp sweep_test.cpp sim_group.cpp
+                SOURCES group_sim_test.cpp role_transition_sim_test.cpp sweep_test.cpp sim_group.cpp
                 LINK understudy::actors understudy::simulation)
 if(TARGET us_guard_parts)
   understudy_test(guard_config_test LABEL unit SOURCES guard_config_test.cpp LINK understudy::guard_parts)

@@ -52,7 +52,7 @@ void guard_hosts::write_config(const guard_options& how) {
 }
 
 void guard_hosts::start(const std::string& host) {
-  const inside there{net(), host};
+  const netns_guard there{net(), host};
   pids_[host] = spawn_program({GUARD_PROGRAM, "run", "--config", config_, "--node", host},
                               directory_ + "/" + host + ".log");
 }
@@ -88,7 +88,7 @@ std::string guard_hosts::log(const std::string& host) const {
 
 int guard_hosts::command(const std::string& host, const std::vector<std::string>& words,
                          std::string& output) {
-  const inside there{net(), host};
+  const netns_guard there{net(), host};
   std::vector<std::string> all{GUARD_PROGRAM};
   all.insert(all.end(), words.begin(), words.end());
   return run_command(all, &output);

@@ -17,7 +17,7 @@ using std::chrono::milliseconds;
 class Guard : public ::testing::Test {
  protected:
   void SetUp() override {
-    if (auto why = no_namespaces(); !why.empty()) GTEST_SKIP() << why;
+    if (auto why = netns_skip_reason(); !why.empty()) GTEST_SKIP() << why;
   }
   /// Starts all, a active.
   void begin(guard_options how = {}) {
@@ -61,7 +61,7 @@ TEST_F(Guard, WhoLearnedTheDeadActivesMachineMeanwhileLearnsAnew) {
   std::string mac;
   ASSERT_EQ(
       run_command(
-          {"ip", "netns", "exec", hosts().net().of("a"), "cat", "/sys/class/net/e0/address"}, &mac),
+          {"ip", "netns", "exec", hosts().net().namespace_of("a"), "cat", "/sys/class/net/e0/address"}, &mac),
       0);
   mac.erase(mac.find_last_not_of(" \n") + 1);
   const auto wrong = test_clock::now();
@@ -98,12 +98,12 @@ TEST_F(Guard, TheKernelTakesTheAddressFromAStoppedActive) {
 TEST_F(Guard, TakesOverWhenTheActivesLinkIsDown) {
   begin();
   const auto cut = test_clock::now();
-  hosts().net().link("a", false);
+  hosts().net().set_link_up("a", false);
   ASSERT_TRUE(hosts().answered_by("b"));
   report("link down", cut);
   EXPECT_TRUE(hosts().log_has("a", "stands aside: e0 is down"));
   EXPECT_TRUE(hosts().address_is_only_at("b"));
-  hosts().net().link("a", true);
+  hosts().net().set_link_up("a", true);
   EXPECT_TRUE(hosts().log_has("a", "nothing is wrong any more"));
   EXPECT_TRUE(hosts().answered_by("b"));
 }
@@ -123,7 +123,7 @@ TEST_F(Guard, ThatStartsBesideARunningServerIsReadyOnEachNode) {
 TEST_F(Guard, ALinkThatIsAwayForAMomentLeavesNobodyAside) {
   begin();
   for (const std::string host : {"a", "b"}) {
-    ASSERT_EQ(run_command({"ip", "netns", "exec", hosts().net().of(host), "sh", "-c",
+    ASSERT_EQ(run_command({"ip", "netns", "exec", hosts().net().namespace_of(host), "sh", "-c",
                            "ip link set e0 down; ip link set e0 up"}),
               0);
     ASSERT_TRUE(hosts().log_has(host, "stands aside: e0 is down"));
@@ -191,7 +191,7 @@ TEST_F(Guard, KeepsTheAddressWhenALogIsRotated) {
 TEST_F(Guard, WhenOnlyItsOwnBeatsAreLostTheActiveLetsGo) {
   begin();
   std::string ignored;
-  run_command({"ip", "netns", "exec", hosts().net().of("a"), "nft",
+  run_command({"ip", "netns", "exec", hosts().net().namespace_of("a"), "nft",
                "add table ip t; add chain ip t o { type filter hook output priority 0; }; "
                "add rule ip t o udp dport 7101 drop"});
   ASSERT_TRUE(hosts().answered_by("b"));
@@ -213,7 +213,7 @@ TEST_F(Guard, AfterASplitSwitchHealsOneStaysAndTheOverlapIsReported) {
 
 TEST_F(Guard, ASecondPathKeepsTheActiveInPlace) {
   begin({.second_path = true});
-  run_command({"ip", "netns", "exec", hosts().net().of("a"), "nft",
+  run_command({"ip", "netns", "exec", hosts().net().namespace_of("a"), "nft",
                "add table ip t; add chain ip t o { type filter hook output priority 0; }; "
                "add rule ip t o udp dport 7101 drop"});
   // As long as it would take to notice, several times over: answers by a, none by b.
@@ -290,7 +290,7 @@ TEST_F(Guard, WithALeaseAndAWitnessTheNextTakesOverOnceTheLeaseIsOver) {
 
 TEST_F(Guard, WithoutCapabilitiesSaysWhichItNeeds) {
   hosts_ = std::make_unique<guard_hosts>(guard_options{});
-  const inside there{hosts().net(), "a"};
+  const netns_guard there{hosts().net(), "a"};
   std::string output;
   const auto code =
       run_command({"capsh", "--drop=cap_net_admin,cap_net_raw", "--", "-c",

@@ -69,10 +69,10 @@ int spawn_program(const std::vector<std::string>& words, const std::string& outp
 probed_hosts::probed_hosts(std::vector<std::string> hosts)
     : net_(with_client(hosts)), hosts_(std::move(hosts)) {
   for (const auto& host : hosts_) {
-    const inside there{net_, host};
+    const netns_guard there{net_, host};
     threads_.emplace_back([this, s = server_socket(), host] { serve(s, host); });
   }
-  const inside there{net_, "client"};
+  const netns_guard there{net_, "client"};
   threads_.emplace_back([this, s = ::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)] { ask(s); });
 }
 

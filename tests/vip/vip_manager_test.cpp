@@ -14,7 +14,7 @@ namespace us {
 namespace {
 
 using namespace std::chrono_literals;
-using test::inside;
+using test::netns_guard;
 using test::network_namespaces;
 
 constexpr auto deadline = 20s;
@@ -55,12 +55,12 @@ time_point in(duration from_now) {
 class AddressOwner : public ::testing::Test {
  protected:
   void SetUp() override {
-    if (auto why = test::no_namespaces(); !why.empty()) GTEST_SKIP() << why;
+    if (auto why = test::netns_skip_reason(); !why.empty()) GTEST_SKIP() << why;
     net_.emplace(std::vector<std::string>{"a", "b", "c"});
   }
 
   std::unique_ptr<vip_worker> open_at(const std::string& host, unsigned lifetime_s = 0) {
-    inside there{*net_, host};
+    netns_guard there{*net_, host};
     left_.clear();
     auto made = vip_worker::open({"e0", {v4_, v6_}, lifetime_s}, left_);
     EXPECT_TRUE(made) << made.error().text;
@@ -90,14 +90,14 @@ class AddressOwner : public ::testing::Test {
   /// What `ip` says there.
   std::string shown(const std::string& host, std::vector<std::string> words) {
     std::string text;
-    words.insert(words.begin(), {"ip", "-n", net_->of(host)});
+    words.insert(words.begin(), {"ip", "-n", net_->namespace_of(host)});
     EXPECT_EQ(test::run_command(words, &text), 0) << text;
     return text;
   }
   bool reaches(const std::string& host, const std::string& address) {
     std::string text;
     return test::run_command(
-               {"ip", "netns", "exec", net_->of(host), "ping", "-c", "1", "-w", "20", address},
+               {"ip", "netns", "exec", net_->namespace_of(host), "ping", "-c", "1", "-w", "20", address},
                &text) == 0;
   }
   /// Waits until the socket hears a claim of one of our addresses.
@@ -132,7 +132,7 @@ TEST_F(AddressOwner, AnnouncesWhatItAssumes) {
   auto owner = open_at("a");
   std::vector<packet_socket> listening;
   {
-    inside there{*net_, "c"};
+    netns_guard there{*net_, "c"};
     const auto index = (*(*netlink::open())->interface("e0")).index;
     listening.push_back(std::move(*packet_socket::open(index, packet_socket::family::arp)));
     listening.push_back(
@@ -162,7 +162,7 @@ TEST_F(AddressOwner, RefusesToAssumeForATimeThatIsOver) {
 TEST_F(AddressOwner, RemovesWhatAFormerProcessLeft) {
   for (const unsigned lifetime_s : {0u, 1000u}) {
     {
-      inside there{*net_, "a"};
+      netns_guard there{*net_, "a"};
       const auto opened = netlink::open();
       const auto& kernel = *opened;
       const auto index = (*kernel->interface("e0")).index;
@@ -246,7 +246,7 @@ TEST_F(AddressOwner, AnnouncesTheHardwareAddressThatTheInterfaceHasNow) {
   auto owner = open_at("a");
   std::optional<packet_socket> listening;
   {
-    inside there{*net_, "c"};
+    netns_guard there{*net_, "c"};
     const auto index = (*(*netlink::open())->interface("e0")).index;
     listening = std::move(*packet_socket::open(index, packet_socket::family::arp));
   }
@@ -264,7 +264,7 @@ TEST_F(AddressOwner, GoesOnWithAnInterfaceThatWasTakenAwayAndCameBack) {
   net_->ip("a", {"link", "del", "e0"});
   ASSERT_TRUE(event(address_event_kind::link_down));
   EXPECT_FALSE(assume(*owner));
-  net_->plug_in("a");
+  net_->add_interface("a");
   net_->ip("a", {"link", "set", "e0", "up"});
   ASSERT_TRUE(event(address_event_kind::link_up));
   ASSERT_TRUE(assume(*owner));
@@ -338,14 +338,14 @@ TEST_F(AddressOwner, ReportsThatAnotherProgramRemovedOne) {
 TEST_F(AddressOwner, SeesItsLinkGoDownAndUp) {
   auto owner = open_at("a");
   EXPECT_TRUE(owner->interface().up);
-  net_->link("a", false);
+  net_->set_link_up("a", false);
   EXPECT_TRUE(event(address_event_kind::link_down));
-  net_->link("a", true);
+  net_->set_link_up("a", true);
   EXPECT_TRUE(event(address_event_kind::link_up));
 }
 
 TEST_F(AddressOwner, SaysThatAnInterfaceIsMissing) {
-  inside there{*net_, "a"};
+  netns_guard there{*net_, "a"};
   const auto made = vip_worker::open({"nosuch0", {v4_}, 0}, left_);
   ASSERT_FALSE(made);
   EXPECT_NE(made.error().text.find("there is no interface nosuch0"), std::string::npos);
@@ -354,7 +354,7 @@ TEST_F(AddressOwner, SaysThatAnInterfaceIsMissing) {
 // The kernel removes the address when its lifetime ends, even if the process that set it is dead.
 TEST_F(AddressOwner, LeavesTheAddressToTheKernelForItsLifetimeOnly) {
   {
-    inside there{*net_, "a"};
+    netns_guard there{*net_, "a"};
     auto kernel = netlink::open();
     ASSERT_TRUE(kernel);
     const auto index = (*(*kernel)->interface("e0")).index;
@@ -373,7 +373,7 @@ TEST_F(AddressOwner, LeavesTheAddressToTheKernelForItsLifetimeOnly) {
 }
 
 TEST(NetworkCapabilities, AreSaidToBeMissing) {
-  if (auto why = test::no_namespaces(); !why.empty()) GTEST_SKIP() << why;
+  if (auto why = test::netns_skip_reason(); !why.empty()) GTEST_SKIP() << why;
   EXPECT_EXIT(
       {
         if (::setuid(65534) != 0) std::exit(3);

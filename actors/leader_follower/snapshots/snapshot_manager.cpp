@@ -171,7 +171,7 @@ bool snapshot_manager::would_free_space() const {
   if (!store_->log->is_full() || stored() != nullptr || !pinned_.empty()) return false;
   const auto* last = newest();
   const auto bytes_per_record = last == nullptr || last->records == 0 ? 0 : last->bytes / last->records;
-  return bytes_per_record * store_->state->size() < store_->log->older_bytes();
+  return bytes_per_record * store_->state->size() < store_->log->sealed_bytes();
 }
 
 void snapshot_manager::advance() {

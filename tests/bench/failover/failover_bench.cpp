@@ -42,7 +42,7 @@ void wait(std::chrono::milliseconds length) {
 template <class Hosts>
 void clean(Hosts& hosts, const std::string& host) {
   std::string ignored;
-  run_command({"ip", "-n", hosts.net().of(host), "addr", "flush", "dev", "e0", "to", "10.77.0.100"},
+  run_command({"ip", "-n", hosts.net().namespace_of(host), "addr", "flush", "dev", "e0", "to", "10.77.0.100"},
               &ignored);
 }
 
@@ -86,8 +86,8 @@ void measure_all(const char* who, Hosts& hosts, int runs) {
       hosts, runs, [&](auto& host) { hosts.kill(host); }, restart)
       .print(who, "kill");
   measure(
-      hosts, runs, [&](auto& host) { hosts.net().link(host, false); },
-      [&](auto& host) { hosts.net().link(host, true); })
+      hosts, runs, [&](auto& host) { hosts.net().set_link_up(host, false); },
+      [&](auto& host) { hosts.net().set_link_up(host, true); })
       .print(who, "link");
   measure(
       hosts, runs, [&](auto& host) { hosts.stop(host); }, restart)
@@ -99,7 +99,7 @@ void measure_all(const char* who, Hosts& hosts, int runs) {
 int main(int argc, char** argv) {
   const int runs = argc > 1 ? std::atoi(argv[1]) : 5;
   const int heartbeat_ms = argc > 2 ? std::atoi(argv[2]) : 20;
-  if (auto why = no_namespaces(); !why.empty() || runs < 1 || heartbeat_ms < 5) {
+  if (auto why = netns_skip_reason(); !why.empty() || runs < 1 || heartbeat_ms < 5) {
     std::printf("skipped: %s\n", why.empty() ? "runs from 1, heartbeats from 5 ms" : why.c_str());
     return why.empty() ? 2 : 0;
   }

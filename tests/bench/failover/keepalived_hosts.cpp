@@ -27,7 +27,7 @@ keepalived_hosts::~keepalived_hosts() {
 }
 
 void keepalived_hosts::start(const std::string& host) {
-  const inside there{net(), host};
+  const netns_guard there{net(), host};
   const auto at = directory_ + "/" + host;
   pids_[host] = spawn_program({"/usr/sbin/keepalived", "-n", "-l", "-P", "-f", at + ".conf", "-p",
                                at + ".pid", "-r", at + ".vrrp"},

@@ -5,27 +5,27 @@ understudy_benchmark(kv_throughput_bench
 understudy_benchmark(kv_catch_up_bench
   SOURCES catch_up_bench.cpp closed_loop.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
   LINK Threads::Threads)
-understudy_benchmark(kv_steady_bench
-  SOURCES steady_bench.cpp closed_loop.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
+understudy_benchmark(kv_leader_stability_bench
+  SOURCES leader_stability_bench.cpp closed_loop.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
   LINK Threads::Threads)
 understudy_benchmark(kv_failover_bench
   SOURCES failover_bench.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
   LINK ${HIREDIS_LIBRARY} Threads::Threads)
 understudy_benchmark(kv_leaderless_bench
-  SOURCES leaderless_bench.cpp copies_load.cpp etcd_members.cpp load_series.cpp closed_loop.cpp
+  SOURCES leaderless_bench.cpp client_quorum_load.cpp etcd_members.cpp load_series.cpp closed_loop.cpp
           ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp ${PROJECT_SOURCE_DIR}/tests/kv/redis_process.cpp
   LINK ${HIREDIS_LIBRARY} Threads::Threads)
 understudy_benchmark(kv_stall_bench
   SOURCES stall_bench.cpp closed_loop.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
   LINK Threads::Threads)
-understudy_benchmark(kv_beside_bench
-  SOURCES beside_bench.cpp closed_loop.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
+understudy_benchmark(kv_large_request_bench
+  SOURCES large_request_bench.cpp closed_loop.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
   LINK ${HIREDIS_LIBRARY} Threads::Threads)
 understudy_benchmark(kv_idle_bench
   SOURCES idle_bench.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
   LINK Threads::Threads)
-understudy_benchmark(kv_leaders_bench
-  SOURCES leaders_bench.cpp closed_loop.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
+understudy_benchmark(kv_leader_leader_bench
+  SOURCES leader_leader_bench.cpp closed_loop.cpp ${PROJECT_SOURCE_DIR}/tests/cluster/process_cluster.cpp
           ${PROJECT_SOURCE_DIR}/tests/kv/redis_process.cpp
   LINK ${HIREDIS_LIBRARY} Threads::Threads)
 

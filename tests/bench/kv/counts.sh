@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # What one write costs the leader of three kv nodes and one of its followers, under a steady load, and Redis' master and
-# replica beside them, where redis-server is installed (durable and fast as in peers.sh). Two windows of each load:
+# replica beside them, where redis-server is installed (durable and fast as in baselines.sh). Two windows of each load:
 #   1. nothing looks on: writes/s, and from /proc the wake-ups (voluntary context switches), of the busiest thread (the
 #      loop) and of the others (of kv, the log's above all), and the CPU time;
 #   2. system calls by kind, counted in the kernel by perf stat (tracepoints: root, and CONFIG_FTRACE_SYSCALLS), which

@@ -6,7 +6,7 @@
 //
 // The ports are the members' client ports. Calls go to the leader, which another member would have
 // to pass them on to; "all" spreads the connections over the members instead. "conns": how many
-// connections, at most one for each client. peers.sh starts etcd and runs this.
+// connections, at most one for each client. baselines.sh starts etcd and runs this.
 #include "tests/bench/kv/etcd_kv.grpc.pb.h"
 #include "tests/bench/kv/load_series.hpp"
 
@@ -181,7 +181,7 @@ int run(int argc, char** argv) {
       how.ports.push_back(static_cast<std::uint16_t>(std::atoi(argv[i])));
   }
   if (how.ports.empty()) {
-    std::printf("no ports of etcd given: tests/bench/kv/peers.sh starts it and runs this\n");
+    std::printf("no ports of etcd given: tests/bench/kv/baselines.sh starts it and runs this\n");
     return 0;
   }
   how.seconds = std::atof(argv[2]);

@@ -13,7 +13,7 @@
 //          after two. Medians of rounds, each with new processes.
 //
 // Without words both, about a minute a round.
-#include "tests/bench/kv/copies_load.hpp"
+#include "tests/bench/kv/client_quorum_load.hpp"
 #include "tests/bench/kv/etcd_members.hpp"
 #include "tests/bench/kv/load_series.hpp"
 #include "tests/cluster/process_cluster.hpp"

@@ -7,7 +7,7 @@
 // records; "leaderless": nobody leads, "clients": and clients coordinate; "leaders": every node
 // takes writes (leader-leader), one of them is written to; "everywhere": all three are; "load=64"
 // or, 16 deep, "load=50x16": just these SETs. With ports it measures what listens there, e.g. a
-// redis-server ("wait" adds WAIT 1): peers.sh measures kv and its peers in turns.
+// redis-server ("wait" adds WAIT 1): baselines.sh measures kv and its peers in turns.
 #include "tests/bench/kv/load_series.hpp"
 #include "tests/cluster/process_cluster.hpp"
 

@@ -152,7 +152,7 @@ class rocks_log final : public change_log {
     store_->db->GetIntProperty("rocksdb.cur-size-all-mem-tables", &memory);
     return bytes + memory;
   }
-  std::uint64_t older_bytes() const override { return disk_bytes(); }
+  std::uint64_t sealed_bytes() const override { return disk_bytes(); }
 
   void append(log_entry entry, log_index commit) override {
     ensure(entry.index == epochs_.last().next(), entry.index.value);

@@ -1,7 +1,7 @@
 // What broke other systems of which several nodes take writes, with the result that is right here.
 #include "apps/kv/commands/commands.hpp"
 #include "messages/text.hpp"
-#include "tests/leader_leader/leaders.hpp"
+#include "tests/leader_leader/cluster_fixture.hpp"
 
 #include "apps/kv/kv.capnp.h"
 

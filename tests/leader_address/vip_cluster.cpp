@@ -1,4 +1,4 @@
-#include "tests/leader_address/addressed_cluster.hpp"
+#include "tests/leader_address/vip_cluster.hpp"
 
 #include "apps/counter/counter_service.hpp"
 

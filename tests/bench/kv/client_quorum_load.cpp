@@ -1,4 +1,4 @@
-#include "tests/bench/kv/copies_load.hpp"
+#include "tests/bench/kv/client_quorum_load.hpp"
 
 #include <algorithm>
 #include <arpa/inet.h>

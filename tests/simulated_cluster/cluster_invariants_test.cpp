@@ -22,7 +22,7 @@ struct fake_replica final : inspected {
   std::optional<std::uint64_t> entry_digest(log_index index) const override {
     return digest + index.value;
   }
-  std::optional<std::int64_t> entry_ms(log_index index) const override {
+  std::optional<std::int64_t> entry_time_ms(log_index index) const override {
     const auto at = made.find(index.value);
     return at == made.end() ? std::nullopt : std::optional{at->second};
   }

@@ -1,6 +1,6 @@
 // The file of a node's last promise, and an older copy of it that was put back alone.
 #include "actors/active_passive/lease_file.hpp"
-#include "tests/disk/disk_worlds.hpp"
+#include "tests/disk/disk_backends.hpp"
 
 #include <gtest/gtest.h>
 

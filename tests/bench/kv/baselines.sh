@@ -5,11 +5,11 @@
 # Fast: kv answers from the leader and syncs every 100 ms, Redis with appendfsync everysec and no WAIT. kv with three
 # replicas, and with two and a witness, which has as many copies as Redis. Each starts anew for its turn, with empty
 # files, on loopback; ends what it started.
-# Run:    tests/bench/kv/peers.sh build [ROUNDS=3] [SECONDS=1.5] [durable|fast]    about 100 s a round at 1.5; 40 of them fast
+# Run:    tests/bench/kv/baselines.sh build [ROUNDS=3] [SECONDS=1.5] [durable|fast]    about 100 s a round at 1.5; 40 of them fast
 # Prints: tables in Markdown: for each load the medians of the rounds; what kv's rate was, divided by its peer's of the
 #         same round: median (lowest to highest); and how much of a core the load itself took.
 set -eu -o pipefail
-usage="usage: peers.sh BUILD [ROUNDS=3] [SECONDS=1.5] [durable|fast]"
+usage="usage: baselines.sh BUILD [ROUNDS=3] [SECONDS=1.5] [durable|fast]"
 build=${1:?$usage} rounds=${2:-3} seconds=${3:-1.5} modes=${4:-durable fast}
 case $modes in durable | fast | "durable fast") ;; *) echo "$usage" >&2; exit 2 ;; esac
 kv=$build/bench/kv_throughput_bench etcd_load=$build/bench/kv_etcd_load

@@ -14,24 +14,24 @@
 
 namespace us::test {
 
-class wrong_clock {
+class skewed_clock {
  public:
   /// `file` is made; whoever has the variables of environment() follows it.
-  explicit wrong_clock(std::string file) : file_(std::move(file)) { set({}); }
+  explicit skewed_clock(std::string file) : file_(std::move(file)) { set_offset({}); }
 
-  void set(std::chrono::milliseconds ahead) const {
-    const std::int64_t ms = ahead.count();
+  void set_offset(std::chrono::milliseconds offset) const {
+    const std::int64_t ms = offset.count();
     const int fd = ::open(file_.c_str(), O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
-    const auto put = ::pwrite(fd, &ms, sizeof ms, 0);
+    const auto written = ::pwrite(fd, &ms, sizeof ms, 0);
     ::close(fd);
-    if (put != sizeof ms) throw std::runtime_error{"cannot set the clock of " + file_};
+    if (written != sizeof ms) throw std::runtime_error{"cannot set the clock of " + file_};
   }
 
   std::map<std::string, std::string> environment() const {
-    const char* given = std::getenv("ASAN_OPTIONS");
+    const char* existing = std::getenv("ASAN_OPTIONS");
     // Else AddressSanitizer wants its library to be the first.
     const auto sanitizer =
-        (given == nullptr ? std::string{} : given + std::string{":"}) + "verify_asan_link_order=0";
+        (existing == nullptr ? std::string{} : existing + std::string{":"}) + "verify_asan_link_order=0";
     return {{"LD_PRELOAD", WRONG_CLOCK},
             {"UNDERSTUDY_WRONG_CLOCK", file_},
             {"ASAN_OPTIONS", sanitizer}};

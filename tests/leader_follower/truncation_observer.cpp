@@ -1,4 +1,4 @@
-#include "tests/leader_follower/cut_observer.hpp"
+#include "tests/leader_follower/truncation_observer.hpp"
 
 #include "actors/leader_follower/replication/entry.hpp"
 #include "runtime/loss/loss_files.hpp"

@@ -1,4 +1,4 @@
-#include "tests/determinism/reality_probe.hpp"
+#include "tests/determinism/syscall_counter.hpp"
 
 #include <array>
 #include <atomic>

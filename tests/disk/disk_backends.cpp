@@ -1,4 +1,4 @@
-#include "tests/disk/disk_worlds.hpp"
+#include "tests/disk/disk_backends.hpp"
 
 #include "runtime/live/live_disk.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"

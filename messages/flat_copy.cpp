@@ -13,18 +13,18 @@ namespace {
 /// A pointer as it lies in a message.
 class wire_pointer {
  public:
-  explicit wire_pointer(const capnp::word* at) { std::memcpy(&bits_, at, sizeof bits_); }
+  explicit wire_pointer(const capnp::word* position) { std::memcpy(&bits_, position, sizeof bits_); }
 
-  bool null() const { return bits_ == 0; }
+  bool is_null() const { return bits_ == 0; }
   bool is_struct() const { return (bits_ & 3) == 0; }
   bool is_list() const { return (bits_ & 3) == 1; }
   /// Words from the pointer's end to its target. In the tag of a list of structs: how many structs.
   std::int32_t offset() const { return static_cast<std::int32_t>(bits_) >> 2; }
   // -- of a struct
   std::size_t data_words() const { return (bits_ >> 32) & 0xffff; }
-  std::size_t pointers() const { return bits_ >> 48; }
+  std::size_t pointer_count() const { return bits_ >> 48; }
   // -- of a list
-  capnp::ElementSize element() const { return static_cast<capnp::ElementSize>((bits_ >> 32) & 7); }
+  capnp::ElementSize element_size() const { return static_cast<capnp::ElementSize>((bits_ >> 32) & 7); }
   std::size_t count() const { return bits_ >> 35; }  ///< of elements; of structs: their words
 
  private:
@@ -38,35 +38,35 @@ class contiguity_checker {
   const capnp::word* end() const { return end_; }
 
   /// Passes `count` structs at end(), and what they point to. False: something lies elsewhere.
-  bool structs(std::size_t count, std::size_t data_words, std::size_t pointers) {
-    const auto* at = end_;
-    end_ += count * (data_words + pointers);
-    for (std::size_t i = 0; i < count && pointers > 0; ++i) {
-      at += data_words;
-      for (const auto* last = at + pointers; at < last; ++at)
-        if (!target_of(at)) return false;
+  bool skip_structs(std::size_t count, std::size_t data_words, std::size_t pointer_count) {
+    const auto* position = end_;
+    end_ += count * (data_words + pointer_count);
+    for (std::size_t i = 0; i < count && pointer_count > 0; ++i) {
+      position += data_words;
+      for (const auto* last = position + pointer_count; position < last; ++position)
+        if (!skip_target(position)) return false;
     }
     return true;
   }
 
  private:
-  bool target_of(const capnp::word* at) {
-    const wire_pointer to{at};
-    if (to.null()) return true;
-    if (to.offset() != end_ - at - 1) return false;
-    if (to.is_struct()) return structs(1, to.data_words(), to.pointers());
-    return to.is_list() && list(to);
+  bool skip_target(const capnp::word* position) {
+    const wire_pointer pointer{position};
+    if (pointer.is_null()) return true;
+    if (pointer.offset() != end_ - position - 1) return false;
+    if (pointer.is_struct()) return skip_structs(1, pointer.data_words(), pointer.pointer_count());
+    return pointer.is_list() && skip_list(pointer);
   }
-  bool list(wire_pointer to) {
-    if (to.element() == capnp::ElementSize::POINTER) return structs(1, 0, to.count());
-    if (to.element() == capnp::ElementSize::INLINE_COMPOSITE) {
+  bool skip_list(wire_pointer pointer) {
+    if (pointer.element_size() == capnp::ElementSize::POINTER) return skip_structs(1, 0, pointer.count());
+    if (pointer.element_size() == capnp::ElementSize::INLINE_COMPOSITE) {
       const wire_pointer tag{end_++};
       const auto count = static_cast<std::size_t>(tag.offset());
-      return tag.offset() >= 0 && count * (tag.data_words() + tag.pointers()) == to.count() &&
-             structs(count, tag.data_words(), tag.pointers());
+      return tag.offset() >= 0 && count * (tag.data_words() + tag.pointer_count()) == pointer.count() &&
+             skip_structs(count, tag.data_words(), tag.pointer_count());
     }
     static constexpr std::array<std::size_t, 6> bits{0, 1, 8, 16, 32, 64};
-    end_ += (to.count() * bits[static_cast<std::size_t>(to.element())] + 63) / 64;
+    end_ += (pointer.count() * bits[static_cast<std::size_t>(pointer.element_size())] + 63) / 64;
     return true;
   }
 
@@ -75,23 +75,23 @@ class contiguity_checker {
 
 }  // namespace
 
-bool flat_copy(capnp::AnyStruct::Reader of, std::string& into) {
-  const auto data = of.getDataSection();
+bool flat_copy(capnp::AnyStruct::Reader source, std::string& out) {
+  const auto data = source.getDataSection();
   const std::uint64_t data_words = data.size() / sizeof(capnp::word);
-  const std::uint64_t pointers = of.getPointerSection().size();
-  if (data_words + pointers == 0) return false;  // its pointer would read as null
+  const std::uint64_t pointer_count = source.getPointerSection().size();
+  if (data_words + pointer_count == 0) return false;  // its pointer would read as null
   const auto* begin = reinterpret_cast<const capnp::word*>(data.begin());
   contiguity_checker checker{begin};
-  if (!checker.structs(1, data_words, pointers)) return false;
+  if (!checker.skip_structs(1, data_words, pointer_count)) return false;
   const auto words = static_cast<std::uint64_t>(checker.end() - begin);
   // The table of the only segment, and the pointer to the root.
-  const std::array<std::uint64_t, 2> head{(words + 1) << 32, data_words << 32 | pointers << 48};
-  const auto bytes = sizeof head + words * sizeof(capnp::word);
-  into.reserve(bytes);
-  will_fill(into.data(), bytes);
-  into.resize(bytes);
-  std::memcpy(into.data(), head.data(), sizeof head);
-  std::memcpy(into.data() + sizeof head, begin, words * sizeof(capnp::word));
+  const std::array<std::uint64_t, 2> header{(words + 1) << 32, data_words << 32 | pointer_count << 48};
+  const auto bytes = sizeof header + words * sizeof(capnp::word);
+  out.reserve(bytes);
+  advise_bulk_write(out.data(), bytes);
+  out.resize(bytes);
+  std::memcpy(out.data(), header.data(), sizeof header);
+  std::memcpy(out.data() + sizeof header, begin, words * sizeof(capnp::word));
   return true;
 }
 

@@ -16,6 +16,6 @@ namespace us {
 /// one piece, and `into` is unchanged; copy it with a MessageBuilder then.
 /// `of` must be a part of a frame. Frames have checked the bounds of their pointers, and this
 /// function does not check them again.
-[[nodiscard]] bool flat_copy(capnp::AnyStruct::Reader of, std::string& into);
+[[nodiscard]] bool flat_copy(capnp::AnyStruct::Reader source, std::string& out);
 
 }  // namespace us

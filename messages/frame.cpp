@@ -25,7 +25,7 @@ std::uint64_t nonzero_hash(std::string_view name, std::uint64_t seed) {
 // take four times the memory of the message.
 constexpr std::uint32_t segments_max = 512;
 
-bool too_many_segments(std::span<const std::byte> payload) {
+bool has_too_many_segments(std::span<const std::byte> payload) {
   std::uint32_t count_less_one = 0;
   std::memcpy(&count_less_one, payload.data(), sizeof count_less_one);
   return count_less_one >= segments_max;
@@ -78,38 +78,38 @@ capnp::ReaderOptions reader_options(std::size_t words, const frame_limits& limit
 
 frame::block* frame::allocate(std::size_t words, bool zeroed) {
   const auto bytes = sizeof(block) + words * sizeof(capnp::word);
-  auto* memory = take_memory(bytes);
+  auto* memory = pool_allocate(bytes);
   if (zeroed) std::memset(memory, 0, bytes);
-  auto* made = new (memory) block;
-  made->count = words;
-  return made;
+  auto* storage = new (memory) block;
+  storage->word_count = words;
+  return storage;
 }
 
-void frame::release(block* last) noexcept {
-  std::destroy_at(last);
-  give_memory(last);
+void frame::release(block* storage) noexcept {
+  std::destroy_at(storage);
+  pool_free(storage);
 }
 
 std::span<const std::byte> frame::payload() const {
-  const auto all = words();
-  return {reinterpret_cast<const std::byte*>(all.begin()), all.size() * sizeof(capnp::word)};
+  const auto all_words = words();
+  return {reinterpret_cast<const std::byte*>(all_words.begin()), all_words.size() * sizeof(capnp::word)};
 }
 
 kj::ArrayPtr<const capnp::word> frame::words() const {
   if (empty()) return nullptr;
   KJ_REQUIRE(is_contiguous());
-  return {std::as_const(*block_).words(), block_->count};
+  return {std::as_const(*block_).words(), block_->word_count};
 }
 
-std::span<const std::byte> frame::fragment_at(std::size_t at) const {
-  if (is_contiguous()) return payload().subspan(at);
+std::span<const std::byte> frame::fragment_at(std::size_t offset) const {
+  if (is_contiguous()) return payload().subspan(offset);
   const auto table = std::as_bytes(std::span{block_->shared->table});
-  if (at < table.size()) return table.subspan(at);
-  at -= table.size();
-  for (const auto segment : block_->shared->all) {
+  if (offset < table.size()) return table.subspan(offset);
+  offset -= table.size();
+  for (const auto segment : block_->shared->segments) {
     const auto bytes = std::as_bytes(std::span{segment.begin(), segment.size()});
-    if (at < bytes.size()) return bytes.subspan(at);
-    at -= bytes.size();
+    if (offset < bytes.size()) return bytes.subspan(offset);
+    offset -= bytes.size();
   }
   return {};
 }
@@ -118,20 +118,20 @@ frame_error frame::decode(std::span<const std::byte> payload, const frame_limits
                           frame& result) {
   if (payload.size() > limits.bytes_max) return frame_error::oversized;
   if (payload.empty() || payload.size() % sizeof(capnp::word) != 0) return frame_error::truncated;
-  if (too_many_segments(payload)) return frame_error::malformed;
+  if (has_too_many_segments(payload)) return frame_error::malformed;
   frame copy{allocate(payload.size() / sizeof(capnp::word), false)};
   std::memcpy(copy.block_->words(), payload.data(), payload.size());
-  return check(std::move(copy), limits, result);
+  return validate(std::move(copy), limits, result);
 }
 
-frame_error frame::check(frame raw, const frame_limits& limits, frame& result) {
-  auto& made = *raw.block_;
+frame_error frame::validate(frame raw, const frame_limits& limits, frame& result) {
+  auto& storage = *raw.block_;
   try {
-    capnp::FlatArrayMessageReader reader{raw.words(), reader_options(made.count, limits)};
-    if (reader.getEnd() != made.words() + made.count) return frame_error::malformed;
+    capnp::FlatArrayMessageReader reader{raw.words(), reader_options(storage.word_count, limits)};
+    if (reader.getEnd() != storage.words() + storage.word_count) return frame_error::malformed;
     auto root = reader.getRoot<message::Envelope>();
-    made.head = read_envelope(root);
-    if (made.head.type == 0 || !root.hasBody()) return frame_error::malformed;
+    storage.head = read_envelope(root);
+    if (storage.head.type == 0 || !root.hasBody()) return frame_error::malformed;
     (void)root.getBody().targetSize();
   } catch (const kj::Exception&) {
     return frame_error::malformed;
@@ -140,35 +140,35 @@ frame_error frame::check(frame raw, const frame_limits& limits, frame& result) {
   return frame_error::none;
 }
 
-void frame::share(kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>> segments,
+void frame::adopt_segments(kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>> segments,
                   std::vector<std::shared_ptr<const void>> owners) {
-  auto made = std::make_unique<shared_segments>();
-  made->table.push_back(static_cast<std::uint32_t>(segments.size() - 1));
+  auto shared = std::make_unique<shared_segments>();
+  shared->table.push_back(static_cast<std::uint32_t>(segments.size() - 1));
   for (const auto segment : segments)
-    made->table.push_back(static_cast<std::uint32_t>(segment.size()));
-  if (made->table.size() % 2 != 0) made->table.push_back(0);
-  made->all.assign(segments.begin(), segments.end());
-  made->owners = std::move(owners);
-  block_->count = capnp::computeSerializedSizeInWords(segments);
-  block_->shared = std::move(made);
+    shared->table.push_back(static_cast<std::uint32_t>(segment.size()));
+  if (shared->table.size() % 2 != 0) shared->table.push_back(0);
+  shared->segments.assign(segments.begin(), segments.end());
+  shared->owners = std::move(owners);
+  block_->word_count = capnp::computeSerializedSizeInWords(segments);
+  block_->shared = std::move(shared);
 }
 
-frame_assembly::frame_assembly(std::size_t bytes)
-    : whole_(frame::allocate(bytes / sizeof(capnp::word), false)) {}
+frame_reassembler::frame_reassembler(std::size_t bytes)
+    : frame_(frame::allocate(bytes / sizeof(capnp::word), false)) {}
 
-void frame_assembly::add(std::span<const std::byte> next) {
-  auto* to = reinterpret_cast<std::byte*>(whole_.block_->words()) + has_;
-  std::memcpy(to, next.data(), next.size());
-  has_ += next.size();
+void frame_reassembler::append(std::span<const std::byte> fragment) {
+  auto* to = reinterpret_cast<std::byte*>(frame_.block_->words()) + received_;
+  std::memcpy(to, fragment.data(), fragment.size());
+  received_ += fragment.size();
 }
 
-frame_error frame_assembly::finish(const frame_limits& limits, frame& result) {
-  if (too_many_segments(whole_.payload())) return frame_error::malformed;
-  return frame::check(std::move(whole_), limits, result);
+frame_error frame_reassembler::finish(const frame_limits& limits, frame& result) {
+  if (has_too_many_segments(frame_.payload())) return frame_error::malformed;
+  return frame::validate(std::move(frame_), limits, result);
 }
 
 frame_builder::frame_builder(const envelope& head, std::size_t words_hint)
-    : head_(head), hint_(words_hint) {
+    : head_(head), words_hint_(words_hint) {
   root_ = initRoot<message::Envelope>();
   root_.setType(head.type);
   root_.setFromNode(head.from.node.value);
@@ -180,62 +180,62 @@ frame_builder::frame_builder(const envelope& head, std::size_t words_hint)
 frame_builder::~frame_builder() noexcept = default;
 
 kj::ArrayPtr<capnp::word> frame_builder::allocateSegment(unsigned words_min) {
-  if (first_.empty()) {
+  if (first_segment_.empty()) {
     // The envelope takes 8 words, the segment table in front of the first segment one.
-    const auto count = std::max<std::size_t>(hint_ + 9, words_min);
-    first_ = frame{frame::allocate(count + 1, true)};
-    return {first_.block_->words() + 1, count};
+    const auto count = std::max<std::size_t>(words_hint_ + 9, words_min);
+    first_segment_ = frame{frame::allocate(count + 1, true)};
+    return {first_segment_.block_->words() + 1, count};
   }
-  const auto before = others_.empty() ? first_.block_->count : others_.back().count;
-  const auto count = std::max<std::size_t>(before * 2, words_min);
-  others_.push_back({std::make_unique<capnp::word[]>(count), count});
-  return {others_.back().words.get(), count};
+  const auto previous_words = extra_segments_.empty() ? first_segment_.block_->word_count : extra_segments_.back().count;
+  const auto count = std::max<std::size_t>(previous_words * 2, words_min);
+  extra_segments_.push_back({std::make_unique<capnp::word[]>(count), count});
+  return {extra_segments_.back().words.get(), count};
 }
 
 frame frame_builder::finish(std::vector<std::shared_ptr<const void>> owners) {
   const auto segments = getSegmentsForOutput();
   if (segments.size() == 1) {
     const auto used = segments[0].size();
-    write_segment_table(first_.block_->words(), static_cast<std::uint32_t>(used));
-    first_.block_->count = used + 1;
-    first_.block_->built_here = true;
-  } else if (!owners.empty() && others_.empty()) {
-    first_.share(segments, std::move(owners));
+    write_segment_table(first_segment_.block_->words(), static_cast<std::uint32_t>(used));
+    first_segment_.block_->word_count = used + 1;
+    first_segment_.block_->built_locally = true;
+  } else if (!owners.empty() && extra_segments_.empty()) {
+    first_segment_.adopt_segments(segments, std::move(owners));
   } else {
     const auto count = capnp::computeSerializedSizeInWords(segments);
-    frame whole{frame::allocate(count, false)};
-    kj::ArrayOutputStream out{kj::ArrayPtr<capnp::word>(whole.block_->words(), count).asBytes()};
+    frame merged{frame::allocate(count, false)};
+    kj::ArrayOutputStream out{kj::ArrayPtr<capnp::word>(merged.block_->words(), count).asBytes()};
     capnp::writeMessage(out, segments);
-    first_ = std::move(whole);
+    first_segment_ = std::move(merged);
   }
-  first_.block_->head = head_;
-  return std::move(first_);
+  first_segment_.block_->head = head_;
+  return std::move(first_segment_);
 }
 
 opened_frame::opened_frame(frame f, const frame_limits& limits) : frame_(std::move(f)) {
   const auto* block = frame_.block_;
-  if (block != nullptr && block->built_here) return;
+  if (block != nullptr && block->built_locally) return;
   // A handler may ask for the same list at each step of a loop over it, and has to get through here
   // as with a frame that was built on this node. Still bounded: a list may claim any length.
-  constexpr std::uint64_t loops_words_max = 1u << 26;
+  constexpr std::uint64_t traversal_words_max = 1u << 26;
   const std::uint64_t words = frame_.size() / sizeof(capnp::word);
   auto options = reader_options(words, limits);
   options.traversalLimitInWords =
-      std::max(options.traversalLimitInWords, std::min(words * words, loops_words_max));
+      std::max(options.traversalLimitInWords, std::min(words * words, traversal_words_max));
   if (frame_.is_contiguous()) {
     reader_.emplace<capnp::FlatArrayMessageReader>(frame_.words(), options);
   } else {
-    const auto& segments = block->shared->all;
+    const auto& segments = block->shared->segments;
     reader_.emplace<capnp::SegmentArrayMessageReader>(
         kj::arrayPtr(segments.data(), segments.size()), options);
   }
 }
 
 message::Envelope::Reader opened_frame::root() {
-  if (auto* one = std::get_if<capnp::FlatArrayMessageReader>(&reader_))
-    return one->getRoot<message::Envelope>();
-  if (auto* several = std::get_if<capnp::SegmentArrayMessageReader>(&reader_))
-    return several->getRoot<message::Envelope>();
+  if (auto* flat = std::get_if<capnp::FlatArrayMessageReader>(&reader_))
+    return flat->getRoot<message::Envelope>();
+  if (auto* segmented = std::get_if<capnp::SegmentArrayMessageReader>(&reader_))
+    return segmented->getRoot<message::Envelope>();
   return capnp::readMessageUnchecked<message::Envelope>(frame_.words().begin() + 1);
 }
 

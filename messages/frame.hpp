@@ -42,7 +42,7 @@ struct envelope {
   us::epoch epoch;
   /// It may arrive before larger frames that were sent to the same actor earlier. Known on the
   /// sending node only.
-  bool overtakes = false;
+  bool may_overtake = false;
 };
 
 enum class frame_error { none, truncated, oversized, corrupted, malformed };
@@ -74,7 +74,7 @@ class frame {
   const envelope& head() const { return block_->head; }
   std::uint64_t type() const { return block_->head.type; }
   /// Bytes of the Cap'n Proto stream message, 8-byte aligned.
-  std::size_t size() const { return block_ ? block_->count * sizeof(capnp::word) : 0; }
+  std::size_t size() const { return block_ ? block_->word_count * sizeof(capnp::word) : 0; }
   /// All of them. Throws kj::Exception unless they lie in one piece.
   std::span<const std::byte> payload() const;
   kj::ArrayPtr<const capnp::word> words() const;
@@ -92,22 +92,22 @@ class frame {
   }
 
  private:
-  friend class frame_assembly;
+  friend class frame_reassembler;
   friend class frame_builder;
   friend class opened_frame;
   /// A message of which only the first segment lies in the frame's own memory.
   struct shared_segments {
     std::vector<std::uint32_t> table;  ///< of the stream format, in front of the segments
-    std::vector<kj::ArrayPtr<const capnp::word>> all;
+    std::vector<kj::ArrayPtr<const capnp::word>> segments;
     std::vector<std::shared_ptr<const void>> owners;  ///< of all but the first
   };
   /// One piece of memory per frame: this, and the message's words behind it.
   struct block {
     std::atomic<std::uint32_t> references{1};
     /// Built here, in one segment: its pointers need no checks when it is read.
-    bool built_here = false;
+    bool built_locally = false;
     envelope head;
-    std::size_t count = 0;  ///< words of the payload
+    std::size_t word_count = 0;  ///< words of the payload
     std::unique_ptr<const shared_segments> shared;  ///< null: the payload lies behind this
 
     capnp::word* words() { return reinterpret_cast<capnp::word*>(this + 1); }
@@ -115,16 +115,16 @@ class frame {
   };
   static_assert(sizeof(block) % sizeof(capnp::word) == 0);
 
-  explicit frame(block* own) : block_(own) {}
+  explicit frame(block* storage) : block_(storage) {}
   static block* allocate(std::size_t words, bool zeroed);
-  static void release(block* last) noexcept;
+  static void release(block* storage) noexcept;
   /// What came from outside as the frame that it claims to be.
-  static frame_error check(frame raw, const frame_limits& limits, frame& result);
+  static frame_error validate(frame raw, const frame_limits& limits, frame& result);
   /// From now on the payload is these segments, of which the first lies in this frame's memory.
-  void share(kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>> segments,
+  void adopt_segments(kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>> segments,
              std::vector<std::shared_ptr<const void>> owners);
   /// The payload from byte `at` on, as far as it lies in one piece.
-  std::span<const std::byte> fragment_at(std::size_t at) const;
+  std::span<const std::byte> fragment_at(std::size_t offset) const;
 
   block* block_ = nullptr;
 };
@@ -134,20 +134,20 @@ std::string to_string(const frame& f);
 
 /// A frame whose payload arrives in pieces, each copied once. Memory that no byte has reached yet
 /// costs nothing, so that a peer may claim any length.
-class frame_assembly {
+class frame_reassembler {
  public:
-  explicit frame_assembly(std::size_t bytes);  ///< a multiple of 8
+  explicit frame_reassembler(std::size_t bytes);  ///< a multiple of 8
 
-  std::size_t size() const { return whole_.size(); }
-  std::size_t has() const { return has_; }
+  std::size_t size() const { return frame_.size(); }
+  std::size_t received() const { return received_; }
   /// `next`: at most what is missing.
-  void add(std::span<const std::byte> next);
+  void append(std::span<const std::byte> fragment);
   /// As frame::decode(), once it has everything.
   frame_error finish(const frame_limits& limits, frame& result);
 
  private:
-  frame whole_;
-  std::size_t has_ = 0;
+  frame frame_;
+  std::size_t received_ = 0;
 };
 
 /// Builds a frame in place: the first segment is the frame's own memory, so a
@@ -175,9 +175,9 @@ class frame_builder final : private capnp::MessageBuilder {
   };
 
   envelope head_;
-  std::size_t hint_;
-  frame first_;                 ///< the first segment lies in it
-  std::vector<segment> others_;  ///< when the hint was too small
+  std::size_t words_hint_;
+  frame first_segment_;                 ///< the first segment lies in it
+  std::vector<segment> extra_segments_;  ///< when the hint was too small
   message::Envelope::Builder root_{nullptr};
 };
 

@@ -22,14 +22,14 @@ struct sender {
   actor_key actor;
   us::epoch epoch;
 
-  address where() const { return {node, actor}; }
+  address reply_address() const { return {node, actor}; }
 };
 
 struct typed_handler {
   std::uint64_t type;
   std::function<void(const frame&, const sender&)> run;
   /// It takes only what is its own: the next handler of this type is called, too.
-  bool shares = false;
+  bool is_shared = false;
 };
 
 /// Handler for bodies of type Body: f(Body::Reader, const sender&).
@@ -68,7 +68,7 @@ class dispatch_table {
       } catch (const kj::Exception&) {
         return dispatch_result::malformed;
       }
-      if (!handler.shares) break;
+      if (!handler.is_shared) break;
     }
     return result;
   }

@@ -4,7 +4,7 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("us::message");
 
-struct CheckView {           # everything that a node sees, sent again and again
+struct HealthReport {           # everything that a node sees, sent again and again
   incarnation @0 :UInt64;    # of the node
   sequence @1 :UInt64;       # grows within an incarnation
   targets @2 :List(Target);

@@ -16,7 +16,7 @@ struct strong_number {
   friend constexpr auto operator<=>(const strong_number&, const strong_number&) = default;
   constexpr strong_number next() const { return {value + 1}; }
   constexpr strong_number previous() const { return {value - 1}; }
-  constexpr bool none() const { return value == 0; }
+  constexpr bool is_none() const { return value == 0; }
 };
 
 /// A node of the cluster: the hash of its name (see node_id_of). 0: no node.

@@ -8,7 +8,7 @@ struct Hello {               # the first frame on a connection, both ways
   version @0 :UInt32;
   cluster @1 :Text;
   node @2 :Text;             # who speaks
-  expects @3 :Text;          # whom the dialling side wants to reach; empty from the accepting side
+  expectedNode @3 :Text;          # whom the dialling side wants to reach; empty from the accepting side
   incarnation @4 :UInt64;    # new at each start of the node
   clusterId @5 :UInt64;      # tells clusters of the same name apart; 0: not known yet
   address @6 :Text;          # the sender's address in the sender's configuration file; required
@@ -19,11 +19,11 @@ struct HelloRejected {             # the last frame before the other side closes
   foreignCluster @1 :Bool;         # the two nodes seem to belong to different clusters of the same name
 }
 
-struct ClusterQuery {        # to every other node, from one that does not know its cluster's id
+struct ClusterIdQuery {        # to every other node, from one that does not know its cluster's id
   round @0 :UInt64;          # echoed
 }
 
-struct ClusterReply {
+struct ClusterIdReply {
   round @0 :UInt64;
   id @1 :UInt64;             # 0: this node does not know it either
 }
@@ -36,9 +36,9 @@ struct Heartbeat {
 
 struct BusyHeartbeat {               # a datagram, past the loops; see runtime/live/live_busy_heartbeat.hpp
   incarnation @0 :UInt64;
-  workMillis @1 :UInt32;     # so long the sender's loop has been at one piece of work; 0: it is at none
+  busyMillis @1 :UInt32;     # so long the sender's loop has been at one piece of work; 0: it is at none
 }
 
-struct Goodbye {             # the node stops on purpose: do not wait for its heartbeats
+struct Leave {             # the node stops on purpose: do not wait for its heartbeats
   incarnation @0 :UInt64;
 }

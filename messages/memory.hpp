@@ -11,29 +11,29 @@
 namespace us {
 
 /// As std::malloc and std::free, but throws std::bad_alloc.
-void* take_memory(std::size_t bytes);
-void give_memory(void* memory) noexcept;
+void* pool_allocate(std::size_t bytes);
+void pool_free(void* memory) noexcept;
 
 /// For containers that may become large.
 template <class T>
-struct kept_allocator {
+struct pool_allocator {
   using value_type = T;
-  kept_allocator() = default;
+  pool_allocator() = default;
   template <class U>
-  kept_allocator(const kept_allocator<U>&) {}
-  T* allocate(std::size_t count) { return static_cast<T*>(take_memory(count * sizeof(T))); }
-  void deallocate(T* memory, std::size_t) noexcept { give_memory(memory); }
-  friend bool operator==(const kept_allocator&, const kept_allocator&) { return true; }
+  pool_allocator(const pool_allocator<U>&) {}
+  T* allocate(std::size_t count) { return static_cast<T*>(pool_allocate(count * sizeof(T))); }
+  void deallocate(T* memory, std::size_t) noexcept { pool_free(memory); }
+  friend bool operator==(const pool_allocator&, const pool_allocator&) { return true; }
 };
-using kept_string = std::basic_string<char, std::char_traits<char>, kept_allocator<char>>;
+using pooled_string = std::basic_string<char, std::char_traits<char>, pool_allocator<char>>;
 
 /// Asks for pages of 2 MB.
-void ask_for_large_pages(void* begin, std::size_t bytes);
+void advise_huge_pages(void* begin, std::size_t bytes);
 
 /// Of other memory: `bytes` from `begin` on are about to be filled for the first time.
-inline void will_fill(void* begin, std::size_t bytes) {
-  constexpr std::size_t worth_it = 4u << 20;
-  if (bytes >= worth_it) ask_for_large_pages(begin, bytes);
+inline void advise_bulk_write(void* begin, std::size_t bytes) {
+  constexpr std::size_t threshold_bytes = 4u << 20;
+  if (bytes >= threshold_bytes) advise_huge_pages(begin, bytes);
 }
 
 }  // namespace us

@@ -11,33 +11,33 @@ struct OpenSession {
 struct SessionOpened {
   nonce @0 :UInt64;
   session @1 :UInt64;
-  stamp @2 :UInt64;          # where every replica takes writes: the newest that the sender knows of; see SubmitBatch.born
+  hlcTimestamp @2 :UInt64;          # where every replica takes writes: the newest that the sender knows of; see SubmitBatch.born
 }
 
 struct SubmitBatch {
   session @0 :UInt64;
-  firstOpen @1 :UInt64;      # lowest sequence whose outcome this client still waits for
+  firstPending @1 :UInt64;      # lowest sequence whose outcome this client still waits for
   timeoutMillis @2 :UInt32;  # the client's patience, from when it sent this
   requests @3 :List(Request);
   acknowledge @4 :Acknowledge;
-  reads @5 :Reads;
-  staleMicros @6 :UInt64;    # bounded: what was acknowledged until so long before it came is seen
-  after @7 :UInt64;          # bounded and local: this entry (ReplyBatch.index) is seen, too
-  onlyReads @8 :Bool;        # `leader`: what may change something is rejected (notARead), as with the others
-  born @9 :UInt64;           # when the client sent it first, as a stamp (milliseconds since 1970 in the upper 48
+  reads @5 :ReadMode;
+  stalenessMicros @6 :UInt64;    # bounded: what was acknowledged until so long before it came is seen
+  minIndex @7 :UInt64;          # bounded and local: this entry (ReplyBatch.index) is seen, too
+  readOnly @8 :Bool;        # `leader`: what may change something is rejected (notARead), as with the others
+  firstSentAt @9 :UInt64;           # when the client sent it first, as a stamp (milliseconds since 1970 in the upper 48
                              # bits): a replica that has forgotten what was executed since does not execute it; 0: not known
-  seen @10 :Data;            # several writers: the replica has all of this first (ReplyBatch.seen)
+  minVector @10 :Data;            # several writers: the replica has all of this first (ReplyBatch.seen)
   executor @11 :UInt64;      # leaderless: the client sends this to every owner, and counts their disks. This one
                              # executes it, the others keep it (ExecuteCopy); 0: whoever gets it executes it or passes it on
-  last @12 :UInt64;          # sent again without what was answered: the last sequence that it had at first. Else 0
+  lastSequence @12 :UInt64;          # sent again without what was answered: the last sequence that it had at first. Else 0
 }
 
-struct ExecuteCopy {         # to an owner that keeps a SubmitBatch: the owner that it names has fallen silent, execute it
+struct ExecuteStandby {         # to an owner that keeps a SubmitBatch: the owner that it names has fallen silent, execute it
   session @0 :UInt64;
-  first @1 :UInt64;          # the sequence of its first request
+  firstSequence @1 :UInt64;          # the sequence of its first request
 }
 
-enum Reads {                 # who may answer a batch; but for `leader` it only reads and needs no session
+enum ReadMode {                 # who may answer a batch; but for `leader` it only reads and needs no session
   leader @0;                 # the leader: reads are linearizable
   bounded @1;                # any replica that is known not to be older than staleMicros
   local @2;                  # the replica on the client's node, however old
@@ -55,11 +55,11 @@ struct Request {
   sequence @0 :UInt64;       # unique in its session; a retry carries the same
   type @1 :UInt64;           # capnp type id of the body
   body @2 :AnyPointer;
-  once @3 :UInt64;           # the client's own name for it, whatever its session: executed once; 0: none
-  recordsWere @4 :UInt64;    # leader-follower: refused (changed) unless the records that it changes have this digest; 0: any
+  idempotencyKey @3 :UInt64;           # the client's own name for it, whatever its session: executed once; 0: none
+  ifMatch @4 :UInt64;    # leader-follower: refused (changed) unless the records that it changes have this digest; 0: any
   keyHash @5 :UInt64;        # a hint: us::key_hash() of the record that it probably touches, which is fetched from memory
                              # ahead. A wrong one costs time only. 0: the service is asked what it touches
-  remember @6 :Bool;         # its reply is kept like that of a write, even if it only reads. A later request of its batch
+  cacheReply @6 :Bool;         # its reply is kept like that of a write, even if it only reads. A later request of its batch
                              # changes what it reads: executed again after a failover, it would show that change
 }
 
@@ -82,18 +82,18 @@ enum Reason {
   timedOut @8;
   failed @9;                 # the service's handler threw; text says what
   unreachable @10;           # no node that could answer was reached
-  notARead @11;              # it may change something: only the leader executes that
-  changed @12;               # a record that it changes is not as its client has seen it (recordsWere)
+  notReadOnly @11;              # it may change something: only the leader executes that
+  preconditionFailed @12;               # a record that it changes is not as its client has seen it (recordsWere)
 }
 
 struct ReplyBatch {
   session @0 :UInt64;
   replies @1 :List(Reply);
   index @2 :UInt64;          # what these answers have seen or done is in the log up to here; 0: not known
-  ageKnown @3 :Bool;
-  ageMicros @4 :UInt64;      # of bounded and local reads: all that was acknowledged until so long before they came is seen
-  seen @5 :Data;             # several writers: what these answers have seen or done and others may lack, as a vector
-  disks @6 :UInt16;          # to a client that counts: a reply with an `entry` is the outcome once so many owners have sent
+  stalenessKnown @3 :Bool;
+  stalenessMicros @4 :UInt64;      # of bounded and local reads: all that was acknowledged until so long before they came is seen
+  seenVector @5 :Data;             # several writers: what these answers have seen or done and others may lack, as a vector
+  acksRequired @6 :UInt16;          # to a client that counts: a reply with an `entry` is the outcome once so many owners have sent
                              # it with the same entry; 0: each reply is
 }
 
@@ -104,13 +104,13 @@ struct Reply {
   text @3 :Text;
   leader @4 :UInt64;         # node to try, when redirected
   body @5 :Data;             # done: the reply as a Cap'n Proto stream message
-  recordsAre @6 :UInt64;     # done, with recordsWere: the digest that they have now; 0: not known
-  entry @7 :UInt64;          # with ReplyBatch.disks: stands for the entry that it made, on the sender's disk; 0: it made none
+  etag @6 :UInt64;     # done, with recordsWere: the digest that they have now; 0: not known
+  entryId @7 :UInt64;          # with ReplyBatch.disks: stands for the entry that it made, on the sender's disk; 0: it made none
 }
 
 struct LeaderChanged {       # a seat tells the clients on its own node
   leader @0 :UInt64;         # 0: none known
-  unharmed @1 :Bool;         # the one before did not die: what it was asked is not to blame for the change
+  graceful @1 :Bool;         # the one before did not die: what it was asked is not to blame for the change
   replicas @2 :List(UInt64);   # leaderless: the client sends its requests to all of these (SubmitBatch.executor); empty:
                              # to its own node's seat
   reason @3 :Text;              # nobody executes requests: whom or what the service waits for, for people

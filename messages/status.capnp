@@ -18,16 +18,16 @@ struct NodeStatus {
   struct Peer {
     name @0 :Text;
     state @1 :Text;          # alive | suspected | unknown
-    lastHeardMillis @2 :Int64 $Json.name("last_heard_ms");   # -1: never
+    lastContactMillis @2 :Int64 $Json.name("last_heard_ms");   # -1: never
     foreign @3 :Text;       # why a node that calls itself so is refused as one of another cluster; else empty
-    clockAheadMillis @4 :Int64 $Json.name("clock_ahead_ms"); # of what the other nodes' clocks show; negative: behind
+    clockOffsetMillis @4 :Int64 $Json.name("clock_ahead_ms"); # of what the other nodes' clocks show; negative: behind
   }
 }
 
 struct Backend {
   name @0 :Text;
   state @1 :Text;            # up | down: what the nodes' checks say together
-  own @2 :Text;              # up | down | unknown: what this node's checks say
+  local @2 :Text;              # up | down | unknown: what this node's checks say
   votesUp @3 :UInt32 $Json.name("votes_up");
   votesDown @4 :UInt32 $Json.name("votes_down");
   reason @5 :Text;              # what this node's checks hold against it
@@ -47,9 +47,9 @@ struct ServiceStatus {
   logFirstIndex @10 :UInt64 $Json.name("log_first_index");
   snapshotIndex @11 :UInt64 $Json.name("snapshot_index");   # 0: none yet
   acknowledge @12 :Text;       # async | quorum | all
-  losses @13 :UInt64;          # in this node's loss journal: may have been acknowledged, and are lost
-  lossesUnacknowledged @14 :UInt64 $Json.name("losses_unacknowledged");
-  lossesDropped @15 :UInt64 $Json.name("losses_dropped");  # by the journal's bound
+  lostWrites @13 :UInt64;          # in this node's loss journal: may have been acknowledged, and are lost
+  lostWritesUnacknowledged @14 :UInt64 $Json.name("losses_unacknowledged");
+  lostWritesDropped @15 :UInt64 $Json.name("losses_dropped");  # by the journal's bound
   reason @16 :Text;               # of a group of addresses: why the role is what it is
   addresses @17 :List(Text);   # that the active holds
   members @18 :List(Member);   # of the group, as this replica knows them
@@ -59,11 +59,11 @@ struct ServiceStatus {
   partition @22 :UInt32;       # that this is about, of a service that has several
   partitions @23 :UInt32 = 1;  # that the service has. More than one: this is the sum of this node's replicas,
                                # the epoch their highest
-  led @24 :UInt32;             # of several partitions: how many this node leads
-  leaderless @25 :UInt32;      # and of how many it knows no leader
-  each @26 :List(ServiceStatus);  # each of them, when asked for with ?partitions=true
+  leaderPartitions @24 :UInt32;             # of several partitions: how many this node leads
+  leaderlessPartitions @25 :UInt32;      # and of how many it knows no leader
+  perPartition @26 :List(ServiceStatus);  # each of them, when asked for with ?partitions=true
   diskFull @27 :Bool $Json.name("disk_full");  # this node's: it takes no writes but deletes
-  othersFull @28 :Bool $Json.name("others_full");  # leaderless: the disks of so many other owners that no majority has space
+  peerDisksFull @28 :Bool $Json.name("others_full");  # leaderless: the disks of so many other owners that no majority has space
 
   struct Member {
     name @0 :Text;

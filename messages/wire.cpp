@@ -15,7 +15,7 @@ namespace {
 static_assert(std::endian::native == std::endian::little, "the header is written as it lies");
 
 // A buffer that one large frame has grown is given back after it.
-constexpr std::size_t kept_bytes_max = 1u << 20;
+constexpr std::size_t buffer_capacity_max = 1u << 20;
 
 constexpr std::uint32_t fragment_bit = 1;
 
@@ -27,8 +27,8 @@ static_assert(sizeof(header) == wire_header_bytes);
 
 /// In front of a piece's bytes.
 struct fragment_header {
-  std::uint32_t whole;
-  std::uint32_t at;
+  std::uint32_t frame_size;
+  std::uint32_t offset;
 };
 
 // `kind`: the piece bit or 0, so that a flipped one is noticed.
@@ -37,9 +37,9 @@ std::uint32_t checksum(std::span<const std::byte> payload, std::uint32_t kind = 
 }
 
 header read_header(std::span<const std::byte> front) {
-  header read;
-  std::memcpy(&read, front.data(), sizeof read);
-  return read;
+  header parsed;
+  std::memcpy(&parsed, front.data(), sizeof parsed);
+  return parsed;
 }
 
 void append_bytes(std::vector<char>& stream, std::span<const std::byte> bytes) {
@@ -52,19 +52,19 @@ void append_bytes(std::vector<char>& stream, std::span<const std::byte> bytes) {
 std::array<std::byte, wire_header_bytes> wire_header(const frame& f) {
   if (f.is_contiguous()) return wire_header(f.payload());
   // The frame shares segments with other frames, so the checksum is computed incrementally.
-  const std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> sum{XXH3_createState(),
+  const std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> hash_state{XXH3_createState(),
                                                                      &XXH3_freeState};
-  XXH3_64bits_reset(sum.get());
+  XXH3_64bits_reset(hash_state.get());
   f.for_each_fragment(0, f.size(),
-               [&](auto fragment) { XXH3_64bits_update(sum.get(), fragment.data(), fragment.size()); });
-  const header made{static_cast<std::uint32_t>(f.size()),
-                    static_cast<std::uint32_t>(XXH3_64bits_digest(sum.get()))};
-  return std::bit_cast<std::array<std::byte, wire_header_bytes>>(made);
+               [&](auto fragment) { XXH3_64bits_update(hash_state.get(), fragment.data(), fragment.size()); });
+  const header prefix{static_cast<std::uint32_t>(f.size()),
+                    static_cast<std::uint32_t>(XXH3_64bits_digest(hash_state.get()))};
+  return std::bit_cast<std::array<std::byte, wire_header_bytes>>(prefix);
 }
 
 std::array<std::byte, wire_header_bytes> wire_header(std::span<const std::byte> payload) {
-  const header made{static_cast<std::uint32_t>(payload.size()), checksum(payload)};
-  return std::bit_cast<std::array<std::byte, wire_header_bytes>>(made);
+  const header prefix{static_cast<std::uint32_t>(payload.size()), checksum(payload)};
+  return std::bit_cast<std::array<std::byte, wire_header_bytes>>(prefix);
 }
 
 void append_frame(std::vector<char>& stream, const frame& f) {
@@ -72,64 +72,64 @@ void append_frame(std::vector<char>& stream, const frame& f) {
   f.for_each_fragment(0, f.size(), [&stream](auto fragment) { append_bytes(stream, fragment); });
 }
 
-std::size_t append_fragment(std::vector<char>& stream, const frame& f, std::size_t at,
+std::size_t append_fragment(std::vector<char>& stream, const frame& f, std::size_t offset,
                          std::size_t bytes) {
-  const auto end = std::min(at + bytes, f.size());
-  const fragment_header place{static_cast<std::uint32_t>(f.size()), static_cast<std::uint32_t>(at)};
+  const auto end = std::min(offset + bytes, f.size());
+  const fragment_header position{static_cast<std::uint32_t>(f.size()), static_cast<std::uint32_t>(offset)};
   const auto begin = stream.size();
   stream.resize(begin + wire_header_bytes);
-  append_bytes(stream, std::as_bytes(std::span{&place, 1}));
-  f.for_each_fragment(at, end, [&stream](auto fragment) { append_bytes(stream, fragment); });
+  append_bytes(stream, std::as_bytes(std::span{&position, 1}));
+  f.for_each_fragment(offset, end, [&stream](auto fragment) { append_bytes(stream, fragment); });
   const auto payload = std::as_bytes(std::span{stream}.subspan(begin + wire_header_bytes));
-  const header made{static_cast<std::uint32_t>(payload.size()) | fragment_bit,
+  const header prefix{static_cast<std::uint32_t>(payload.size()) | fragment_bit,
                     checksum(payload, fragment_bit)};
-  std::memcpy(stream.data() + begin, &made, sizeof made);
+  std::memcpy(stream.data() + begin, &prefix, sizeof prefix);
   return end;
 }
 
 // Takes the next whole frame off the front of `bytes`; `error` says whether it is usable. False:
 // there is none, or the stream has ended.
 bool wire_reader::next(std::span<const std::byte>& bytes, frame& f, frame_error& error) {
-  if (ended_ != frame_error::none) return false;
+  if (fatal_error_ != frame_error::none) return false;
   if (!partial_.empty()) {
     if (!complete_partial(bytes)) return false;
-    error = open(partial_, f);
+    error = decode(partial_, f);
     partial_.clear();
-    if (partial_.capacity() > kept_bytes_max) partial_.shrink_to_fit();
+    if (partial_.capacity() > buffer_capacity_max) partial_.shrink_to_fit();
   } else {
-    const auto count = wanted(bytes);
-    if (ended_ != frame_error::none) return false;
+    const auto count = bytes_needed(bytes);
+    if (fatal_error_ != frame_error::none) return false;
     if (bytes.size() < count) {
       partial_.assign(bytes.begin(), bytes.end());
       bytes = {};
       return false;
     }
-    error = open(bytes.first(count), f);
+    error = decode(bytes.first(count), f);
     bytes = bytes.subspan(count);
   }
-  return ended_ == frame_error::none;
+  return fatal_error_ == frame_error::none;
 }
 
 bool wire_reader::complete_partial(std::span<const std::byte>& bytes) {
   for (;;) {
-    const auto count = wanted(partial_);
-    if (ended_ != frame_error::none) return false;
+    const auto count = bytes_needed(partial_);
+    if (fatal_error_ != frame_error::none) return false;
     if (partial_.size() == count) return true;
-    const auto taken = bytes.first(std::min(count - partial_.size(), bytes.size()));
-    if (taken.empty()) return false;
-    partial_.insert(partial_.end(), taken.begin(), taken.end());
-    bytes = bytes.subspan(taken.size());
+    const auto chunk = bytes.first(std::min(count - partial_.size(), bytes.size()));
+    if (chunk.empty()) return false;
+    partial_.insert(partial_.end(), chunk.begin(), chunk.end());
+    bytes = bytes.subspan(chunk.size());
   }
 }
 
 // Size of the frame that begins here, header included; of its header as long as that is not whole.
-std::size_t wire_reader::wanted(std::span<const std::byte> front) {
+std::size_t wire_reader::bytes_needed(std::span<const std::byte> front) {
   if (front.size() < wire_header_bytes) return wire_header_bytes;
   const std::size_t size = read_header(front).size & ~fragment_bit;
   if (size > limits_.bytes_max)
-    ended_ = frame_error::oversized;
+    fatal_error_ = frame_error::oversized;
   else if (size == 0 || size % sizeof(capnp::word) != 0)
-    ended_ = frame_error::corrupted;
+    fatal_error_ = frame_error::corrupted;
   return wire_header_bytes + size;
 }
 
@@ -143,31 +143,31 @@ std::optional<frame> read_datagram(std::span<const std::byte> datagram) {
   return std::move(frames.front());
 }
 
-frame_error wire_reader::open(std::span<const std::byte> whole, frame& f) {
-  const auto payload = whole.subspan(wire_header_bytes);
-  const auto said = read_header(whole);
-  const auto kind = said.size & fragment_bit;
-  if (checksum(payload, kind) != said.checksum) return ended_ = frame_error::corrupted;
-  return kind != 0 ? add(payload, f) : frame::decode(payload, limits_, f);
+frame_error wire_reader::decode(std::span<const std::byte> bytes, frame& f) {
+  const auto payload = bytes.subspan(wire_header_bytes);
+  const auto prefix = read_header(bytes);
+  const auto kind = prefix.size & fragment_bit;
+  if (checksum(payload, kind) != prefix.checksum) return fatal_error_ = frame_error::corrupted;
+  return kind != 0 ? add_fragment(payload, f) : frame::decode(payload, limits_, f);
 }
 
 // The frame is empty until its last piece is there.
-frame_error wire_reader::add(std::span<const std::byte> fragment, frame& f) {
-  fragment_header place;
-  std::memcpy(&place, fragment.data(), sizeof place);
-  const auto bytes = fragment.subspan(sizeof place);
-  if (place.whole > limits_.bytes_max) return ended_ = frame_error::oversized;
-  if (place.whole == 0 || place.whole % sizeof(capnp::word) != 0)
-    return ended_ = frame_error::corrupted;
-  if (!assembly_) assembly_.emplace(place.whole);
-  auto& whole = *assembly_;
-  if (bytes.empty() || whole.size() != place.whole || whole.has() != place.at ||
-      bytes.size() > whole.size() - whole.has())
-    return ended_ = frame_error::corrupted;
-  whole.add(bytes);
-  if (whole.has() < whole.size()) return frame_error::none;
-  const auto error = whole.finish(limits_, f);
-  assembly_.reset();
+frame_error wire_reader::add_fragment(std::span<const std::byte> fragment, frame& f) {
+  fragment_header position;
+  std::memcpy(&position, fragment.data(), sizeof position);
+  const auto bytes = fragment.subspan(sizeof position);
+  if (position.frame_size > limits_.bytes_max) return fatal_error_ = frame_error::oversized;
+  if (position.frame_size == 0 || position.frame_size % sizeof(capnp::word) != 0)
+    return fatal_error_ = frame_error::corrupted;
+  if (!reassembler_) reassembler_.emplace(position.frame_size);
+  auto& reassembler = *reassembler_;
+  if (bytes.empty() || reassembler.size() != position.frame_size || reassembler.received() != position.offset ||
+      bytes.size() > reassembler.size() - reassembler.received())
+    return fatal_error_ = frame_error::corrupted;
+  reassembler.append(bytes);
+  if (reassembler.received() < reassembler.size()) return frame_error::none;
+  const auto error = reassembler.finish(limits_, f);
+  reassembler_.reset();
   return error;
 }
 

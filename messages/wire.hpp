@@ -31,7 +31,7 @@ std::array<std::byte, wire_header_bytes> wire_header(std::span<const std::byte> 
 void append_frame(std::vector<char>& stream, const frame& f);
 /// Appends a piece of f's payload, from byte `at` on, with its header; `bytes` of it at most, a
 /// multiple of 8. Returns where the next one begins: f.size() after the last.
-std::size_t append_fragment(std::vector<char>& stream, const frame& f, std::size_t at,
+std::size_t append_fragment(std::vector<char>& stream, const frame& f, std::size_t offset,
                          std::size_t bytes);
 
 /// Splits a stream of bytes into frames. Frames that lie whole in what is consumed are read
@@ -43,33 +43,33 @@ class wire_reader {
 
   /// Takes bytes; calls `each(frame)` per whole frame and `bad(frame_error)` per refused
   /// one. Returns none, or why the stream must be closed: then nothing more is read from it.
-  template <class Each, class Bad>
-  frame_error consume(std::span<const std::byte> bytes, Each&& each, Bad&& bad) {
+  template <class OnFrame, class OnError>
+  frame_error consume(std::span<const std::byte> bytes, OnFrame&& on_frame, OnError&& on_error) {
     frame f;
     auto error = frame_error::none;
     while (next(bytes, f, error)) {
       if (error != frame_error::none)
-        bad(error);
+        on_error(error);
       else if (!f.empty())  // else it was a piece
-        each(std::exchange(f, {}));
+        on_frame(std::exchange(f, {}));
     }
-    return ended_;
+    return fatal_error_;
   }
 
   /// Of a frame in pieces: all that it will take.
-  std::size_t buffered() const { return partial_.size() + (assembly_ ? assembly_->size() : 0); }
+  std::size_t buffered() const { return partial_.size() + (reassembler_ ? reassembler_->size() : 0); }
 
  private:
   bool next(std::span<const std::byte>& bytes, frame& f, frame_error& error);
   bool complete_partial(std::span<const std::byte>& bytes);
-  std::size_t wanted(std::span<const std::byte> front);
-  frame_error open(std::span<const std::byte> whole, frame& f);
-  frame_error add(std::span<const std::byte> fragment, frame& f);
+  std::size_t bytes_needed(std::span<const std::byte> front);
+  frame_error decode(std::span<const std::byte> bytes, frame& f);
+  frame_error add_fragment(std::span<const std::byte> fragment, frame& f);
 
   frame_limits limits_;
   std::vector<std::byte> partial_;
-  std::optional<frame_assembly> assembly_;
-  frame_error ended_ = frame_error::none;
+  std::optional<frame_reassembler> reassembler_;
+  frame_error fatal_error_ = frame_error::none;
 };
 
 /// The frame that a datagram is: one, whole, with its header. nullopt: it is something else.

@@ -44,19 +44,19 @@ double metrics::gauge::value() const {
 }
 
 metrics::counter metrics::make_counter(const std::string& name, const std::string& help,
-                                       const labels& with) {
+                                       const labels& label_values) {
   std::lock_guard lock{impl_->mutex};
-  counter made;
-  made.handle_ = &impl_->family(impl_->counters, name, help, prometheus::BuildCounter).Add(with);
-  return made;
+  counter metric;
+  metric.handle_ = &impl_->family(impl_->counters, name, help, prometheus::BuildCounter).Add(label_values);
+  return metric;
 }
 
 metrics::gauge metrics::make_gauge(const std::string& name, const std::string& help,
-                                   const labels& with) {
+                                   const labels& label_values) {
   std::lock_guard lock{impl_->mutex};
-  gauge made;
-  made.handle_ = &impl_->family(impl_->gauges, name, help, prometheus::BuildGauge).Add(with);
-  return made;
+  gauge metric;
+  metric.handle_ = &impl_->family(impl_->gauges, name, help, prometheus::BuildGauge).Add(label_values);
+  return metric;
 }
 
 std::string metrics::text() const {

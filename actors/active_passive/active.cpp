@@ -71,7 +71,7 @@ void release_and_step_down(active_actor* self, role next, std::string reason, bo
           if (peer.role == message::FailoverRole::ACTIVE && peer.epoch >= self->epoch() && !peer.left_at &&
               self->state.successor != node)
             self->report_overlap(node, peer);
-        if (!self->state.successor.none() && view.last_active_period) view.last_active_period.reset();
+        if (!self->state.successor.is_none() && view.last_active_period) view.last_active_period.reset();
         if (next == role::ineligible || !view.local.selection.selected) self->broadcast_heartbeat(true);
         self->transition_to(next, reason);
       });
@@ -147,14 +147,14 @@ void hand_over_to(active_actor* self, node_id successor, role next, const std::s
 
 /// To the best that can take over; without one the addresses just go.
 void step_down_gracefully(active_actor* self, role next, const std::string& reason) {
-  if (self->is_exiting() || self->state.draining || !self->state.successor.none()) return;
+  if (self->is_exiting() || self->state.draining || !self->state.successor.is_none()) return;
   const auto successor = self->best_successor();
-  if (successor.none()) return release_and_step_down(self, next, reason, true);
+  if (successor.is_none()) return release_and_step_down(self, next, reason, true);
   hand_over_to(self, successor, next, reason);
 }
 
 void on_handover_request(active_actor* self, const us::sender& from) {
-  if (step_down_if_expired(self) || !self->state.successor.none() || !self->node().has_node(from.node)) return;
+  if (step_down_if_expired(self) || !self->state.successor.is_none() || !self->node().has_node(from.node)) return;
   const auto& peer = self->view().peers[from.node];
   if (peer.role != message::FailoverRole::PASSIVE || peer.priority <= self->group().priority) return;
   hand_over_to(self, from.node, role::passive, self->node().name_of(from.node) + " is preferred");
@@ -226,14 +226,14 @@ void on_renewal_reply(active_actor* self, message::LeaseReply::Reader reply,
 
 void acquire_addresses(active_actor* self);
 
-void on_address_event(active_actor* self, const address_event& event) {
+void on_address_event(active_actor* self, const vip_event& event) {
   switch (event.kind) {
-    case address_event_kind::expired: return release_and_step_down(self, role::passive, event.reason);
-    case address_event_kind::taken:
+    case vip_event_kind::expired: return release_and_step_down(self, role::passive, event.reason);
+    case vip_event_kind::removed:
       self->log_event(event.reason + "; " + self->node().name + " adds it again");
       return acquire_addresses(self);
-    case address_event_kind::duplicate: {
-      if (self->view().is_member_mac(event.who)) return;
+    case vip_event_kind::duplicate: {
+      if (self->view().is_member_mac(event.claimed_by)) return;
       self->node()
           .metrics
           ->make_counter("understudy_vip_duplicates_total",
@@ -243,9 +243,9 @@ void on_address_event(active_actor* self, const address_event& event) {
                       self->node().name + " announces it again");
       return self->vip().announce();
     }
-    case address_event_kind::moved: return start_announce_burst(self);
-    case address_event_kind::link_down:
-    case address_event_kind::link_up: return;  // the seat makes a condition of it
+    case vip_event_kind::mac_changed: return start_announce_burst(self);
+    case vip_event_kind::link_down:
+    case vip_event_kind::link_up: return;  // the seat makes a condition of it
   }
 }
 
@@ -286,11 +286,11 @@ caf::behavior active(active_actor* self) {
        .on_conditions_changed = [self] { check_eligibility(self); },
        .on_handover =
            [self] {
-             if (self->best_successor().none())
+             if (self->best_successor().is_none())
                return self->log_event("nobody can take over from " + self->node().name);
              step_down_gracefully(self, role::passive, "an operator asked for it");
            },
-       .on_address_event = [self](const address_event& event) { on_address_event(self, event); }},
+       .on_address_event = [self](const vip_event& event) { on_address_event(self, event); }},
       std::move(table));
   start_announce_burst(self);
   announce_periodically(self);

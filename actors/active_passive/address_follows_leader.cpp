@@ -43,7 +43,7 @@ class leader_watcher final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(actor_key_of("leader-watch/" + service_));
+    register_as(actor_key_of("leader-watch/" + service_));
     watch_replica();
     dispatch_table table{{on<message::LeaderChanged>(
         [this](message::LeaderChanged::Reader changed, const us::sender& from) {
@@ -58,7 +58,7 @@ class leader_watcher final : public node_actor {
 
  private:
   void watch_replica() {
-    replica_ = node().directory->find(replica_key(service_));
+    replica_ = node().registry->find(replica_key(service_));
     if (!replica_) return after(interval_, [this] { watch_replica(); });
     monitor(replica_);
     (void)send_frame<message::WatchLeader>(
@@ -77,7 +77,7 @@ class leader_watcher final : public node_actor {
     const auto suffix = " leads " + service_ + ", epoch " + to_string(epoch);
     if (leader == node().id)
       selection_ = {true, "it" + suffix};
-    else if (leader.none())
+    else if (leader.is_none())
       selection_ = {false, "no leader of " + service_ + " is known"};
     else
       selection_ = {false, node().name_of(leader) + suffix};
@@ -85,7 +85,7 @@ class leader_watcher final : public node_actor {
   }
 
   void notify_supervisor() {
-    if (auto group_supervisor = node().directory->find(replica_key(group_))) post(group_supervisor, selection_changed{selection_});
+    if (auto group_supervisor = node().registry->find(replica_key(group_))) post(group_supervisor, selection_changed{selection_});
   }
 
   std::string service_;
@@ -106,7 +106,7 @@ caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
                                 const std::shared_ptr<vip_manager>& vip) {
   auto group = std::make_shared<active_passive::group>(
       active_passive::make_group(leader_address_name(service), config));
-  group->timing.announce_interval = config.announce_every;
+  group->timing.announce_interval = config.announce_interval;
   group->selector_name = "the leader of " + service;
   group->release_before_handover = true;
   group->vip = vip;

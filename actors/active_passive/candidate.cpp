@@ -55,7 +55,7 @@ void become_active(candidate_actor* self) {
 void fence_previous_active(candidate_actor* self) {
   if (std::exchange(self->state.fencing, true)) return;
   const auto& handoff = self->handoff();
-  if (!self->group().fence || handoff.handed_over || handoff.previous.none()) return become_active(self);
+  if (!self->group().fence || handoff.handed_over || handoff.previous.is_none()) return become_active(self);
   const auto& victim = self->node().name_of(handoff.previous);
   self->log_event(self->node().name + " has " + victim + " fenced, epoch " +
                   to_string(self->epoch()));

@@ -92,10 +92,10 @@ using group_ptr = std::shared_ptr<const group>;
 inline group make_group(std::string name, const group_config& config) {
   group result;
   result.name = std::move(name);
-  result.safety = config.lease ? safety::lease : safety::heartbeat;
+  result.safety = config.uses_lease ? safety::lease : safety::heartbeat;
   result.timing.heartbeat = config.heartbeat;
-  result.timing.missed_heartbeats = config.missed_max;
-  result.timing.lease = config.lease_length;
+  result.timing.missed_heartbeats = config.missed_heartbeats;
+  result.timing.lease = config.lease_duration;
   result.timing.drift_ppm = config.drift_ppm;
   return result;
 }

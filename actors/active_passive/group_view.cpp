@@ -36,8 +36,8 @@ void update_role_metrics(metrics& registry, const role_changed& change) {
 }
 
 void previous_active::merge(const previous_active& other) {
-  if (other.node.none() || other.epoch < epoch) return;
-  if (other.epoch > epoch || node.none())
+  if (other.node.is_none() || other.epoch < epoch) return;
+  if (other.epoch > epoch || node.is_none())
     *this = other;
   else if (other.node == node)
     graceful = graceful || other.graceful;

@@ -15,7 +15,7 @@ lease_granter::lease_granter(node_actor& host, group_ptr group, const lease_reco
       maintenance_(record.maintenance) {}
 
 void lease_granter::handle_request(message::LeaseRequest::Reader request, const us::sender& from) {
-  const grant_request pending{from.where(), {from.epoch, from.node}, request.getRound()};
+  const grant_request pending{from.reply_address(), {from.epoch, from.node}, request.getRound()};
   const auto requested_lease = microseconds{request.getLeaseMicros()};
   // It would rely on more than is granted here.
   if (requested_lease > group_->timing.lease) return send_reply(pending, false, group_->timing.lease);

@@ -62,7 +62,7 @@ void schedule_takeover_check(passive_actor* self) {
   if (!self->view().local.selection.selected) return;
   const auto generation = ++self->state.timer_generation;
   // While another is heard or a probe is out, no time by itself is the right one.
-  const bool blocked = !self->current_active().none() || self->state.probing;
+  const bool blocked = !self->current_active().is_none() || self->state.probing;
   const auto delay_min = blocked ? self->timing().heartbeat : duration{0};
   self->after(std::max(takeover_deadline(self) - self->now(), delay_min), [self, generation] {
     if (!self->is_exiting() && self->state.timer_generation == generation) check_takeover(self);
@@ -85,7 +85,7 @@ void become_candidate(passive_actor* self) {
 
 void check_takeover(passive_actor* self) {
   if (!self->view().local.selection.selected) return;
-  if (!self->current_active().none() || self->state.probing || self->now() < takeover_deadline(self))
+  if (!self->current_active().is_none() || self->state.probing || self->now() < takeover_deadline(self))
     return schedule_takeover_check(self);
   become_candidate(self);
 }
@@ -96,7 +96,7 @@ void maybe_preempt(passive_actor* self) {
   const auto& timing = self->timing();
   const auto now = self->now();
   const auto active = self->current_active();
-  if (!self->group().preempt || active.none() || !self->view().local.selection.selected) return;
+  if (!self->group().preempt || active.is_none() || !self->view().local.selection.selected) return;
   const auto& peer = self->view().peers[active];
   if (peer.priority >= self->group().priority || self->view().damper.is_damped(now)) return;
   const auto since = std::max(s.started_at, peer.active_since.value_or(now));

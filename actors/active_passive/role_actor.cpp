@@ -17,7 +17,7 @@ role_base::role_base(caf::actor_config& config, role_args args, message::Failove
       view_(std::move(*args_.view)),
       advertised_role_(advertised_role) {
   ensure(view_ != nullptr);
-  speak_as(group_->supervisor_key);
+  set_sender_key(group_->supervisor_key);
 }
 
 void role_base::on_exit() {
@@ -164,7 +164,7 @@ void role_base::begin_exit() {
 }
 
 caf::behavior role_base::exiting_behavior() {
-  receive_directly(false);
+  set_direct_dispatch(false);
   return {[this](const task& completion) {
             if (view_) completion();
           },

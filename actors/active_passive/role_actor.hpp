@@ -31,7 +31,7 @@ struct role_callbacks {
   std::function<void(duration lateness)> on_tick;  ///< late: beyond what is usual, else 0
   std::function<void()> on_conditions_changed;
   std::function<void()> on_handover;
-  std::function<void(const address_event&)> on_address_event;
+  std::function<void(const vip_event&)> on_address_event;
 };
 
 class role_base : public node_actor {

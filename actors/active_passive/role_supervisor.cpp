@@ -24,7 +24,7 @@ role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group
     : node_actor(config, std::move(node)), group_(std::move(group)) {
   set_down_handler([this](const caf::down_msg& down) { on_role_down(down); });
   // While the promises are being read there is no role; opened() ends the seat then.
-  when_stopped([this] { update_conditions([](node_conditions& c) { c.stopping = true; }); });
+  set_stop_handler([this] { update_conditions([](node_conditions& c) { c.stopping = true; }); });
 }
 
 void role_supervisor::on_exit() {
@@ -42,11 +42,11 @@ void role_supervisor::on_exit() {
 }
 
 caf::behavior role_supervisor::make_behavior() {
-  listen_as(group_->supervisor_key);
+  register_as(group_->supervisor_key);
   conditions_.witness = group_->witness;
   if (!group_->selector_name.empty()) conditions_.selection = {false, group_->selector_name + " is not known yet"};
   if (group_->vip) {
-    group_->vip->watch(handle(), [this](const address_event& event) { on_address_event(event); });
+    group_->vip->watch(handle(), [this](const vip_event& event) { on_address_event(event); });
     if (!group_->vip->is_link_up()) conditions_.link_error = "its link is down";
   }
   load_lease_file();
@@ -160,10 +160,10 @@ void role_supervisor::on_role_down(const caf::down_msg& down) {
   start_role(finished.next, std::move(finished.view), std::move(finished.reason), finished.handoff);
 }
 
-void role_supervisor::on_address_event(const address_event& event) {
-  if (event.kind == address_event_kind::link_down)
+void role_supervisor::on_address_event(const vip_event& event) {
+  if (event.kind == vip_event_kind::link_down)
     update_conditions([&](node_conditions& c) { c.link_error = event.reason; });
-  else if (event.kind == address_event_kind::link_up)
+  else if (event.kind == vip_event_kind::link_up)
     update_conditions([](node_conditions& c) { c.link_error.clear(); });
   else
     send_to_role(local_message{address_notification{event}});
@@ -202,15 +202,15 @@ void role_supervisor::track_heartbeat(const frame& f) {
   status.node = from;
   status.name = node().name_of(from);
   status.state = heartbeat.getLeaving() ? node_state::suspected : node_state::alive;
-  status.last_heard = now();
-  if (was_alive) return group_->node_table->heard(from, now());
+  status.last_contact = now();
+  if (was_alive) return group_->node_table->record_contact(from, now());
   group_->node_table->put(status);
 }
 
 void role_supervisor::check_node_liveness() {
   const auto timeout = group_->timing.heartbeat_timeout();
   for (auto& [id, status] : nodes_) {
-    if (status.state != node_state::alive || now() - *status.last_heard < timeout) continue;
+    if (status.state != node_state::alive || now() - *status.last_contact < timeout) continue;
     status.state = node_state::suspected;
     group_->node_table->put(status);
   }
@@ -219,13 +219,13 @@ void role_supervisor::check_node_liveness() {
 
 void role_supervisor::send_status(const us::sender& from) {
   (void)send_frame<message::ServiceStatus>(
-      from.where(), epoch_,
+      from.reply_address(), epoch_,
       [this](message::ServiceStatus::Builder status) {
         status.setName(group_->name);
         status.setRole(to_string(current_role_));
         status.setEpoch(epoch_.value);
         const auto active = current_role_ == role::active ? node().id : active_node_;
-        if (!active.none()) status.setLeader(node().name_of(active));
+        if (!active.is_none()) status.setLeader(node().name_of(active));
         status.setReason(conditions_.selection.reason.empty() || current_role_ == role::ineligible ? transition_reason_ : conditions_.selection.reason);
         if (!group_->vip || group_->vip->addresses().empty()) return;
         const auto& held = group_->vip->addresses();

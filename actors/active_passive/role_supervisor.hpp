@@ -40,7 +40,7 @@ class role_supervisor final : public node_actor {
   void start_role(role next, view_box view, std::string reason, const role_handoff& handoff);
   void on_role_finished(const role_finished& finished);
   void on_role_down(const caf::down_msg& down);
-  void on_address_event(const address_event& event);
+  void on_address_event(const vip_event& event);
   void update_conditions(const std::function<void(node_conditions&)>& update);
   void forward_frame(const frame& f);
   void send_to_role(local_message msg);

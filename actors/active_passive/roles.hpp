@@ -101,7 +101,7 @@ struct node_conditions {
 struct exit_permitted {};      ///< to one that has retired: nothing more will come, it may end
 struct handover_command {};  ///< an operator wants another to be active
 struct address_notification {
-  address_event event;
+  vip_event event;
 };
 
 // To the seat, from parts of the same process.

@@ -24,12 +24,12 @@ struct cli_options {
   std::vector<std::string> call_args;
 };
 
-config_language config_language_of(const app& application) {
-  config_language language;
+config_schema config_language_of(const app& application) {
+  config_schema language;
   for (const auto& service : application.services) {
     language.services.push_back(service.name());
     if (const auto* request = service.first_unroutable())
-      language.undivided[service.name()] = request->request.getShortDisplayName().cStr();
+      language.unpartitionable[service.name()] = request->request.getShortDisplayName().cStr();
   }
   for (const auto& frontend : application.frontends) {
     language.frontend_keys.push_back(frontend.config_key);
@@ -236,12 +236,12 @@ app_factory single_service_app(std::function<service()> make_service) {
 }
 
 int main(int argc, char** argv, const app_factory& make_app) {
-  take_standard_descriptors();
+  reserve_standard_descriptors();
   const auto application = make_app();
   cli_options cli;
   // Not left to CLI11: that sets it after the command line, for the subcommands that were not
   // called.
-  cli.config = usual_config_file(application.name);
+  cli.config = default_config_file(application.name);
   CLI::App parser{application.name + ": " + application.description + " (understudy " +
                 std::string{version()} + ")"};
   parser.name(application.name);

@@ -9,8 +9,8 @@
 #include "actors/router/router_actor.hpp"
 #include "actors/stateless/worker.hpp"
 #include "runtime/health/heartbeat_monitor.hpp"
-#include "runtime/node/data_watch.hpp"
-#include "runtime/node/id_keeper.hpp"
+#include "runtime/node/data_directory_monitor.hpp"
+#include "runtime/node/cluster_id_actor.hpp"
 #include "runtime/rocks/rocks_engine.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -124,7 +124,7 @@ multi_writer::group make_multi_writer_group(const node_plan& plan, const service
                      .snapshot_rate = limits.snapshot_rate,
                      .loss_journal_bytes = limits.loss_journal_bytes,
                      .frame_bytes = limits.frame_bytes},
-          .words = traits_of(plan.replication(definition.name())).words,
+          .words = traits_of(plan.replication(definition.name())).labels,
           .acknowledge = plan.acknowledge(definition.name()).mode,
           .plans = merge_plans_of(definition, plan.find_service(definition.name())),
           .existing = plan.existing,
@@ -140,7 +140,7 @@ caf::actor start_leaderless(caf::actor_system& system, const node_ptr& node, con
                        const service& definition, const partition_id& partition) {
   const auto& settings = *plan->find_service(definition.name());
   auto group = make_multi_writer_group(*plan, definition, partition);
-  group.clients_coordinate = settings.clients_coordinate;
+  group.clients_coordinate = settings.client_coordinated;
   group.read_lease = settings.read_lease;
   return leaderless::spawn_replica(system, node, std::move(group), settings.replicas);
 }
@@ -194,7 +194,7 @@ child_spec singleton_child(const node_ptr& node, const plan_ptr& plan, const sin
       .name = "singleton " + definition.name,
       .start = [node, definition,
                 settings](caf::actor_system& system) { return spawn_singleton(system, node, definition, settings); },
-      .drain_timeout = settings.drain + seconds{4}};
+      .drain_timeout = settings.drain_timeout + seconds{4}};
 }
 
 child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const frontend& definition,
@@ -256,7 +256,7 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
 duration drain_timeout_of(const node_plan& plan) {
   duration longest = seconds{8};
   for (const auto& each : plan.singletons)
-    longest = std::max<duration>(longest, each.drain + seconds{8});
+    longest = std::max<duration>(longest, each.drain_timeout + seconds{8});
   return longest;
 }
 
@@ -269,7 +269,7 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   spec.policy.window = std::chrono::minutes{2};
   spec.children.push_back(
       {.name = "data directory",
-       .start = [node](caf::actor_system& system) { return spawn_data_watch(system, node); },
+       .start = [node](caf::actor_system& system) { return spawn_data_directory_monitor(system, node); },
        .drain_timeout = seconds{1}});
   spec.children.push_back({.name = "heartbeat monitor",
                            .start =
@@ -286,7 +286,7 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
                                },
                            .drain_timeout = drain_timeout_of(*plan)});
   spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
-                             return spawn_id_keeper(system, node);
+                             return spawn_cluster_id_actor(system, node);
                            }});
   return spec;
 }
@@ -305,10 +305,10 @@ group_limits limits_of(const log_config& log, const link_config& link) {
   limits.entry_bytes = link.max_frame / 4;
   limits.snapshot_bytes = log.snapshot_bytes;
   limits.snapshot_rate = log.snapshot_rate;
-  limits.snapshot_transfers_max = log.snapshots_at_once;
+  limits.snapshot_transfers_max = log.snapshot_transfers_max;
   limits.retention = {log.retain_bytes, log.retain_for};
   limits.log.segment_bytes = log.segment_bytes;
-  limits.loss_journal_bytes = log.losses_bytes;
+  limits.loss_journal_bytes = log.loss_journal_bytes;
   return limits;
 }
 

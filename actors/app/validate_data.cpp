@@ -19,7 +19,7 @@ status claim_placement(const cluster_config& config, const service_config& servi
 /// empty.
 status validate_service_data(const service_config& service, disk& data) {
   for (const auto& other : all_patterns()) {
-    if (!other.files || other.pattern == service.replication) continue;
+    if (!other.directory_suffix || other.pattern == service.replication) continue;
     const auto partitions = stored_partition_count(data, other.directory(service.name));
     if (!partitions) return partitions.error();
     if (*partitions == 0) continue;
@@ -29,7 +29,7 @@ status validate_service_data(const service_config& service, disk& data) {
             std::string{other.name} +
             "\": set that again. If a wrong file made only this directory, empty only this one"};
   }
-  if (!traits_of(service.replication).files) return done{};
+  if (!traits_of(service.replication).directory_suffix) return done{};
   return ensure_partition_count(data, service.name, service.partitions,
                           traits_of(service.replication).directory(service.name));
 }

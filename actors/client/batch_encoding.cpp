@@ -23,15 +23,15 @@ void encode_read_policy(message::SubmitBatch::Builder out, const read_policy& po
   using std::chrono::microseconds;
   switch (policy.mode) {
     case read_policy::kind::linearizable: return;
-    case read_policy::kind::local: out.setReads(message::Reads::LOCAL); break;
-    case read_policy::kind::all: out.setReads(message::Reads::ALL); break;
+    case read_policy::kind::local: out.setReads(message::ReadMode::LOCAL); break;
+    case read_policy::kind::all: out.setReads(message::ReadMode::ALL); break;
     case read_policy::kind::bounded:
-      out.setReads(message::Reads::BOUNDED);
-      out.setStaleMicros(
+      out.setReads(message::ReadMode::BOUNDED);
+      out.setStalenessMicros(
           static_cast<std::uint64_t>(std::chrono::floor<microseconds>(policy.staleness).count()));
       break;
   }
-  out.setAfter(policy.min_index.value);
+  out.setMinIndex(policy.min_index.value);
 }
 
 }  // namespace
@@ -42,14 +42,14 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
                    std::size_t words_hint) {
   const auto build = [&](message::SubmitBatch::Builder out) {
     out.setSession(batch.session.value);
-    out.setFirstOpen(header.first_open.value);
+    out.setFirstPending(header.first_open.value);
     out.setTimeoutMillis(static_cast<std::uint32_t>(header.timeout.count()));
     out.setAcknowledge(
         encode_acknowledge(options.acknowledge ? options.acknowledge : header.default_acknowledge));
     encode_read_policy(out, options.reads);
-    out.setOnlyReads(options.read_only);
-    if (!options.reads.min_vector.empty()) out.setSeen(data_of(options.reads.min_vector));
-    out.setBorn(header.timestamp);
+    out.setReadOnly(options.read_only);
+    if (!options.reads.min_vector.empty()) out.setMinVector(data_of(options.reads.min_vector));
+    out.setFirstSentAt(header.timestamp);
     out.setExecutor(batch.frame_executor.value);
     const auto count = static_cast<unsigned>(batch.pending_count());
     auto requests = out.initRequests(count);
@@ -57,8 +57,8 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
       auto request = requests[i];
       fill(i, request);
       request.setSequence(batch.first().value + i);
-      request.setOnce(options.idempotency_key);
-      request.setRecordsWere(options.if_match);
+      request.setIdempotencyKey(options.idempotency_key);
+      request.setIfMatch(options.if_match);
     }
   };
   return make_frame<message::SubmitBatch>(head, build, words_hint);
@@ -69,21 +69,21 @@ frame reencode_batch(const pending_batch& batch, request_sequence first_open,
   opened_frame opened{batch.encoded};
   auto previous = opened.body<message::SubmitBatch>();
   std::vector<message::Request::Reader> pending;
-  auto last = previous.getLast();
+  auto last = previous.getLastSequence();
   for (auto request : previous.getRequests()) {
     last = std::max(last, request.getSequence());
     if (batch.is_pending({request.getSequence()})) pending.push_back(request);
   }
   const auto build = [&](message::SubmitBatch::Builder out) {
     out.setSession(batch.session.value);
-    out.setFirstOpen(first_open.value);
+    out.setFirstPending(first_open.value);
     out.setTimeoutMillis(previous.getTimeoutMillis());
     out.setAcknowledge(previous.getAcknowledge());
-    out.setOnlyReads(previous.getOnlyReads());
-    if (previous.hasSeen()) out.setSeen(previous.getSeen());
-    out.setBorn(batch.session.value == previous.getSession() ? previous.getBorn() : timestamp);
+    out.setReadOnly(previous.getReadOnly());
+    if (previous.hasMinVector()) out.setMinVector(previous.getMinVector());
+    out.setFirstSentAt(batch.session.value == previous.getSession() ? previous.getFirstSentAt() : timestamp);
     out.setExecutor(batch.frame_executor.value);
-    out.setLast(last);
+    out.setLastSequence(last);
     auto requests = out.initRequests(static_cast<unsigned>(pending.size()));
     for (unsigned i = 0; i < requests.size(); ++i) requests.setWithCaveats(i, pending[i]);
   };

@@ -23,7 +23,7 @@ node_id client_coordinator::choose_executor(node_id leader, std::size_t bytes) c
 
 bool client_coordinator::has_standby_copy(const fanout& state, node_id replica,
                                           node_id frame_executor) const {
-  return !state.executor.none() && replica != state.executor && replica != frame_executor &&
+  return !state.executor.is_none() && replica != state.executor && replica != frame_executor &&
          acks_.was_serving_at(replica, state.sent_at);
 }
 
@@ -40,18 +40,18 @@ errc client_coordinator::send_to_replicas(fanout& state, node_id executor, const
 errc client_coordinator::execute_standby_copy(fanout& state, node_id executor, session_id session,
                                               request_sequence first) {
   state.executor = executor;
-  const auto fill = [&](message::ExecuteCopy::Builder request) {
+  const auto fill = [&](message::ExecuteStandby::Builder request) {
     request.setSession(session.value);
-    request.setFirst(first.value);
+    request.setFirstSequence(first.value);
   };
-  return channel_.node().send(executor, make_frame<message::ExecuteCopy>(
+  return channel_.node().send(executor, make_frame<message::ExecuteStandby>(
                                             channel_.make_envelope(/*overtakes=*/true), fill, 4));
 }
 
 bool client_coordinator::acknowledge(message::ReplyBatch::Reader replies,
                                      message::Reply::Reader reply, node_id replica) {
-  return replies.getDisks() <= 1 || reply.getEntry() == 0 ||
-         acks_.record_ack({reply.getSequence()}, reply.getEntry(), replica, replies.getDisks());
+  return replies.getAcksRequired() <= 1 || reply.getEntryId() == 0 ||
+         acks_.record_ack({reply.getSequence()}, reply.getEntryId(), replica, replies.getAcksRequired());
 }
 
 }  // namespace us

@@ -7,7 +7,7 @@ namespace us {
 void client_session::open() {
   if (is_open()) return;
   if (nonce_ == 0) nonce_ = channel_.node().ports.random->next() | 1;
-  if (sessionless_id_.none()) sessionless_id_ = {nonce_};
+  if (sessionless_id_.is_none()) sessionless_id_ = {nonce_};
   channel_.send_control<message::OpenSession>(
       channel_.node().id, [this](auto request) { request.setNonce(nonce_); }, 4);
 }
@@ -15,7 +15,7 @@ void client_session::open() {
 bool client_session::on_opened(message::SessionOpened::Reader reply) {
   if (is_open() || reply.getNonce() != nonce_) return false;
   id_ = {reply.getSession()};
-  newest_timestamp_ = std::max(newest_timestamp_, reply.getStamp());
+  newest_timestamp_ = std::max(newest_timestamp_, reply.getHlcTimestamp());
   nonce_ = 0;
   return true;
 }
@@ -26,7 +26,7 @@ void client_session::on_expired(session_id expired) {
 
 std::uint64_t client_session::timestamp_now() const {
   // The upper 48 bits of a timestamp are milliseconds since 1970.
-  return std::max(newest_timestamp_, static_cast<std::uint64_t>(channel_.node().date_ms()) << 16);
+  return std::max(newest_timestamp_, static_cast<std::uint64_t>(channel_.node().cluster_time_ms()) << 16);
 }
 
 }  // namespace us

@@ -21,7 +21,7 @@ class client_session {
  public:
   explicit client_session(client_channel channel) : channel_(std::move(channel)) {}
 
-  bool is_open() const { return !id_.none(); }
+  bool is_open() const { return !id_.is_none(); }
 
   /// Returns the session id, or none while no session is open.
   session_id id() const { return id_; }

@@ -84,7 +84,7 @@ partitioned_client::partition_state& partitioned_client::get_or_create_partition
   auto& found = it->second;
   if (!inserted) return found;
   auto settings = options_;
-  if (settings.target.none()) settings.target = replica_key(settings.service, {partition, partitions_});
+  if (settings.target.is_none()) settings.target = replica_key(settings.service, {partition, partitions_});
   partition_by_replica_.emplace(settings.target, partition);
   found.client = service_client::make(
       node_, host_, key_, settings,
@@ -102,7 +102,7 @@ std::vector<typed_handler> partitioned_client::handlers() {
   std::vector<typed_handler> all{on_frame<message::SessionOpened>(forward),
                                  on_frame<message::ReplyBatch>(forward),
                                  on_frame<message::LeaderChanged>(forward)};
-  for (auto& each : all) each.shares = true;
+  for (auto& each : all) each.is_shared = true;
   return all;
 }
 
@@ -170,7 +170,7 @@ void partitioned_client::submit_to_partition(std::uint32_t partition, const std:
   auto& to = get_or_create_partition(partition);
   request_options.reads.min_vector = untag_for_partition(partition, request_options.reads.min_vector);
   auto& after = request_options.reads.min_index;
-  if (!after.none()) {
+  if (!after.is_none()) {
     const auto requested_index = partition_of_token(after) == partition ? index_of_token(after) : log_index{};
     after = std::max(requested_index, to.highest_index);
   }
@@ -213,7 +213,7 @@ void partitioned_client::on_partition_outcome(std::uint32_t partition, request_s
 /// What the answer has seen is marked with its partition.
 void partitioned_client::report_outcome(request_sequence sequence, const outcome& result,
                               std::uint32_t partition) {
-  const bool indexed = partitions_ > 1 && !result.index.none();
+  const bool indexed = partitions_ > 1 && !result.index.is_none();
   if (!indexed && result.session_token.empty()) return on_outcome_(sequence, result);
   auto tagged = result;
   const auto seen = tag_with_partition(result.session_token, partition);

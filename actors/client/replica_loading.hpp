@@ -16,7 +16,7 @@ inline actor_key loading_key(actor_key replica) {
 
 /// `seat`: see seat_key(). False: it has read everything, or is not there.
 inline bool is_loading(const node_context& node, actor_key replica) {
-  return static_cast<bool>(node.directory->find(loading_key(replica)));
+  return static_cast<bool>(node.registry->find(loading_key(replica)));
 }
 
 }  // namespace us

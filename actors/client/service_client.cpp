@@ -26,11 +26,11 @@ outcome reply_outcome(outcome_kind kind, message::ReplyBatch::Reader replies,
           .text = reply.hasText() ? reply.getText().cStr() : "",
           .reply = {reinterpret_cast<const char*>(body.begin()), body.size()},
           .index = {replies.getIndex()},
-          .age = replies.getAgeKnown()
-                     ? std::optional<duration>{std::chrono::microseconds{replies.getAgeMicros()}}
+          .age = replies.getStalenessKnown()
+                     ? std::optional<duration>{std::chrono::microseconds{replies.getStalenessMicros()}}
                      : std::nullopt,
-          .session_token = text_of(replies.getSeen()),
-          .etag = reply.getRecordsAre()};
+          .session_token = text_of(replies.getSeenVector()),
+          .etag = reply.getEtag()};
 }
 
 /// Returns true if the rejection of one attempt proves that the batch has no effect. Otherwise
@@ -45,7 +45,7 @@ bool rejection_is_conclusive(const pending_batch& batch) {
 std::shared_ptr<service_client> service_client::make(node_ptr node, caf::actor host, actor_key key,
                                                      options config, outcome_callback on_outcome) {
   if (config.timeout.count() <= 0) config.timeout = node->timing.request_timeout;
-  if (config.target.none()) config.target = replica_key(config.service);
+  if (config.target.is_none()) config.target = replica_key(config.service);
   std::shared_ptr<service_client> client{new service_client{
       std::move(node), std::move(host), key, std::move(config), std::move(on_outcome)}};
   client->watch_leader();
@@ -79,7 +79,7 @@ std::vector<typed_handler> service_client::handlers() {
         if (from.actor == replica) self->on_leader_changed(notice);
       }),
   };
-  for (auto& handler : result) handler.shares = true;
+  for (auto& handler : result) handler.is_shared = true;
   return result;
 }
 
@@ -118,7 +118,7 @@ request_sequence service_client::submit(
 
 /// Makes one attempt, unless the batch is complete, waits for a session, or is a poison request.
 void service_client::send(pending_batch& batch) {
-  if (batch.needs_session && batch.session.none()) return;
+  if (batch.needs_session && batch.session.is_none()) return;
   if (batch.is_complete() || batch.attempts.is_poison()) return;
   const auto now = channel_.now();
   if (batch.attempts.was_sent()) coverage_mark(coverage_point::client_retried);
@@ -136,7 +136,7 @@ errc service_client::transmit(pending_batch& batch) {
     batch.frame_executor = executor;
     rebuild_frame(batch);
   }
-  if (!executor.none()) return coordinator_.send_to_replicas(batch.fanout, executor, batch.encoded);
+  if (!executor.is_none()) return coordinator_.send_to_replicas(batch.fanout, executor, batch.encoded);
   batch.fanout = {};
   return channel_.node().send(channel_.node().id, batch.encoded);
 }
@@ -165,10 +165,10 @@ void service_client::on_leader_changed(message::LeaderChanged::Reader notice) {
   coordinator_.update_replicas(notice);
   const node_id leader{notice.getLeader()};
   const bool changed = leader != leader_;
-  if (changed && !leader_.none() && !notice.getUnharmed())
+  if (changed && !leader_.is_none() && !notice.getGraceful())
     for (auto& batch : batches_) batch.attempts.record_leader_crash();
   leader_ = leader;
-  if (leader.none()) return;
+  if (leader.is_none()) return;
   session_.open();
   // Every WatchLeader triggers a notice, even without a change. A batch that is on its way to the
   // same leader is not sent again, because a second attempt would make a rejection inconclusive.
@@ -179,7 +179,7 @@ void service_client::on_leader_changed(message::LeaderChanged::Reader notice) {
 void service_client::on_session_opened(message::SessionOpened::Reader reply) {
   if (!session_.on_opened(reply)) return;
   for (auto& batch : batches_)
-    if (batch.needs_session && batch.session.none()) restart_in_current_session(batch);
+    if (batch.needs_session && batch.session.is_none()) restart_in_current_session(batch);
 }
 
 /// Moves the rejected batch to a new session, unless another attempt may have been executed before

@@ -13,7 +13,7 @@ namespace {
 
 duration duration_or(const toml_reader& reader, const char* key, duration fallback) {
   if (!reader.has(key)) return fallback;
-  const auto text = reader.text(key);
+  const auto text = reader.string(key);
   const auto parsed = parse_duration(text);
   if (!parsed || *parsed == duration{0})
     reader.fail(key, "must be a duration, as \"1.25s\" or \"300ms\", is \"" + text + "\"");
@@ -21,7 +21,7 @@ duration duration_or(const toml_reader& reader, const char* key, duration fallba
 }
 
 void read_clients(const toml_reader& reader, experiment& spec) {
-  reader.allow({"nodes", "clients", "interval", "within", "patience", "silence", "only", "seeds"});
+  reader.allow_only({"nodes", "clients", "interval", "within", "patience", "silence", "only", "seeds"});
   spec.nodes = static_cast<std::size_t>(
       reader.integer_or("nodes", 1, 26, static_cast<std::int64_t>(spec.nodes)));
   auto& clients = spec.clients;
@@ -31,7 +31,7 @@ void read_clients(const toml_reader& reader, experiment& spec) {
   clients.timeout = duration_or(reader, "patience", clients.timeout);
   clients.switch_after = duration_or(reader, "silence", clients.switch_after);
   spec.latency_target = duration_or(reader, "within", spec.latency_target);
-  spec.name_filters = reader.texts_or("only", spec.name_filters);
+  spec.name_filters = reader.strings_or("only", spec.name_filters);
   spec.seeds = static_cast<std::uint64_t>(
       reader.integer_or("seeds", 1, 10'000, static_cast<std::int64_t>(spec.seeds)));
 }
@@ -41,7 +41,7 @@ fault_plan read_faults(const toml_reader& reader) {
   std::map<std::string, std::vector<std::string>> racks;
   if (const auto table = reader.table("racks"))
     for (const auto& name : table->keys()) {
-      racks[name] = table->texts(name);
+      racks[name] = table->strings(name);
       if (racks[name].empty()) table->fail(name, "names no node");
     }
   auto plan = read_plan(reader);
@@ -61,7 +61,7 @@ fault_plan read_faults(const toml_reader& reader) {
 
 result<experiment> load_experiment(const std::string& file, const experiment& fallback) {
   return load_toml(file, [&](const toml_reader& reader) {
-    reader.allow({"compare", "ask", "racks", "length", "fault", "generate"});
+    reader.allow_only({"compare", "ask", "racks", "length", "fault", "generate"});
     auto spec = fallback;
     if (const auto table = reader.table("compare")) read_clients(*table, spec);
     if (reader.has("ask")) spec.load = read_workload(reader, spec.service());

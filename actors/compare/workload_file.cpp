@@ -66,12 +66,12 @@ std::string request_names(const service& target) {
 }
 
 workload::request_spec read_request_spec(const toml_reader& reader, const service& target) {
-  reader.allow({"request", "body", "reads", "share"});
-  const auto name = reader.text("request");
+  reader.allow_only({"request", "body", "reads", "share"});
+  const auto name = reader.string("request");
   const auto* type = target.find(std::string_view{name});
   if (type == nullptr)
     reader.fail("request", target.name() + " has no request " + name + "; it has " + request_names(target));
-  const body_template body{reader.text("body")};
+  const body_template body{reader.string("body")};
   const auto fill = [body, schema = type->request](capnp::AnyPointer::Builder out,
                                                    random_source& random) {
     return from_json(body.render(random), out.initAs<capnp::DynamicStruct>(schema));

@@ -26,7 +26,7 @@ class zone_actor final : public node_actor {
  private:
   void tick();
   void on_check_changed(const check_changed& change);
-  void handle_check_view(message::CheckView::Reader view, const us::sender& from);
+  void handle_check_view(message::HealthReport::Reader view, const us::sender& from);
   void broadcast_view();
   void update_zone();
   void publish_answers();
@@ -57,7 +57,7 @@ constexpr auto serial_path = "zone-serial";
 
 /// 0: none is kept, or it cannot be read.
 std::uint32_t load_serial(disk& from) {
-  auto text = read_whole(from, serial_path, 16);
+  auto text = read_whole_file(from, serial_path, 16);
   std::uint32_t serial = 0;
   if (text) std::from_chars(text->data(), text->data() + text->size(), serial);
   return serial;
@@ -66,7 +66,7 @@ std::uint32_t load_serial(disk& from) {
 zone_actor::zone_actor(caf::actor_config& config, node_ptr context, zone_actor_setup setup)
     : node_actor(config, std::move(context)),
       setup_(std::move(setup)),
-      view_(setup_.targets.size(), node().timing.heartbeat_silence_max),
+      view_(setup_.targets.size(), node().timing.heartbeat_timeout),
       down_reasons_(setup_.targets.size()),
       healthy_(setup_.targets.size(), true) {
   std::chrono::milliseconds longest{0};
@@ -79,7 +79,7 @@ zone_actor::zone_actor(caf::actor_config& config, node_ptr context, zone_actor_s
   }
   startup_deadline_ = now() + longest + node().timing.heartbeat;
   serial_ = load_serial(*node().ports.disk);
-  listen_as(zone_actor_key());
+  register_as(zone_actor_key());
 }
 
 caf::behavior zone_actor::make_behavior() {
@@ -87,8 +87,8 @@ caf::behavior zone_actor::make_behavior() {
   link_to(checker_);
   after(startup_deadline_ - now(), [this] { update_zone(); });
   tick();
-  dispatch_table table{{on<message::CheckView>(
-      [this](message::CheckView::Reader view, const us::sender& from) { handle_check_view(view, from); })}};
+  dispatch_table table{{on<message::HealthReport>(
+      [this](message::HealthReport::Reader view, const us::sender& from) { handle_check_view(view, from); })}};
   return serve(std::move(table), {[this](const check_changed& change) { on_check_changed(change); }});
 }
 
@@ -101,7 +101,7 @@ void zone_actor::on_exit() {
 void zone_actor::tick() {
   broadcast_view();
   if (view_.expire(now())) update_zone();
-  after(node().timing.heartbeat_silence_max / broadcasts_per_ttl, [this] { tick(); });
+  after(node().timing.heartbeat_timeout / broadcasts_per_ttl, [this] { tick(); });
 }
 
 void zone_actor::on_check_changed(const check_changed& change) {
@@ -113,14 +113,14 @@ void zone_actor::on_check_changed(const check_changed& change) {
   update_zone();
 }
 
-void zone_actor::handle_check_view(message::CheckView::Reader view, const us::sender& from) {
+void zone_actor::handle_check_view(message::HealthReport::Reader view, const us::sender& from) {
   if (from.node == node().id || !node().has_node(from.node)) return;
   check_states states(setup_.targets.size(), check_state::unknown);
   for (auto target : view.getTargets()) {
     const auto index = index_of(target.getName().cStr());
     if (index == states.size()) continue;
-    if (target.getState() == message::CheckView::State::UP) states[index] = check_state::up;
-    if (target.getState() == message::CheckView::State::DOWN) states[index] = check_state::down;
+    if (target.getState() == message::HealthReport::State::UP) states[index] = check_state::up;
+    if (target.getState() == message::HealthReport::State::DOWN) states[index] = check_state::down;
   }
   if (view_.merge(from.node, {view.getIncarnation(), view.getSequence()}, std::move(states), now()))
     update_zone();
@@ -134,16 +134,16 @@ void zone_actor::broadcast_view() {
   ++sequence_;
   for (const auto& peer_node : node().nodes) {
     if (peer_node.id == node().id) continue;
-    (void)send_frame<message::CheckView>(
+    (void)send_frame<message::HealthReport>(
         {peer_node.id, key()}, {},
-        [this](message::CheckView::Builder view) {
+        [this](message::HealthReport::Builder view) {
           view.setIncarnation(node().incarnation);
           view.setSequence(sequence_);
           view.setSerial(serial_);
           auto targets = view.initTargets(static_cast<unsigned>(setup_.targets.size()));
           for (unsigned i = 0; i < targets.size(); ++i) {
             targets[i].setName(setup_.targets[i].name);
-            targets[i].setState(static_cast<message::CheckView::State>(view_.local()[i]));
+            targets[i].setState(static_cast<message::HealthReport::State>(view_.local()[i]));
           }
         },
         32 + 8 * setup_.targets.size());
@@ -173,7 +173,7 @@ void zone_actor::update_zone() {
 }
 
 void zone_actor::publish_answers() {
-  setup_.answers->set(answer_table::make(setup_.zone, healthy_, serial_));
+  setup_.answers->set(answer_table::build(setup_.zone, healthy_, serial_));
   // Without the file the zone is answered all the same.
   node().ports.executor->run(lane::bulk,
                              [disk = node().ports.disk, serial = std::to_string(serial_) + "\n"] {
@@ -186,7 +186,7 @@ void zone_actor::publish_answers() {
 /// set.
 std::uint32_t zone_actor::next_serial() const {
   constexpr std::int64_t second_ms = 1000;
-  return std::max(serial_ + 1, static_cast<std::uint32_t>(node().date_ms() / second_ms));
+  return std::max(serial_ + 1, static_cast<std::uint32_t>(node().cluster_time_ms() / second_ms));
 }
 
 void zone_actor::log_backend_change(std::size_t backend, const health_votes& votes) const {

@@ -125,7 +125,7 @@ void handle_vote_reply(candidate_actor* self, message::VoteReply::Reader reply,
     return;
   if (!are_votes_current(self) || !self->configuration().is_voter(from.node)) return;
   self->store().clock.advance_to(reply.getTimeMillis(), self->now());
-  self->node().clocks->heard(from.node, reply.getWallMillis(), self->now());
+  self->node().clocks->record(from.node, reply.getWallMillis(), self->now());
   const bool voter_certain = !reply.getUncertain() || mutant(bug::uncertain_votes_counted);
   if (!s.tally.grant(from.node, voter_certain)) return;
   if (in_pre_vote) return campaign(self);
@@ -140,7 +140,7 @@ void handle_submit(candidate_actor* self, const frame& f, const sender& from) {
 
 void candidate_state::check_invariants(const replica_store& store) const {
   // Once it stands, its vote is its own and stays so for as long as it is candidate.
-  if (current_phase == phase::vote) ensure(!store.log->vote().candidate.none());
+  if (current_phase == phase::vote) ensure(!store.log->vote().candidate.is_none());
 }
 
 caf::behavior candidate(candidate_actor* self) {

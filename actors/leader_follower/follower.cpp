@@ -147,7 +147,7 @@ void on_durable(follower_actor* self) {
   auto& s = self->state;
   self->maintain_state();
   follower_reads::serve_ready(self, s.reads);
-  if (!s.log_matched || self->leader().none()) return;
+  if (!s.log_matched || self->leader().is_none()) return;
   log_appender::send_ack(self, self->leader(), log_appender::durable_match(self), s.round);
 }
 
@@ -190,7 +190,7 @@ void forward_to_leader(follower_actor* self, const frame& f, const sender& from)
   const auto leader = self->leader();
   const bool is_local = from.node == self->node().id;
   election_timer::unquiesce(self);  // a leader that lives beats when it gets this
-  if (is_local && !leader.none() && self->node().send(leader, f) == errc::none) return;
+  if (is_local && !leader.is_none() && self->node().send(leader, f) == errc::none) return;
   redirect(*self, f, from, is_local ? node_id{} : leader);
 }
 
@@ -241,7 +241,7 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
   if (!applies || s.admission_pending || s.stopping) return;
   s.admission_pending = true;
   // One that went back in time may have voted for another in this epoch.
-  const bool has_voted = !self->log().vote().candidate.none();
+  const bool has_voted = !self->log().vote().candidate.is_none();
   if (!next.votes_intact && !has_voted) self->log().store_vote({from.epoch, from.node}, nullptr);
   next.admit();
   persist_recovery_state(self, std::move(next), [self] {

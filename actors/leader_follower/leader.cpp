@@ -32,17 +32,17 @@ using namespace std::chrono_literals;
 void handle_reads(leader_actor* self, message::SubmitBatch::Reader batch, const sender& from) {
   auto& s = self->state;
   const auto& store = self->store();
-  const bool has_applied = store.applied.value >= batch.getAfter() && store.applied >= store.consistent_index;
-  if (batch.getReads() == message::Reads::LOCAL && has_applied) {
+  const bool has_applied = store.applied.value >= batch.getMinIndex() && store.applied >= store.consistent_index;
+  if (batch.getReads() == message::ReadMode::LOCAL && has_applied) {
     const auto as_of = store.staleness.as_of();
     const auto age = as_of ? std::optional{self->now() - *as_of} : std::nullopt;
     return commit_pipeline::enqueue_reply(
-        self, {{}, 0, from.where(), follower_reads::execute_reads(self, batch, from, age, self->group_time_ms())});
+        self, {{}, 0, from.reply_address(), follower_reads::execute_reads(self, batch, from, age, self->group_time_ms())});
   }
   const auto last = self->log().last_index();
   const auto index = s.batch->empty() ? last : last.next();
   commit_pipeline::enqueue_reply(self,
-                   {index, 0, from.where(), follower_reads::execute_reads(self, *s.uncommitted, batch, from, index),
+                   {index, 0, from.reply_address(), follower_reads::execute_reads(self, *s.uncommitted, batch, from, index),
                     acknowledgement::quorum});
 }
 
@@ -59,11 +59,11 @@ void handle_read_index(leader_actor* self, message::ReadIndex::Reader request, c
       },
       8);
   if (mutant(bug::read_index_unconfirmed)) return (void)self->node().send(from.node, reply_frame);
-  commit_pipeline::enqueue_reply(self, {index, 0, from.where(), {reply_frame}, acknowledgement::quorum});
+  commit_pipeline::enqueue_reply(self, {index, 0, from.reply_address(), {reply_frame}, acknowledgement::quorum});
 }
 
 void handle_submit_batch(leader_actor* self, message::SubmitBatch::Reader batch, const sender& from) {
-  if (batch.getReads() != message::Reads::LEADER) return handle_reads(self, batch, from);
+  if (batch.getReads() != message::ReadMode::LEADER) return handle_reads(self, batch, from);
   const auto flush_entry = [self] {
     coverage_mark(coverage_point::batch_split);
     commit_pipeline::append(self, self->state.batch->seal());
@@ -224,7 +224,7 @@ void finish_recovery(leader_actor* self) {
 
 void start_group_clock(leader_actor* self) {
   const auto last = self->log().last_index();
-  const auto newest_ms = last.none() ? 0 : self->entry_time_ms(last).value_or(0);
+  const auto newest_ms = last.is_none() ? 0 : self->entry_time_ms(last).value_or(0);
   self->store().clock.become_leader(newest_ms, *self->node().ports.clock, *self->node().clocks);
 }
 
@@ -248,7 +248,7 @@ entry_content make_epoch_start_entry(leader_actor* self) {
   entry_content content;
   content.created_ms = self->group_time_ms();
   content.leader = self->node().id;
-  if (self->configuration().index().none()) content.members = self->configuration().members();
+  if (self->configuration().index().is_none()) content.members = self->configuration().members();
   return content;
 }
 

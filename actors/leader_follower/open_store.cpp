@@ -133,7 +133,7 @@ class startup_recovery {
         limits_(limits),
         engine_(engine),
         recovery_path_(recovery_state_file(directory_)) {
-    const auto boot = ports_.disk->boot();
+    const auto boot = ports_.disk->boot_id();
     if (limits_.log.sync_interval > duration{0}) boot_id_ = boot != 0 ? boot : unknown_boot_id;
   }
 
@@ -160,9 +160,9 @@ class startup_recovery {
     // No newcomer takes an entry: only an older standing says that this is one.
     const bool recovery_is_stale =
         recovery && (recovery->is_copy || (recovery->kind == recovery_kind::fresh &&
-                                          !(*opened)->log->last_index().none()));
+                                          !(*opened)->log->last_index().is_none()));
     maybe_rolled_back_ = (*copied || recovery_is_stale) && !mutant(bug::rolled_back_disk_trusted);
-    const bool empty = (*opened)->log->disk_bytes() == 0 && (*opened)->applied.none();
+    const bool empty = (*opened)->log->disk_bytes() == 0 && (*opened)->applied.is_none();
     if (!recovery) return initialize(std::move(*opened), empty);
     if (recovery->can_vote() && empty && !mutant(bug::votes_after_disk_loss))
       return rebuild(directory_ + ": the change log is gone", false);
@@ -173,7 +173,7 @@ class startup_recovery {
   /// What the replica's last run may have told and not synced.
   unsynced_tail unsynced_tail_of(const us::recovery_state& previous) const {
     if (previous.boot_id == 0) return unsynced_tail::none;
-    const auto boot_id = ports_.disk->boot();
+    const auto boot_id = ports_.disk->boot_id();
     return boot_id != 0 && previous.boot_id == boot_id ? unsynced_tail::cached : unsynced_tail::lost;
   }
 

@@ -2,7 +2,7 @@
 
 #include "actors/leader_follower/election/leadership_transfer.hpp"
 #include "runtime/ensure.hpp"
-#include "runtime/health/node_learnt.hpp"
+#include "runtime/health/node_discovered.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/state/slot_table.hpp"
 
@@ -68,19 +68,19 @@ role_base::role_base(caf::actor_config& config, role_args args, role kind)
       store_(std::move(*args_.store)) {
   ensure(store_ != nullptr);
   store_->configurations.set_initial(initial_configuration(node(), *group_, store_->recovery));
-  speak_as(group_->replica);
+  set_sender_key(group_->replica);
   publish_member_addresses();
-  show(*this);
+  start_inspection(*this);
 }
 
 role_base::~role_base() {
-  hide(*this);
+  stop_inspection(*this);
 }
 
 void role_base::on_exit() {
   node_actor::on_exit();
-  hide(*this);
-  if (group_) node().directory->restore(group_->replica, handle());
+  stop_inspection(*this);
+  if (group_) node().registry->cancel_redirect(group_->replica, handle());
   store_.reset();
   args_ = {};
   group_.reset();
@@ -114,7 +114,7 @@ void role_base::store_vote(const vote& new_vote, std::function<void()> on_done) 
   // Epochs that a candidate skips are no elections in vain, after which everybody waits longer.
   if (new_vote.epoch > epoch()) store_->last_leader_epoch.value += new_vote.epoch.value - epoch().next().value;
   log().store_vote(new_vote, [this, started_at = now(), on_done = std::move(on_done)] {
-    if (leader_.none()) store_->vote_sync_latency = now() - started_at;
+    if (leader_.is_none()) store_->vote_sync_latency = now() - started_at;
     on_done();
   });
 }
@@ -126,7 +126,7 @@ void role_base::transition_to(role next, std::string reason, frame pending, bool
   if (!pending.empty()) transition_->pending.push_back(std::move(pending));
   drain_pending(transition_->pending);
   attach_log([this] { finish_when_idle(); });
-  node().directory->restore(group_->replica, handle());  // what is the seat's own goes there again
+  node().registry->cancel_redirect(group_->replica, handle());  // what is the seat's own goes there again
   // The rest comes from there and is dropped, and its client asks again: kept for as long as the
   // disk may take, a request could be executed after its answer had been given and lost.
   become(serve({}, {[](const node_status_changed&) {}, [](stop_request) {}}, [this](const frame& f) {
@@ -153,7 +153,7 @@ void role_base::finish_when_idle() {
   if (!log().is_idle() && !log().is_full()) return;
   auto ended = std::move(*transition_);
   transition_.reset();
-  hide(*this);  // before the store goes: what is looked at has one
+  stop_inspection(*this);  // before the store goes: what is looked at has one
   if (log().is_idle())
     ended.store = std::make_shared<std::unique_ptr<replica_store>>(std::move(store_));
   post(args_.supervisor, std::move(ended));
@@ -171,7 +171,7 @@ void role_base::maintain_state() {
 
 void role_base::announce_leader(node_id leader, std::string reason) {
   leader_ = leader;
-  if (!leader.none()) {
+  if (!leader.is_none()) {
     store_->last_leader_epoch = epoch();
     store_->vote_sync_latency = {};
   }
@@ -198,7 +198,7 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
   table.add(on<message::StatusRequest>(
       [this, add_status = std::move(hooks.on_status)](auto, const us::sender& from) {
         (void)send_frame<message::ServiceStatus>(
-            from.where(), epoch(),
+            from.reply_address(), epoch(),
             [&](message::ServiceStatus::Builder status) {
               fill_status(status);
               if (add_status) add_status(status);
@@ -269,11 +269,11 @@ std::uint64_t role_base::record_bytes() const {
 void role_base::publish_member_addresses() {
   const auto& current = configuration();
   if (current.index() == std::exchange(published_conf_index_, current.index())) return;
-  const auto links = node().directory->find(links_key());
+  const auto links = node().registry->find(links_key());
   for (const auto& member : current.members()) {
     if (member.node == node().id || member.address.empty()) continue;
     for (const auto& recipient : {links, group_->monitor})
-      if (recipient) post(recipient, node_learnt{member.node, member.name, member.address});
+      if (recipient) post(recipient, node_discovered{member.node, member.name, member.address});
   }
 }
 
@@ -293,13 +293,13 @@ void role_base::fill_members(message::ServiceStatus::Builder status) const {
     list[i].setPriority(group_->priority(member.node));
   }
   status.setMembersCommitted(current.index() <= store_->commit);
-  const bool is_waiting = !store_->recovery.counts_for_quorum() && (current.index().none() || leader_.none());
+  const bool is_waiting = !store_->recovery.counts_for_quorum() && (current.index().is_none() || leader_.is_none());
   if (is_removed())
     status.setReason(removed_text());
   else if (current.find(node().id) == nullptr)
     status.setReason(node().name + " is no member of the group: add it with `members add`");
   else if (is_waiting)
-    status.setReason(current.index().none()
+    status.setReason(current.index().is_none()
                       ? "no leader sends the log. If " + node().name +
                             " is new, add it with `members add`; else start the other nodes"
                       : "no leader sends " + node().name +
@@ -317,7 +317,7 @@ void role_base::fill_status(message::ServiceStatus::Builder status) {
                  : witness    ? "witness"
                               : to_string(role_));
   status.setEpoch(epoch().value);
-  if (!leader_.none()) status.setLeader(name_of(leader_));
+  if (!leader_.is_none()) status.setLeader(name_of(leader_));
   fill_members(status);
   status.setCommitIndex(store_->commit.value);
   status.setAppliedIndex(store_->applied.value);

@@ -37,7 +37,7 @@ struct role_hooks {
   std::function<void(message::ServiceStatus::Builder)> on_status = {};
 };
 
-class role_base : public node_actor, public inspected {
+class role_base : public node_actor, public inspectable {
  public:
   role_base(caf::actor_config& config, role_args args, role kind);
   ~role_base() override;

@@ -34,12 +34,12 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group 
 role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group)
     : node_actor(config, std::move(node)), group_(std::move(group)) {
   set_down_handler([this](const caf::down_msg& down) { on_role_down(down); });
-  when_stopped([this] { stop_role(); });
+  set_stop_handler([this] { stop_role(); });
 }
 
 void role_supervisor::on_exit() {
   node_actor::on_exit();
-  node().directory->remove(loading_key(group_->replica), handle());
+  node().registry->remove(loading_key(group_->replica), handle());
   update_leader_gauge(false);
   if (role_) caf::anon_send_exit(role_, caf::exit_reason::kill);
   role_ = nullptr;  // it holds its seat
@@ -49,7 +49,7 @@ void role_supervisor::on_exit() {
 }
 
 caf::behavior role_supervisor::make_behavior() {
-  listen_as(group_->replica);
+  register_as(group_->replica);
   start_opening();
   dispatch_table table{{on<message::WatchLeader>([this](auto, const us::sender& from) {
     watchers_.add(from, {.leader = leader_.leader, .epoch = leader_.epoch, .reason = leader_.reason});
@@ -61,7 +61,7 @@ caf::behavior role_supervisor::make_behavior() {
 }
 
 void role_supervisor::start_opening() {
-  node().directory->add(loading_key(group_->replica), handle());
+  node().registry->add(loading_key(group_->replica), handle());
   run_job(
       lane::log,
       [ports = node().ports, spec = group_]() -> result<std::unique_ptr<replica_store>> {
@@ -78,8 +78,8 @@ void role_supervisor::start_opening() {
 }
 
 void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> store) {
-  node().directory->remove(loading_key(group_->replica), handle());
-  if (stopping()) return store ? close_store(std::move(*store)) : quit();
+  node().registry->remove(loading_key(group_->replica), handle());
+  if (is_stopping()) return store ? close_store(std::move(*store)) : quit();
   if (!store) {
     node().ports.log->write(severity::event, node().name + " cannot use its change log of " +
                                                  group_->name + ": " + store.error().text);
@@ -91,7 +91,7 @@ void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> sto
   // If a majority of the disks went back in time, nobody remembers which epochs there were since.
   // A second leader of one of these epochs would write other entries under the same index and
   // epoch.
-  if (!(*store)->epoch().none()) (*store)->epochs_to_skip = (*store)->incarnation >> 1 & epochs_skipped_max;
+  if (!(*store)->epoch().is_none()) (*store)->epochs_to_skip = (*store)->incarnation >> 1 & epochs_skipped_max;
   (*store)->last_leader_epoch = (*store)->epoch();
   // A restart forgets the lease promise, and whether there was one: assume the longest.
   if (!fresh && !mutant(bug::lease_grant_lost_on_restart))
@@ -124,11 +124,11 @@ void role_supervisor::start_role(role next, store_box store, std::string reason,
   }
   monitor(role_);
   for (auto& f : std::exchange(stash_, {})) post(role_, std::move(f));
-  node().directory->divert(group_->replica, role_);
+  node().registry->redirect(group_->replica, role_);
 }
 
 void role_supervisor::on_role_ended(const role_ended& ended) {
-  if (!stopping() && !is_valid_transition(current_role_, ended.next))
+  if (!is_stopping() && !is_valid_transition(current_role_, ended.next))
     return fail("no transition from " + to_string(current_role_) + " to " + to_string(ended.next));
   // Whoever listens must not take this node for the leader until the next role hears of one.
   if (current_role_ == role::leader) on_leader_update({{}, leader_.epoch});
@@ -140,7 +140,7 @@ void role_supervisor::on_role_down(const caf::down_msg& down) {
   if (!role_ || down.source != role_.address()) return;
   role_ = nullptr;
   if (!pending_transition_ || !pending_transition_->store) {
-    if (stopping()) return quit();
+    if (is_stopping()) return quit();
     if (pending_transition_) return fail("the replica is opened anew: " + pending_transition_->reason);
     node().ports.log->write(severity::error, "role_crashed",
                             {{"service", group_->name},
@@ -150,7 +150,7 @@ void role_supervisor::on_role_down(const caf::down_msg& down) {
   }
   auto ended = std::move(*pending_transition_);
   pending_transition_.reset();
-  if (stopping()) return close_store(std::move(*ended.store));
+  if (is_stopping()) return close_store(std::move(*ended.store));
   stash_.insert(stash_.begin(), ended.pending.begin(), ended.pending.end());
   start_role(ended.next, std::move(ended.store), std::move(ended.reason), ended.transfer);
 }

@@ -17,15 +17,15 @@ void session_barrier::submit(const frame& request, const sender& from) {
   opened_frame opened{request};
   auto batch = opened.body<message::SubmitBatch>();
   const auto reads = batch.getReads();
-  const bool bounded = reads != message::Reads::LEADER && reads != message::Reads::LOCAL;
-  if (!batch.hasSeen() && !bounded) return execute_(request, from, std::nullopt);
-  auto bytes = text_of(batch.getSeen());
+  const bool bounded = reads != message::ReadMode::LEADER && reads != message::ReadMode::LOCAL;
+  if (!batch.hasMinVector() && !bounded) return execute_(request, from, std::nullopt);
+  auto bytes = text_of(batch.getMinVector());
   const auto seen = bytes.empty() ? crdt::version_vector{} : crdt::version_vector::decode(bytes);
   if (!seen)
     return execute_(request, from,
                     rejection{message::Reason::MALFORMED, "what the client has seen is malformed"});
   held_request next{request, from, *seen, std::nullopt, self_.now()};
-  if (bounded) next.staleness_max = std::chrono::microseconds{batch.getStaleMicros()};
+  if (bounded) next.staleness_max = std::chrono::microseconds{batch.getStalenessMicros()};
   if (covers_client_vector(next) && is_fresh(next)) return execute_(request, from, std::nullopt);
   if (bytes_ + request.size() > group_.limits.pending_request_bytes)
     return execute_(request, from,

@@ -33,7 +33,7 @@ result<placement> decode(const std::string& text, const std::string& path) {
   unsigned format = 0;
   in >> format;
   if (in && format > format_version)
-    return newer_format(path, "written in format", format, format_version);
+    return newer_format_error(path, "written in format", format, format_version);
   placement read;
   std::string names[4];
   in >> names[0] >> read.version >> names[1] >> read.partitions >> names[2] >> read.replicas >>
@@ -48,7 +48,7 @@ result<placement> decode(const std::string& text, const std::string& path) {
 
 /// nullopt: there is none.
 result<std::optional<placement>> load(disk& storage, const std::string& path) {
-  const auto text = read_whole(storage, path, bytes_max);
+  const auto text = read_whole_file(storage, path, bytes_max);
   if (!text && text.error().code == errc::not_found) return std::optional<placement>{};
   if (!text) return text.error();
   auto read = decode(*text, path);

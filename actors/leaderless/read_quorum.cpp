@@ -179,7 +179,7 @@ std::vector<read_quorum::queued_request> read_quorum::release_all() {
 /// moment, or begin to take requests, are there in the next.
 std::optional<rejection> read_quorum::check_quorum() const {
   const auto reached = anti_entropy_.serving_count() + 1;
-  const duration timeout = self_.node().timing.heartbeat_silence_max;
+  const duration timeout = self_.node().timing.heartbeat_timeout;
   if (reached >= quorum_size_ || self_.now() - last_quorum_at_ < timeout) return std::nullopt;
   return rejection{message::Reason::UNREACHABLE, quorum_unavailable_text(quorum_size_, group_, reached)};
 }

@@ -24,7 +24,7 @@ constexpr const char* no_replica_text = "no owner of it takes requests now";
 
 /// Early: when the next owner goes on by mistake, each still sees what the other one executes.
 void watch_nodes(node_actor& self) {
-  if (const auto monitor = self.node().directory->find(monitor_key()))
+  if (const auto monitor = self.node().registry->find(monitor_key()))
     post(monitor, us::watch_nodes{self.handle(), true});
 }
 
@@ -88,15 +88,15 @@ std::vector<typed_handler> replica::extra_frame_handlers() {
             advance_quorums();
           }),
           on<message::WatchReplica>([this](auto watch, const us::sender& from) {
-            tracker_.reply_to_watch(from.where());
+            tracker_.reply_to_watch(from.reply_address());
             if (watch.getSwitchedAway() && !mutant(bug::executes_for_leaving_node))
               forwarding_buffer_.on_node_switched_away(from.node);
             if (!watch.getReconnected() || !majority_quorum_) return;
             if (watch.getMayHaveExecuted()) expect_status(from.node);
             majority_quorum_->query_all_replicas();
           }),
-          on<message::ExecuteCopy>([this](auto which, const us::sender&) {
-            const auto copy = standby_requests_.find({which.getSession()}, {which.getFirst()});
+          on<message::ExecuteStandby>([this](auto which, const us::sender&) {
+            const auto copy = standby_requests_.find({which.getSession()}, {which.getFirstSequence()});
             if (!copy.batch.empty()) handle_locally(copy.batch, copy.from);
           })};
 }
@@ -115,7 +115,7 @@ local_handlers replica::extra_local_handlers() {
 void replica::handle_request(const frame& request_frame, const us::sender& from) {
   tracker_.on_request();
   const auto named = executor_named_by(request_frame);
-  if (named.none() || named == node().id) return handle_locally(request_frame, from);
+  if (named.is_none() || named == node().id) return handle_locally(request_frame, from);
   if (!is_serving()) return;
   // Its entries may have come before it.
   if (standby_requests_.add(request_frame, from, now(), local_store().requests())) execute(request_frame, from, {.entries_only = true});
@@ -143,7 +143,7 @@ void replica::handle_locally(const frame& request_frame, const us::sender& from)
   }
   const auto to = tracker_.executor();
   if (from.node == node().id && to != node().id) {
-    if (!to.none()) (void)node().send(to, request_frame);
+    if (!to.is_none()) (void)node().send(to, request_frame);
     return;
   }
   if (!is_serving()) return;
@@ -166,16 +166,16 @@ replica::route replica::route_of(const frame& request_frame) const {
   opened_frame opened{request_frame};
   auto batch = opened.body<message::SubmitBatch>();
   (void)batch.getRequests();  // malformed ones end here, and not when others wait beside them
-  auto bytes = text_of(batch.getSeen());
+  auto bytes = text_of(batch.getMinVector());
   const auto reads = batch.getReads();
-  if (reads == message::Reads::LEADER) return route::executor;
-  if (reads == message::Reads::ALL) return route::local_after_read_all;
+  if (reads == message::ReadMode::LEADER) return route::executor;
+  if (reads == message::ReadMode::ALL) return route::local_after_read_all;
   const auto seen = crdt::version_vector::decode(bytes).value_or(crdt::version_vector{});
   if (!local_store().records().applied().covers(seen)) return route::executor;
-  if (reads == message::Reads::LOCAL) return route::local;
+  if (reads == message::ReadMode::LOCAL) return route::local;
   const auto age = replication().staleness();
   // It is executed a moment later, and judged once more.
-  const bool fresh = age && *age + 1ms <= std::chrono::microseconds{batch.getStaleMicros()};
+  const bool fresh = age && *age + 1ms <= std::chrono::microseconds{batch.getStalenessMicros()};
   return fresh ? route::local : route::executor;
 }
 
@@ -211,7 +211,7 @@ bool replica::can_start_serving(const multi_writer::anti_entropy::peer_summary& 
   if (!local_store().is_initialized() && peers.initialized_peers == 0 && !tracker_.has_placement_quorum()) return false;
   if (!local_store().is_initialized())
     return peers.all_contacted || peers.serving_peers >= group_config().majority() || mutant(bug::lost_disk_trusted);
-  const bool timed_out = waited >= duration{node().timing.heartbeat_silence_max};
+  const bool timed_out = waited >= duration{node().timing.heartbeat_timeout};
   // Others that begin at the same time are heard within a few heartbeats: both would execute.
   const bool alone = !peers.all_contacted && waited < 3 * duration{node().timing.heartbeat};
   if (replication().passed_rollback_check()) return peers.caught_up_with_reachable && ((tracker_.all_reported() && !alone) || timed_out);
@@ -220,7 +220,7 @@ bool replica::can_start_serving(const multi_writer::anti_entropy::peer_summary& 
 
 std::string replica::not_serving_reason() const {
   if (local_store().is_initialized()) return {};
-  if (const auto other = tracker_.find_placement_mismatch(); !other.none())
+  if (const auto other = tracker_.find_placement_mismatch(); !other.is_none())
     return "the configuration files of " + node().name + " and " + node().name_of(other) +
            " name other nodes, replicas or partitions";
   const auto peers = replication().summarize_peers();
@@ -237,12 +237,12 @@ void replica::check_divergent_tail() {
   const auto all = replication().peer_vectors();
   const auto peers = replication().summarize_peers();
   if (!all) {
-    tail_settled_ = local_store().tail().last.none() || (peers.all_contacted && peers.serving_peers == 0) ||
-                    now() - opened_at_ >= duration{node().timing.heartbeat_silence_max};
+    tail_settled_ = local_store().tail().last.is_none() || (peers.all_contacted && peers.serving_peers == 0) ||
+                    now() - opened_at_ >= duration{node().timing.heartbeat_timeout};
     return;
   }
   const auto first = first_divergent_index(local_store().directory(), local_store().tail(), *all);
-  if (!first.none())
+  if (!first.is_none())
     truncate_and_restart(first, "the other owners have gone on without its last entries");
   else
     tail_settled_ = true;
@@ -323,7 +323,7 @@ proxy::proxy(caf::actor_config& config, node_ptr node, multi_writer::group repli
       tracker_(*this, group_.replicas, group_.placement_hash, [this] { watchers_.notify(make_leader_notice()); }) {}
 
 caf::behavior proxy::make_behavior() {
-  listen_as(replica_key(group_.service.name(), group_.partition));
+  register_as(replica_key(group_.service.name(), group_.partition));
   watch_nodes(*this);
   after(proxy_tick_interval, [this] { tick(); });
   const auto pass = [this](const frame& request_frame, const us::sender& from) { forward(request_frame, from); };
@@ -333,7 +333,7 @@ caf::behavior proxy::make_behavior() {
            on<message::ReplicaAvailability>(
                [this](auto state, const us::sender& from) { tracker_.on_update(state, from); }),
            on<message::WatchReplica>(
-               [this](auto, const us::sender& from) { tracker_.reply_to_watch(from.where()); }),
+               [this](auto, const us::sender& from) { tracker_.reply_to_watch(from.reply_address()); }),
            on<message::WatchLeader>([this](auto, const us::sender& from) {
              tracker_.on_request();  // a client that waits asks now and then
              watchers_.add(from, make_leader_notice());
@@ -345,7 +345,7 @@ caf::behavior proxy::make_behavior() {
 leader_notice proxy::make_leader_notice() const {
   const auto executes = tracker_.executor();
   return {.leader = executes,
-          .reason = executes.none() ? no_replica_text : "",
+          .reason = executes.is_none() ? no_replica_text : "",
           .graceful = tracker_.previous_executor_alive(),
           .replicas = direct_targets_of(group_, tracker_)};
 }
@@ -359,17 +359,17 @@ void proxy::tick() {
 void proxy::forward(const frame& request_frame, const us::sender& from) {
   if (from.node != node().id) return;
   tracker_.on_request();
-  if (const auto to = tracker_.executor(); !to.none()) (void)node().send(to, request_frame);
+  if (const auto to = tracker_.executor(); !to.is_none()) (void)node().send(to, request_frame);
 }
 
 void proxy::send_status(const us::sender& to) {
   (void)send_frame<message::ServiceStatus>(
-      to.where(), {},
+      to.reply_address(), {},
       [this](message::ServiceStatus::Builder status) {
         multi_writer::fill_settings(status, node(), group_);
         status.setRole("no owner");
         const auto now = tracker_.executor();
-        if (now.none())
+        if (now.is_none())
           status.setReason(no_replica_text);
         else
           status.setLeader(node().name_of(now));

@@ -60,7 +60,7 @@ void replica_tracker::on_update(const node_status_changed& change) {
   peer->reconnected = true;
   if (peer->alive) send_watch(*peer);
   // What it said before it fell silent, or was started anew, is over. What came since then stands.
-  if (!peer->alive || change.ended) update_readiness(*peer, readiness::UNAVAILABLE, change.ended);
+  if (!peer->alive || change.process_ended) update_readiness(*peer, readiness::UNAVAILABLE, change.process_ended);
 }
 
 void replica_tracker::on_update(message::ReplicaAvailability::Reader state, const sender& from) {
@@ -147,7 +147,7 @@ node_id replica_tracker::choose_executor() {
     return !each.has_reported && !each.suspected && each.node != self_.node().id &&
            !mutant(bug::starting_replica_skipped);
   };
-  if (first.none() || std::none_of(replicas_.data(), find(first), missed)) return first;
+  if (first.is_none() || std::none_of(replicas_.data(), find(first), missed)) return first;
   if (!std::exchange(startup_timer_armed_, true)) {
     self_.after(startup_timeout, [this] {
       for (auto& each : replicas_) each.has_reported = true;

@@ -18,7 +18,7 @@ bool standby_requests::add(const frame& batch, const sender& from, time_point no
   const session_id session{body.getSession()};
   const request_sequence first{requests[0].getSequence()};
   const request_sequence last{requests[requests.size() - 1].getSequence()};
-  const request_sequence open{body.getFirstOpen()};
+  const request_sequence open{body.getFirstPending()};
   auto at = all_.lower_bound({session, {}});
   while (at != all_.end() && at->first.first == session && at->second.last < open) at = drop(at);
   if (at = all_.find({session, first}); at != all_.end()) drop(at);

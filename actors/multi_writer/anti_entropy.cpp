@@ -57,7 +57,7 @@ anti_entropy::peer* anti_entropy::find(node_id node) {
 }
 
 bool anti_entropy::is_recent(time_point when) const {
-  const duration silence = self_.node().timing.heartbeat_silence_max;
+  const duration silence = self_.node().timing.heartbeat_timeout;
   return when != time_point{} && self_.now() - when <= std::max(silence, heartbeats(10));
 }
 
@@ -72,7 +72,7 @@ bool anti_entropy::is_reachable(const peer& from) const {
 // -- resting
 
 duration anti_entropy::quiescent_interval() const {
-  return std::max(duration{1s}, duration{self_.node().timing.heartbeat_silence_max} / 3);
+  return std::max(duration{1s}, duration{self_.node().timing.heartbeat_timeout} / 3);
 }
 
 /// All are heard and have the same on their disks, and nothing is on its way. Leaderless owners are
@@ -100,7 +100,7 @@ void anti_entropy::tick() {
     status_changed_heartbeat_ = heartbeat_;
     unquiesced_at_ = self_.now();
   }
-  const duration pause = duration{self_.node().timing.heartbeat_silence_max} / 3;
+  const duration pause = duration{self_.node().timing.heartbeat_timeout} / 3;
   for (auto& each : peers_) {
     complete_rounds(each);  // all records may have come
     if (needs_status(each) || self_.now() - each.last_status_sent_at >= pause) send_status(each);

@@ -33,7 +33,7 @@ bool anti_entropy::holder_has(const crdt::dot& entry) const {
 /// Whether all that is on this disk does.
 bool anti_entropy::counts_for(const peer& remote) const {
   const auto holder = leases_.holder(self_.now());
-  if (holder.none() || holder == remote.id) return true;
+  if (holder.is_none() || holder == remote.id) return true;
   const auto at = std::ranges::find(peers_, holder, &peer::id);
   if (at == peers_.end()) return false;
   const auto more = store_.durable_vector().difference(at->durable_vector).dots();
@@ -41,7 +41,7 @@ bool anti_entropy::counts_for(const peer& remote) const {
 }
 
 bool anti_entropy::local_disk_counts(const crdt::dot& entry) const {
-  return leases_.holder(self_.now()).none() || holder_has(entry);
+  return leases_.holder(self_.now()).is_none() || holder_has(entry);
 }
 
 std::size_t anti_entropy::durable_copy_count(const crdt::dot& entry, bool here) const {
@@ -61,7 +61,7 @@ std::size_t anti_entropy::active_lease_count() const {
 /// What this disk has counts for everybody once the lease of another owner ends.
 void anti_entropy::count_again_later() {
   const auto now = self_.now();
-  if (leases_.holder(now).none() || std::exchange(counts_later_, true)) return;
+  if (leases_.holder(now).is_none() || std::exchange(counts_later_, true)) return;
   self_.after(leases_.granted_until() - now, [this] {
     counts_later_ = false;
     count_again_later();  // it may have been granted anew

@@ -43,7 +43,7 @@ struct group {
   std::vector<node_id> replicas = {};
   /// Leaderless: stands for the table of owners. A replica that goes by another one is not heard.
   std::uint64_t placement_hash = 0;
-  pattern_words words = {};
+  pattern_labels words = {};
   acknowledgement acknowledge = acknowledgement::async;
   /// Clients are told only what a majority has on its disks, and "all" waits for a replica that is
   /// away, too.

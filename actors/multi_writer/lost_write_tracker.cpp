@@ -265,7 +265,7 @@ std::vector<loss> lost_write_tracker::resolve_losses(const std::string& key, unr
   for (const auto& each : gone) {
     const auto& write = all[each.index];
     const auto request = decode_metadata(write.metadata);
-    const bool of_client = request || write.index.none();
+    const bool of_client = request || write.index.is_none();
     const bool elsewhere = request && kept.contains({request->session, request->sequence});
     if (write.node == self_.node().name && of_client && !elsewhere)
       lost.push_back(
@@ -275,7 +275,7 @@ std::vector<loss> lost_write_tracker::resolve_losses(const std::string& key, unr
   conflict.known_siblings.clear();
   conflict.first_index = scan_last_;
   for (auto i = count; i < all.size(); ++i)
-    if (all[i].index.none())
+    if (all[i].index.is_none())
       conflict.known_siblings.push_back(std::move(all[i]));
     else
       conflict.first_index = std::min(conflict.first_index, all[i].index);

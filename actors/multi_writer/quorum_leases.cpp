@@ -18,7 +18,7 @@ bool quorum_leases::is_contended(node_id for_whom, time_point now) const {
 bool quorum_leases::grant(node_id by, time_point now) {
   wanted_[by] = now;
   const auto other = holder(now);
-  if (is_contended(by, now) || (!other.none() && other != by)) return false;
+  if (is_contended(by, now) || (!other.is_none() && other != by)) return false;
   holder_ = by;
   granted_until_ = now + length_;
   return true;

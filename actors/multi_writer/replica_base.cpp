@@ -14,12 +14,12 @@ namespace us::multi_writer {
 
 replica_base::replica_base(caf::actor_config& config, node_ptr node, group replica_group)
     : node_actor(config, std::move(node)), group_(std::move(replica_group)), name_(group_.name()) {
-  when_stopped([this] { stop(); });
+  set_stop_handler([this] { stop(); });
 }
 
 void replica_base::on_exit() {
   node_actor::on_exit();
-  hide(*this);
+  stop_inspection(*this);
   lost_writes_.reset();
   executor_.reset();
   transfer_.reset();
@@ -28,7 +28,7 @@ void replica_base::on_exit() {
 }
 
 caf::behavior replica_base::make_behavior() {
-  listen_as(replica_key(group_.service.name(), group_.partition));
+  register_as(replica_key(group_.service.name(), group_.partition));
   open(&store::open);
   // What comes before the store is open, or before this node may lead, is asked for again.
   dispatch_table table{
@@ -62,17 +62,17 @@ caf::behavior replica_base::make_behavior() {
            [this](auto, const us::sender& from) { watchers_.add(from, make_leader_notice()); }),
        on<message::TransferRequest>([this](auto request, const us::sender& from) {
          (void)send_frame<message::TransferReply>(
-             from.where(), {}, [&](message::TransferReply::Builder reply) {
+             from.reply_address(), {}, [&](message::TransferReply::Builder reply) {
                reply.setNonce(request.getNonce());
-               reply.setReason(name_ + " " + std::string{group_.words.not_chosen});
+               reply.setReason(name_ + " " + std::string{group_.words.lead_unsupported});
              });
        }),
        on<message::ConfChangeRequest>([this](auto request, const us::sender& from) {
          (void)send_frame<message::ConfChangeReply>(
-             from.where(), {}, [&](message::ConfChangeReply::Builder reply) {
+             from.reply_address(), {}, [&](message::ConfChangeReply::Builder reply) {
                reply.setNonce(request.getNonce());
                reply.setOutcome(message::ConfChangeReply::Outcome::REJECTED);
-               reply.setText(name_ + " " + std::string{group_.words.not_changed});
+               reply.setText(name_ + " " + std::string{group_.words.members_unsupported});
              });
        }),
        on<message::StatusRequest>([this](auto, const us::sender& from) { send_status(from); })}};
@@ -121,11 +121,11 @@ void replica_base::on_opened(result<std::unique_ptr<multi_writer::store>> store)
   executor_ = std::make_unique<request_executor>(*this, group_, *store_, *anti_entropy_);
   lost_writes_ = std::make_unique<lost_write_tracker>(*this, group_, *store_, *anti_entropy_);
   for (const auto& key : store_->drain_unresolved_keys()) lost_writes_->on_conflict(key);
-  if (!group_.strict) store_->evict_requests(node().date_ms());
+  if (!group_.strict) store_->evict_requests(node().cluster_time_ms());
   phase_ = phase::catching_up;
   phase_started_at_ = now();
   if (group_.strict && store_->is_copied() && store_->is_initialized()) mark_uninitialized("its files are copies");
-  show(*this);
+  start_inspection(*this);
   tick();
 }
 
@@ -191,7 +191,7 @@ void replica_base::try_start_serving() {
   if (store_->is_initialized()) return start_serving();
   // All directories may have been put back from copies: then none has begun, and yet they have
   // data.
-  const bool lacks_data = group_.existing && store_->log().last_index().none();
+  const bool lacks_data = group_.existing && store_->log().last_index().is_none();
   if (!peers.caught_up || (peers.initialized_peers == 0 && (lacks_data || !peers.all_contacted))) return;
   bootstrap(peers);
 }
@@ -281,7 +281,7 @@ void replica_base::handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader c
   anti_entropy_->clear_snapshot_offers();
   // What is not written would stay in memory.
   if (!store_->log().has_room(bytes)) return (void)transfer_->release_chunks();
-  const loop_work now{*node().ports.busy_heartbeat, "taking all records"};
+  const handler_scope now{*node().ports.busy_heartbeat, "taking all records"};
   const auto installed = store_->install_snapshot(transfer_->release_chunks());
   node().ports.log->write(
       severity::event,

@@ -28,7 +28,7 @@
 
 namespace us::multi_writer {
 
-class replica_base : public node_actor, private inspected {
+class replica_base : public node_actor, private inspectable {
  public:
   static constexpr duration drain_max = std::chrono::seconds{1};
 

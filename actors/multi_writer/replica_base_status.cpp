@@ -15,7 +15,7 @@ std::string replica_base::waiting_reason() const {
   if (phase_ != phase::catching_up) return {};
   if (auto reason = not_serving_reason(); !reason.empty()) return reason;
   if (store_->is_initialized()) return {};
-  const bool new_here = store_->log().last_index().none();
+  const bool new_here = store_->log().last_index().is_none();
   std::vector<std::string> missing;
   for (const auto each : anti_entropy_->uncontacted_peers()) missing.push_back(node().name_of(each));
   if (anti_entropy_->summarize_peers().initialized_peers == 0) {
@@ -42,7 +42,7 @@ void replica_base::log_waiting_reason() {
 
 void replica_base::send_status(const us::sender& to) {
   (void)send_frame<message::ServiceStatus>(
-      to.where(), {},
+      to.reply_address(), {},
       [this](message::ServiceStatus::Builder status) {
         fill_settings(status, node(), group_);
         const auto rejection_text = phase_ == phase::serving ? rejection_reason() : std::string{};
@@ -53,13 +53,13 @@ void replica_base::send_status(const us::sender& to) {
                        : phase_ != phase::serving ? "catching up"
                        : !rejection_text.empty()
                            ? "refusing"
-                           : std::string{executes == node().id ? words.executing : words.replica});
+                           : std::string{executes == node().id ? words.leader_role : words.follower_role});
         const auto reason = phase_ == phase::damaged ? damage_ : rejection_text + waiting_reason();
         if (!reason.empty()) status.setReason(reason);
-        if (!executes.none()) status.setLeader(node().name_of(executes));
+        if (!executes.is_none()) status.setLeader(node().name_of(executes));
         if (!store_) return;
         fill_state(status, node(), *store_, *anti_entropy_);
-        status.setOthersFull(group_.strict && anti_entropy_->quorum_disks_full());
+        status.setPeerDisksFull(group_.strict && anti_entropy_->quorum_disks_full());
       },
       128);
 }
@@ -71,14 +71,14 @@ replica_view replica_base::view() const {
                    .role = phase_ == phase::serving ? "leader" : "catching up",
                    .epoch = {1},
                    .leader = node().id,
-                   .commit = {},
-                   .applied = {entry_count(store_->records().applied())},
-                   .last = store_->log().last_index(),
+                   .commit_index = {},
+                   .applied_index = {entry_count(store_->records().applied())},
+                   .last_index = store_->log().last_index(),
                    .members = group_.replicas,
                    .voters = group_.replicas.size()};
   std::string vector;
   store_->records().applied().encode(vector);
-  now.entries = XXH3_64bits(vector.data(), vector.size()) | 1;
+  now.entries_digest = XXH3_64bits(vector.data(), vector.size()) | 1;
   return now;
 }
 

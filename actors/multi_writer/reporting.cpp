@@ -70,7 +70,7 @@ void fill_settings(message::ServiceStatus::Builder status, const node_context& n
   auto members = status.initMembers(static_cast<unsigned>(replica_group.replicas.size()));
   for (unsigned i = 0; i < members.size(); ++i) {
     members[i].setName(node.name_of(replica_group.replicas[i]));
-    members[i].setKind(std::string{replica_group.words.replica});
+    members[i].setKind(std::string{replica_group.words.follower_role});
   }
 }
 

@@ -60,7 +60,7 @@ std::uint64_t request_fingerprint(message::Request::Reader request) {
 /// Whether executing that request once more would do no harm. `view`: as its handler left it.
 bool is_repeatable(const tracking_view& view, const message::Request::Reader& request) {
   return !view.has_changes() && view.is_read_only() &&
-         (!request.getRemember() || mutant(bug::pipelined_read_not_logged));
+         (!request.getCacheReply() || mutant(bug::pipelined_read_not_logged));
 }
 
 using request_list = capnp::List<message::Request>::Reader;
@@ -98,7 +98,7 @@ request_sequence last_executed(const store& local_store, message::SubmitBatch::R
   request_sequence last;
   if (requests.size() == 0) return last;
   const request_sequence end{
-      std::max(batch.getLast(), requests[requests.size() - 1].getSequence())};
+      std::max(batch.getLastSequence(), requests[requests.size() - 1].getSequence())};
   auto next = local_store.requests().first_executed_from(session, {requests[0].getSequence()});
   for (; next && *next > last && *next <= end;
        next = local_store.requests().first_executed_from(session, last.next()))
@@ -127,17 +127,17 @@ request_executor::request_executor(node_actor& self, const group& replica_group,
 /// stays so. Clocks that were wrong by more are believed once they are right: time would stand
 /// still.
 std::int64_t request_executor::now_ms() const {
-  const auto date = self_.node().date_ms();
-  return now_ms_ > date && now_ms_ - date <= clock_off_max_ms ? now_ms_ : date;
+  const auto date = self_.node().cluster_time_ms();
+  return now_ms_ > date && now_ms_ - date <= clock_skew_max_ms ? now_ms_ : date;
 }
 
 void request_executor::open_session(message::OpenSession::Reader request, const sender& from) {
   (void)self_.send_frame<message::SessionOpened>(
-      from.where(), {},
+      from.reply_address(), {},
       [&](message::SessionOpened::Builder opened) {
         opened.setNonce(request.getNonce());
         opened.setSession(self_.node().ports.random->next() | 1);
-        opened.setStamp(store_.latest_timestamp().value + 1);
+        opened.setHlcTimestamp(store_.latest_timestamp().value + 1);
       },
       8);
 }
@@ -146,18 +146,18 @@ void request_executor::execute(message::SubmitBatch::Reader batch, std::size_t b
                        const execute_options& options) {
   now_ms_ = now_ms();
   const session_id session{batch.getSession()};
-  const crdt::hlc_timestamp first_sent_at{batch.getBorn()};
-  const bool reads = batch.getReads() != message::Reads::LEADER;
+  const crdt::hlc_timestamp first_sent_at{batch.getFirstSentAt()};
+  const bool reads = batch.getReads() != message::ReadMode::LEADER;
   store_.observe_timestamp(first_sent_at);
-  if (!reads) store_.requests().advance(session, {batch.getFirstOpen()});
+  if (!reads) store_.requests().advance(session, {batch.getFirstPending()});
   const auto batch_requests = batch.getRequests();
   std::vector<request_reply> replies;
   replies.reserve(batch_requests.size());
-  pending_reply pending{.to = from.where(),
+  pending_reply pending{.to = from.reply_address(),
               .frames = {},
               .ack_level = acknowledgement_of(batch, group_.acknowledge),
               .deadline = reply_deadline(batch, bytes)};
-  auto known = text_of(batch.getSeen());
+  auto known = text_of(batch.getMinVector());
   batch_context batch_state{batch,
               session,
               pending.ack_level,
@@ -217,7 +217,7 @@ crdt::dot request_executor::execute_one(batch_context& batch_state, const reques
   if (before == request_state::evicted)
     return reject(reply, {message::Reason::SESSION_EXPIRED,
                           "this node does not remember whether it was executed"});
-  const auto idempotency_key = request.getOnce();
+  const auto idempotency_key = request.getIdempotencyKey();
   std::uint64_t fingerprint = 0;
   if (idempotency_key != 0) try {
       fingerprint = request_fingerprint(request);
@@ -231,9 +231,9 @@ crdt::dot request_executor::execute_one(batch_context& batch_state, const reques
   // A refusal for want of other owners is no answer for a client that has asked more than once.
   if (batch_state.reject_with) return reject(reply, *batch_state.reject_with);
   const bool passed = reply.sequence < batch_state.last_executed && !mutant(bug::overtaken_request_executed);
-  const auto written = run_handler(batch_state, request, !batch_state.batch.getOnlyReads() && !passed, fingerprint, reply);
+  const auto written = run_handler(batch_state, request, !batch_state.batch.getReadOnly() && !passed, fingerprint, reply);
   // A read that was to be remembered would show what the requests after it have written.
-  if (passed && (reply.reason == message::Reason::NOT_A_READ || request.getRemember()))
+  if (passed && (reply.reason == message::Reason::NOT_READ_ONLY || request.getCacheReply()))
     reply = {reply.sequence,
              message::Outcome::UNKNOWN,
              message::Reason::UNREACHABLE,
@@ -262,14 +262,14 @@ crdt::dot request_executor::repeat_reply(batch_context& batch_state, const execu
 crdt::dot request_executor::read_one(batch_context& batch_state, const request_reader& request, bool quorum_confirmed,
                                  request_reply& reply) {
   if (batch_state.reject_with) return reject(reply, *batch_state.reject_with);
-  if (batch_state.batch.getAfter() != 0)
+  if (batch_state.batch.getMinIndex() != 0)
     return reject(reply,
                   {message::Reason::MALFORMED,
                    "after: this service gives no numbers; send the Understudy-Index of one of "
                    "its answers"});
-  const duration bound = std::chrono::microseconds{batch_state.batch.getStaleMicros()};
+  const duration bound = std::chrono::microseconds{batch_state.batch.getStalenessMicros()};
   const auto age = anti_entropy_.staleness();
-  if (batch_state.batch.getReads() != message::Reads::LOCAL && !quorum_confirmed && (!age || *age > bound))
+  if (batch_state.batch.getReads() != message::ReadMode::LOCAL && !quorum_confirmed && (!age || *age > bound))
     return reject(reply,
                   {message::Reason::UNREACHABLE,
                    "this node may lack what another one took since: it has not heard all of them "
@@ -291,7 +291,7 @@ crdt::dot request_executor::run_handler(batch_context& batch_state, const reques
     return reject(reply, *ran.error);
   }
   if (!may_write && (view.has_changes() || !view.is_read_only()))
-    return reject(reply, {message::Reason::NOT_A_READ, not_a_read_text});
+    return reject(reply, {message::Reason::NOT_READ_ONLY, not_a_read_text});
   const auto bytes = view.bytes() + ran.reply.size();
   if (bytes > bytes_max) return reject(reply, {message::Reason::FAILED, too_large_message(bytes, bytes_max)});
   const bool full = store_.log().is_full() || (group_.strict && anti_entropy_.quorum_disks_full());
@@ -330,7 +330,7 @@ crdt::dot request_executor::run_handler(batch_context& batch_state, const reques
 
 /// Whether the entry of such a request has its answer: another replica may be asked for it.
 bool request_executor::logs_reply_of(const request_reader& request) const {
-  return group_.strict || request.getOnce() != 0;
+  return group_.strict || request.getIdempotencyKey() != 0;
 }
 
 /// The request itself, for the loss journal, is left out where it has more than `bytes_max`: the
@@ -343,10 +343,10 @@ request_metadata request_executor::make_metadata(const batch_context& batch_stat
                      {request.getSequence()},
                      fits ? request.getType() : 0,
                      fits ? std::string_view{body_} : std::string_view{},
-                     request_metadata::reply_info{{batch_state.batch.getFirstOpen()},
+                     request_metadata::reply_info{{batch_state.batch.getFirstPending()},
                                            reply,
                                            batch_state.ack_level == acknowledgement::async,
-                                           request.getOnce(),
+                                           request.getIdempotencyKey(),
                                            fingerprint}};
   if (!logs_reply_of(request)) metadata.reply.reset();
   return metadata;

@@ -38,7 +38,7 @@ void snapshot_transfer::handle_request(message::RecordsSnapshotRequest::Reader r
                        position.end <= store_.next_index();
   if (!resumes) position = {0, store_.next_index(), {}, store_.install_count(), incarnation_};
   store_.pin_log(position.next);
-  if (!position.end.none()) return send_log_entries(position, request.getRequestId(), to);
+  if (!position.end.is_none()) return send_log_entries(position, request.getRequestId(), to);
   std::vector<std::string> chunks(1);
   position.slot = store_.write_transfer_chunk(position.slot, chunks.front());
   if (position.slot == 0) position.end = store_.next_index();
@@ -68,14 +68,14 @@ void snapshot_transfer::send_chunk(const sender& to, std::uint64_t request_id,
   std::size_t bytes = 0;
   for (const auto& each : chunks) bytes += each.size() + 16;
   (void)self_.send_frame<message::RecordsSnapshotChunk>(
-      to.where(), {},
+      to.reply_address(), {},
       [&](message::RecordsSnapshotChunk::Builder chunk) {
         chunk.setRequestId(request_id);
         auto list = chunk.initLogRecords(static_cast<unsigned>(chunks.size()));
         for (unsigned i = 0; i < list.size(); ++i) list.set(i, data_of(chunks[i]));
         fill(chunk.initNextCursor(), next);
         chunk.setFirst(is_first);
-        chunk.setLast(!next.end.none() && next.next >= next.end);
+        chunk.setLast(!next.end.is_none() && next.next >= next.end);
       },
       32 + bytes / 8);
 }
@@ -84,8 +84,8 @@ void snapshot_transfer::send_chunk(const sender& to, std::uint64_t request_id,
 
 void snapshot_transfer::fetch(node_id from) {
   const auto now = self_.now();
-  if (!source_.none() && now - last_contact_ >= transfer_timeout) source_ = {};
-  if (source_.none()) {
+  if (!source_.is_none() && now - last_contact_ >= transfer_timeout) source_ = {};
+  if (source_.is_none()) {
     source_ = from;
     cursor_ = {};
     ++request_id_;
@@ -107,7 +107,7 @@ void snapshot_transfer::request_chunk() {
 }
 
 bool snapshot_transfer::handle_chunk(message::RecordsSnapshotChunk::Reader chunk, const sender& from) {
-  if (source_.none() || from.node != source_ || chunk.getRequestId() != request_id_) return false;
+  if (source_.is_none() || from.node != source_ || chunk.getRequestId() != request_id_) return false;
   last_contact_ = self_.now();
   if (chunk.getFirst()) {
     chunks_.clear();

@@ -53,7 +53,7 @@ class store {
   void attach(caf::actor owner, callbacks handlers);
 
   /// False: the directory was new, and this replica has not been told yet that it may begin.
-  bool is_initialized() const { return !log_->vote().candidate.none(); }
+  bool is_initialized() const { return !log_->vote().candidate.is_none(); }
   /// Notes it on the disk; `then`: it is there.
   void mark_initialized(node_id self, std::function<void()> callback);
   /// The disk lacks what it once had: from now on its directory counts as new.
@@ -138,7 +138,7 @@ class store {
   // -- all records, for the log here and for others
   /// Whether it is time to copy them into the log, so that this can forget what is before.
   bool is_snapshot_due() const;
-  bool is_snapshotting() const { return !snapshot_.first.none() && snapshot_.last.none(); }
+  bool is_snapshotting() const { return !snapshot_.first.is_none() && snapshot_.last.is_none(); }
   /// Appends the next piece of the copy; its bytes. The log forgets once the last piece is synced.
   std::size_t append_snapshot_chunk();
   /// A full disk gets space as soon as the log forgets what is before a copy, if that fits into

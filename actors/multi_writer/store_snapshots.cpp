@@ -72,7 +72,7 @@ status store::restore_record(const log_entry& logged, recovery_plan& plan) {
       if (applied->is_local) tail_.last = logged.index;
       if (applied->single_ack) tail_.acknowledged_index = logged.index;
       bytes_since_snapshot_ += record.size();
-      if (applied->blocked && plan.second_pass_from.none()) plan.second_pass_from = logged.index;
+      if (applied->blocked && plan.second_pass_from.is_none()) plan.second_pass_from = logged.index;
       break;
     }
     case log_record_type::snapshot_chunk:
@@ -85,7 +85,7 @@ status store::restore_record(const log_entry& logged, recovery_plan& plan) {
       const log_index begin{logged.index.value - crdt::varint_reader{number}.fixed64()};
       if (begin < log_->first_index()) break;  // a copy after it has all of that
       plan.installed_ranges.emplace_back(begin, logged.index);
-      plan.second_pass_from = plan.second_pass_from.none() ? begin : std::min(plan.second_pass_from, begin);
+      plan.second_pass_from = plan.second_pass_from.is_none() ? begin : std::min(plan.second_pass_from, begin);
       if (auto merged = merge_received(begin, logged.index); !merged) return merged;
       break;
     }
@@ -146,12 +146,12 @@ result<store::replayed_batch> store::replay_batch(std::string_view batch) {
 bool store::is_snapshot_due() const {
   const bool many = records_.new_origin_count() >= new_origins_max;
   const auto due = std::max<std::uint64_t>(limits_.snapshot_bytes, snapshot_.bytes);
-  return snapshot_.first.none() && !log_->is_full() && (many || bytes_since_snapshot_ >= due);
+  return snapshot_.first.is_none() && !log_->is_full() && (many || bytes_since_snapshot_ >= due);
 }
 
 std::size_t store::append_snapshot_chunk() {
   (void)flush_batch();
-  if (snapshot_.first.none()) snapshot_ = {0, next_index(), {}, 0};
+  if (snapshot_.first.is_none()) snapshot_ = {0, next_index(), {}, 0};
   if (snapshot_.slot == 0) bytes_since_snapshot_ = 0;
   auto chunk = std::make_shared<std::string>(1, static_cast<char>(log_record_type::snapshot_chunk));
   scan_budget budget;
@@ -165,7 +165,7 @@ std::size_t store::append_snapshot_chunk() {
 
 void store::snapshot_if_fits() {
   (void)flush_batch();
-  if (!snapshot_.last.none() || snapshot_tried_index_ == log_->last_index()) return;
+  if (!snapshot_.last.is_none() || snapshot_tried_index_ == log_->last_index()) return;
   snapshot_tried_index_ = log_->last_index();
   std::vector<entry_bytes> chunks;
   std::size_t bytes = 0;
@@ -187,13 +187,13 @@ void store::snapshot_if_fits() {
 /// be.
 void store::compact_log() {
   const bool stays = !logs_replies_ || majority_index_ >= snapshot_.last || log_->is_full();
-  if (!snapshot_.last.none() && log_->synced_index() >= snapshot_.last && stays) {
+  if (!snapshot_.last.is_none() && log_->synced_index() >= snapshot_.last && stays) {
     snapshot_index_ = snapshot_.first;
     snapshot_ = {0, {}, {}, snapshot_.bytes};
   }
-  if (snapshot_index_.none()) return;
+  if (snapshot_index_.is_none()) return;
   if (log_->is_full() || ports_.clock->now() >= pinned_until_) pinned_index_ = {};
-  const auto needed = pinned_index_.none() ? snapshot_index_ : std::min(snapshot_index_, pinned_index_);
+  const auto needed = pinned_index_.is_none() ? snapshot_index_ : std::min(snapshot_index_, pinned_index_);
   log_->compact(needed.previous(), log_->is_full() ? log_retention{0, {}} : limits_.retain);
   directory_.compact_before(log_->first_index());
   directory_.rebase(records_.applied().base());
@@ -209,7 +209,7 @@ std::uint32_t store::write_transfer_chunk(std::uint32_t slot, std::string& to) {
 }
 
 void store::pin_log(log_index from) {
-  pinned_index_ = pinned_index_.none() ? from : std::min(pinned_index_, from);
+  pinned_index_ = pinned_index_.is_none() ? from : std::min(pinned_index_, from);
   pinned_until_ = ports_.clock->now() + pin_duration;
 }
 

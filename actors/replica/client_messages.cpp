@@ -53,7 +53,7 @@ void send_leader_changed(node_actor& self, const address& client, const leader_n
       client, info.epoch,
       [&](message::LeaderChanged::Builder body) {
         body.setLeader(info.leader.value);
-        body.setUnharmed(info.graceful);
+        body.setGraceful(info.graceful);
         if (!info.reason.empty()) body.setReason(info.reason);
         if (info.replicas.empty()) return;
         auto list = body.initReplicas(static_cast<unsigned>(info.replicas.size()));
@@ -64,8 +64,8 @@ void send_leader_changed(node_actor& self, const address& client, const leader_n
 
 void leader_watchers::add(const sender& client, const leader_notice& info) {
   if (client.node != self_.node().id || watchers_.size() >= watchers_max) return;
-  watchers_.insert(client.where());
-  send_leader_changed(self_, client.where(), info);
+  watchers_.insert(client.reply_address());
+  send_leader_changed(self_, client.reply_address(), info);
 }
 
 void leader_watchers::notify(const leader_notice& info) const {

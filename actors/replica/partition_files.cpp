@@ -46,7 +46,7 @@ result<std::uint32_t> decode_count(std::string_view text, const std::string& pat
   const auto version = consume_number_line(text);
   if (!version || *version == 0) return corrupted_count_file(path);
   if (*version > partitions_format_version)
-    return newer_format(path, "written in format", *version, partitions_format_version);
+    return newer_format_error(path, "written in format", *version, partitions_format_version);
   const auto count = consume_number_line(text);
   if (!count || !text.empty() || *count < 2 || *count > partitions_max) return corrupted_count_file(path);
   return *count;
@@ -54,7 +54,7 @@ result<std::uint32_t> decode_count(std::string_view text, const std::string& pat
 
 /// nullopt: there is no such file.
 result<std::optional<std::uint32_t>> read_count(disk& storage, const std::string& path) {
-  auto text = read_whole(storage, path, 64);
+  auto text = read_whole_file(storage, path, 64);
   if (!text && text.error().code == errc::not_found) return std::optional<std::uint32_t>{};
   if (!text) return text.error();
   auto count = decode_count(*text, path);

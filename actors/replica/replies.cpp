@@ -15,8 +15,8 @@ void fill_reply(message::Reply::Builder reply, const request_reply& from) {
   reply.setReason(from.reason);
   if (!from.text.empty()) reply.setText(from.text);
   if (!from.bytes().empty()) reply.setBody(data_of(from.bytes()));
-  reply.setRecordsAre(from.etag);
-  reply.setEntry(from.entry);
+  reply.setEtag(from.etag);
+  reply.setEntryId(from.entry);
 }
 
 /// More than so much goes in messages of its own: small answers do not wait until a large one is
@@ -34,11 +34,11 @@ frame encode_reply_batch(const address& replica, const sender& to, us::epoch epo
       [&](message::ReplyBatch::Builder reply) {
         reply.setSession(header.session.value);
         reply.setIndex(header.index.value);
-        if (!header.seen_vector.empty()) reply.setSeen(data_of(header.seen_vector));
-        reply.setDisks(static_cast<std::uint16_t>(header.durable_replicas));
-        reply.setAgeKnown(header.age.has_value());
+        if (!header.seen_vector.empty()) reply.setSeenVector(data_of(header.seen_vector));
+        reply.setAcksRequired(static_cast<std::uint16_t>(header.durable_replicas));
+        reply.setStalenessKnown(header.age.has_value());
         if (header.age)
-          reply.setAgeMicros(static_cast<std::uint64_t>(
+          reply.setStalenessMicros(static_cast<std::uint64_t>(
               std::chrono::ceil<std::chrono::microseconds>(std::max(*header.age, duration{0}))
                   .count()));
         auto list = reply.initReplies(static_cast<unsigned>(replies.size()));

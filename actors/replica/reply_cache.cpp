@@ -7,7 +7,7 @@ namespace us {
 session_id reply_cache::open() {
   while (sessions_.size() >= limits_.sessions_max) evict(lru_.front());
   session_id id{next_session_++};
-  if (id.none()) id = {next_session_++};
+  if (id.is_none()) id = {next_session_++};
   auto& s = sessions_[id];
   s.lru_position = lru_.insert(lru_.end(), id);
   return id;

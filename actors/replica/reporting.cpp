@@ -40,9 +40,9 @@ void fill_disk_status(message::ServiceStatus::Builder out, const change_log& log
   out.setLogBytes(log.disk_bytes());
   out.setDiskFull(log.is_full());
   if (losses == nullptr) return;
-  out.setLosses(losses->lost_count(loss_kind::ACKNOWLEDGED));
-  out.setLossesUnacknowledged(losses->lost_count(loss_kind::UNACKNOWLEDGED));
-  out.setLossesDropped(losses->dropped_count());
+  out.setLostWrites(losses->lost_count(loss_kind::ACKNOWLEDGED));
+  out.setLostWritesUnacknowledged(losses->lost_count(loss_kind::UNACKNOWLEDGED));
+  out.setLostWritesDropped(losses->dropped_count());
 }
 
 metrics::labels group_labels(const std::string& service, const partition_id& partition,

@@ -10,7 +10,7 @@ namespace {
 /// Gives the batch's only request the next sequence number in the session of `receiver`.
 void number_for_target(message::SubmitBatch::Builder batch, const target& receiver) {
   batch.setSession(receiver.session.value);
-  batch.setFirstOpen(receiver.first_open().value);
+  batch.setFirstPending(receiver.first_open().value);
   batch.getRequests()[0].setSequence(receiver.next_sequence.value);
 }
 

@@ -44,7 +44,7 @@ std::set<std::uint64_t> idempotent_types(const service& definition) {
 
 std::shared_ptr<router> router::make(node_ptr node, caf::actor host, actor_key key, options config,
                                      outcome_callback on_outcome) {
-  const auto heartbeat_timeout = node->timing.heartbeat_silence_max;
+  const auto heartbeat_timeout = node->timing.heartbeat_timeout;
   if (config.health.check_interval <= duration{0}) config.health.check_interval = heartbeat_timeout / 4;
   if (config.attempt_timeout <= duration{0}) config.attempt_timeout = heartbeat_timeout / 2;
   if (config.timeout.count() <= 0) config.timeout = node->timing.request_timeout;
@@ -104,7 +104,7 @@ std::vector<typed_handler> router::handlers() {
 }
 
 void router::watch_nodes() {
-  if (auto heartbeats = channel_.node().directory->find(monitor_key()))
+  if (auto heartbeats = channel_.node().registry->find(monitor_key()))
     post(heartbeats, us::watch_nodes{host_});
 }
 

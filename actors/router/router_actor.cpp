@@ -22,7 +22,7 @@ class router_actor final : public node_actor {
   const char* name() const override { return "router"; }
 
   caf::behavior make_behavior() override {
-    listen_as(router_key(options_.service));
+    register_as(router_key(options_.service));
     router_ = router::make(shared_node(), handle(), key(), options_,
                            [this](request_sequence id, const outcome& o) { on_outcome(id, o); });
     router_->watch_nodes();
@@ -32,7 +32,7 @@ class router_actor final : public node_actor {
       open_session(*this, replies_, request, from);
     }));
     table.add(on<message::WatchLeader>([this](auto, const us::sender& from) {
-      send_leader_changed(*this, from.where(), {.leader = node().id});
+      send_leader_changed(*this, from.reply_address(), {.leader = node().id});
     }));
     return serve(std::move(table),
                  {[this](const node_status_changed& change) { router_->on_node_status_changed(change); }});
@@ -54,12 +54,12 @@ class router_actor final : public node_actor {
 
   void handle_submit_batch(message::SubmitBatch::Reader batch, const us::sender& from) {
     const session_id session{batch.getSession()};
-    replies_.advance(session, {batch.getFirstOpen()});
+    replies_.advance(session, {batch.getFirstPending()});
     // So that its client hears the outcome within its own patience.
     const std::chrono::milliseconds timeout{batch.getTimeoutMillis() -
                                             batch.getTimeoutMillis() / 20};
     for (auto request : batch.getRequests())
-      route({from.where(), session, {request.getSequence()}}, request, timeout);
+      route({from.reply_address(), session, {request.getSequence()}}, request, timeout);
   }
 
   void route(const caller& sender, message::Request::Reader request,

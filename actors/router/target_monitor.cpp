@@ -27,7 +27,7 @@ void target_monitor::check_all() {
   for (std::size_t index = 0; index < targets_.size(); ++index) {
     auto& peer = targets_[index];
     if (peer.health.on_check_sent() && peer.ever_connected) report_down(index);
-    if (peer.session.none())
+    if (peer.session.is_none())
       open_session(peer);
     else
       send_check(peer);
@@ -38,7 +38,7 @@ void target_monitor::on_session_opened(message::SessionOpened::Reader reply, nod
   const auto index = targets_.find(from);
   if (!index) return;
   auto& peer = targets_[*index];
-  if (!peer.session.none() || reply.getNonce() != peer.session_nonce) return;  // A duplicate reply.
+  if (!peer.session.is_none() || reply.getNonce() != peer.session_nonce) return;  // A duplicate reply.
   peer.session = {reply.getSession()};
   peer.session_nonce = 0;
   peer.check_nonce_at_open = peer.last_check_nonce;
@@ -101,7 +101,7 @@ void target_monitor::send_check(target& peer) {
 }
 
 void target_monitor::open_session(target& peer) {
-  if (!peer.session.none()) return;
+  if (!peer.session.is_none()) return;
   if (peer.session_nonce == 0) peer.session_nonce = channel_.node().ports.random->next() | 1;
   channel_.send_control<message::OpenSession>(
       peer.node, [&peer](auto request) { request.setNonce(peer.session_nonce); }, 8);

@@ -33,7 +33,7 @@ std::optional<std::size_t> target_table::find(node_id node) const {
 }
 
 bool target_table::is_healthy(const target& t, time_point now) const {
-  return !t.session.none() && !t.draining && !t.health.is_down() && !t.health.is_ejected(now);
+  return !t.session.is_none() && !t.draining && !t.health.is_down() && !t.health.is_ejected(now);
 }
 
 std::size_t target_table::healthy_count(time_point now) const {
@@ -45,7 +45,7 @@ void target_table::collect_candidates(time_point now, const exclusion_filter& is
                            bool draining) {
   for (std::size_t i = 0; i < targets_.size(); ++i) {
     const auto& t = targets_[i];
-    if (t.session.none() || t.in_flight.size() >= balancing_.in_flight_max || t.draining != draining) continue;
+    if (t.session.is_none() || t.in_flight.size() >= balancing_.in_flight_max || t.draining != draining) continue;
     if (healthy_only && !is_healthy(t, now)) continue;
     if (is_excluded && is_excluded(i)) continue;
     candidates_.push_back({i, t.in_flight.size(), t.health.weight(now)});

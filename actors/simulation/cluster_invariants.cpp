@@ -16,38 +16,38 @@ constexpr duration check_interval_max = std::chrono::milliseconds{50};
 }  // namespace
 
 std::optional<std::string> cluster_invariants::check_replica(const std::string& node, std::uint64_t start_count,
-                                                const inspected& replica, duration time) {
+                                                const inspectable& replica, duration time) {
   const auto view = replica.view();
   auto& group = group_of(view.service);
   auto& previous = replica_at(group, node);
-  if (view.entries != 0) return check_convergence(group, previous, view, replica);
-  if (previous.start_count != start_count || previous.opened_at != view.opened)
-    previous = {node, start_count, view.opened, view.epoch, view.commit, 0, time, {}};
+  if (view.entries_digest != 0) return check_convergence(group, previous, view, replica);
+  if (previous.start_count != start_count || previous.opened_at != view.opened_at)
+    previous = {node, start_count, view.opened_at, view.epoch, view.commit_index, 0, time, {}};
   if (view.epoch < previous.epoch)
     return "its epoch went back from " + std::to_string(previous.epoch.value) + " to " +
            std::to_string(view.epoch.value);
-  if (view.commit < previous.commit)
+  if (view.commit_index < previous.commit)
     return "its commit went back from " + std::to_string(previous.commit.value) + " to " +
-           std::to_string(view.commit.value);
+           std::to_string(view.commit_index.value);
   previous.epoch = view.epoch;
   const auto voters = view.members.first(view.voters);
   if (!std::ranges::equal(previous.voters, voters)) previous.voters.assign(voters.begin(), voters.end());
   if (view.role == "leader")
     if (auto violation = check_leader(group, node, view)) return violation;
   if (auto violation = check_stale_leader(group, previous, view, time)) return violation;
-  return view.commit > previous.commit ? check_entries(group, previous, replica, view.commit)
+  return view.commit_index > previous.commit ? check_entries(group, previous, replica, view.commit_index)
                                     : std::nullopt;
 }
 
 std::optional<std::string> cluster_invariants::check_convergence(group_state& group, replica_state& previous,
                                                        const replica_view& view,
-                                                       const inspected& replica) {
-  if (std::exchange(previous.entries, view.entries) == view.entries) return std::nullopt;
+                                                       const inspectable& replica) {
+  if (std::exchange(previous.entries, view.entries_digest) == view.entries_digest) return std::nullopt;
   // A digest reads all records. The same sets are looked at on every replica.
-  const auto sample_period = view.applied.value / full_check_entries + 1;
-  if ((view.entries >> 1) % sample_period != 0) return std::nullopt;
+  const auto sample_period = view.applied_index.value / full_check_entries + 1;
+  if ((view.entries_digest >> 1) % sample_period != 0) return std::nullopt;
   const auto digest = replica.state_digest();
-  if (group.state_digests.emplace(view.entries, digest).first->second == digest) return std::nullopt;
+  if (group.state_digests.emplace(view.entries_digest, digest).first->second == digest) return std::nullopt;
   return "it holds other records than another replica did after the same entries";
 }
 
@@ -84,7 +84,7 @@ void cluster_invariants::discard_lost_entries(group_state& group) {
 }
 
 std::optional<std::string> cluster_invariants::check_entries(group_state& group, replica_state& previous,
-                                                         const inspected& replica,
+                                                         const inspectable& replica,
                                                          log_index commit) {
   if (group.entry_digests.size() < commit.value) group.entry_digests.resize(commit.value, 0);
   while (previous.commit < commit) {

@@ -35,7 +35,7 @@ class cluster_invariants {
   /// A replica of `node`, started for the `start`-th time, after an event. What is wrong, or
   /// nullopt. `at`: the time since the run began.
   std::optional<std::string> check_replica(const std::string& node, std::uint64_t start_count,
-                                  const inspected& replica, duration time);
+                                  const inspectable& replica, duration time);
 
   /// The leader of the newest epoch so far; nullopt before the first.
   std::optional<leadership> latest_leadership(std::string_view service) const;
@@ -75,9 +75,9 @@ class cluster_invariants {
   std::optional<std::string> check_stale_leader(const group_state& group, replica_state& previous,
                                             const replica_view& view, duration time) const;
   static std::optional<std::string> check_convergence(group_state& group, replica_state& previous,
-                                                const replica_view& view, const inspected& replica);
+                                                const replica_view& view, const inspectable& replica);
   static std::optional<std::string> check_entries(group_state& group, replica_state& previous,
-                                                  const inspected& replica, log_index commit);
+                                                  const inspectable& replica, log_index commit);
 
   duration stale_leader_max_;
   std::vector<group_state> groups_;

@@ -66,7 +66,7 @@ class client_actor final : public node_actor {
  private:
   caf::behavior make_behavior() override {
     const auto key = actor_key_of(name_);
-    listen_as(key);
+    register_as(key);
     connection_->client = partitioned_client::make(
         shared_node(), handle(), key, options_, partitions_,
         [shared_connection = std::weak_ptr{connection_}](request_sequence sequence, const us::outcome& result) {
@@ -110,7 +110,7 @@ void simulated_client::connect() {
     return caf::actor_cast<caf::actor>(system.spawn<client_actor<connection>>(
         context, connection_,
         service_client::options{
-            .service = service_, .target = target_, .final_rejections = !target_.none()},
+            .service = service_, .target = target_, .final_rejections = !target_.is_none()},
         partitions_.count, name));
   });
 }

@@ -71,7 +71,7 @@ cluster_config simulated_config(const std::string& service, const cluster_option
                                .read_lease = traits_of(options.replication).read_lease,
                                .partitions = options.partitions,
                                .replicas = options.replicas,
-                               .clients_coordinate = options.clients_coordinate,
+                               .client_coordinated = options.clients_coordinate,
                                .witnesses = witnesses_of(options)});
   config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = 256u << 10;
   return config;
@@ -131,7 +131,7 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
   const auto all_names = node_names(options.nodes + options.spares);
   spares_.assign(all_names.begin() + static_cast<std::ptrdiff_t>(options.nodes), all_names.end());
   sim_.add_replica_check(
-      [this](sim::node& host, const inspected& replica) -> std::optional<std::string> {
+      [this](sim::node& host, const inspectable& replica) -> std::optional<std::string> {
         if (violates_zero_priority(host.name(), replica))
           return host.name() + " has priority 0 and is " + std::string{replica.view().role};
         return invariants_.check_replica(host.name(), host.start_count(), replica, sim_.now());
@@ -188,9 +188,9 @@ void simulated_cluster::run_every(duration interval, std::function<bool()> f) {
   });
 }
 
-std::vector<std::pair<std::string, const inspected*>> simulated_cluster::replicas(
+std::vector<std::pair<std::string, const inspectable*>> simulated_cluster::replicas(
     std::uint32_t partition) const {
-  std::vector<std::pair<std::string, const inspected*>> result;
+  std::vector<std::pair<std::string, const inspectable*>> result;
   for (const auto& name : sim_.nodes())
     for (const auto* replica : sim_.node(name).replicas())
       if (replica->view().service == groups_[partition]) result.emplace_back(name, replica);
@@ -198,7 +198,7 @@ std::vector<std::pair<std::string, const inspected*>> simulated_cluster::replica
 }
 
 /// Detects a replica that leads or campaigns although its priority is 0.
-bool simulated_cluster::violates_zero_priority(const std::string& name, const inspected& replica) const {
+bool simulated_cluster::violates_zero_priority(const std::string& name, const inspectable& replica) const {
   const auto it = priorities_.find(name);
   if (it == priorities_.end() || it->second > 0) return false;
   const auto view = replica.view();
@@ -206,8 +206,8 @@ bool simulated_cluster::violates_zero_priority(const std::string& name, const in
          std::ranges::find(groups_, view.service) != groups_.end();
 }
 
-const inspected* simulated_cluster::leader_replica(std::uint32_t partition) const {
-  const inspected* newest = nullptr;
+const inspectable* simulated_cluster::leader_replica(std::uint32_t partition) const {
+  const inspectable* newest = nullptr;
   for (const auto& [name, replica] : replicas(partition))
     if (replica->view().role == "leader" &&
         (newest == nullptr || newest->view().epoch < replica->view().epoch))
@@ -296,10 +296,10 @@ std::string simulated_cluster::describe_divergence(std::uint32_t partition) cons
   std::erase_if(running, [](const auto& each) { return each.second->view().witness; });
   if (running.empty()) return {};
   const auto& [first_name, first] = running.front();
-  const auto index = first->view().applied;
+  const auto index = first->view().applied_index;
   const auto digest = first->state_digest();
   for (const auto& [name, replica] : running) {
-    if (const auto applied = replica->view().applied; applied != index)
+    if (const auto applied = replica->view().applied_index; applied != index)
       return name + " has applied " + std::to_string(applied.value) + " entries" + suffix + ", " +
              first_name + " " + std::to_string(index.value);
     if (replica->state_digest() != digest)
@@ -312,7 +312,7 @@ std::string simulated_cluster::describe_divergence(std::uint32_t partition) cons
 std::string simulated_cluster::singleton_node(std::string_view singleton) const {
   for (const auto& name : sim_.nodes())
     if (const auto context = sim_.node(name).context();
-        context && context->directory->find(singletons::instance_key(singleton)))
+        context && context->registry->find(singletons::instance_key(singleton)))
       return name;
   return {};
 }
@@ -323,7 +323,7 @@ bool simulated_cluster::is_caught_up(std::uint32_t partition) const {
   const auto group = members(partition);
   return std::ranges::all_of(replicas(partition), [&](const auto& each) {
     return std::ranges::find(group, each.first) == group.end() ||
-           each.second->view().applied >= commit_index;
+           each.second->view().applied_index >= commit_index;
   });
 }
 
@@ -372,7 +372,7 @@ bool simulated_cluster::other_replicas_agree(const std::string& name, std::uint3
   return others.size() + 1 >= first.members.size() &&
          std::ranges::all_of(others, [&](const auto& each) {
            const auto view = each.second->view();
-           return view.role == "leader" && view.entries == first.entries;
+           return view.role == "leader" && view.entries_digest == first.entries_digest;
          });
 }
 

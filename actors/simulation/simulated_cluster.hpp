@@ -150,13 +150,13 @@ class simulated_cluster {
 
  private:
   simulated_cluster(cluster_options options, const app_factory& factory, const app& first);
-  std::vector<std::pair<std::string, const inspected*>> replicas(std::uint32_t partition) const;
-  bool violates_zero_priority(const std::string& name, const inspected& replica) const;
+  std::vector<std::pair<std::string, const inspectable*>> replicas(std::uint32_t partition) const;
+  bool violates_zero_priority(const std::string& name, const inspectable& replica) const;
   bool may_lose_disk(const std::string& name) const;
   bool may_lose_replica(const std::string& name, std::uint32_t partition) const;
   bool other_replicas_agree(const std::string& name, std::uint32_t partition) const;
   bool disk_counts_for_quorum(const std::string& name, std::uint32_t partition) const;
-  const inspected* leader_replica(std::uint32_t partition) const;
+  const inspectable* leader_replica(std::uint32_t partition) const;
   std::string describe_divergence(std::uint32_t partition) const;
   bool is_caught_up(std::uint32_t partition) const;
 

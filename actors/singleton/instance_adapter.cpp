@@ -15,7 +15,7 @@ void instance_adapter::set_activation(const active_passive::activation& activati
   post_to_manager([activation](manager& m) { m.set_activation(activation); });
 }
 
-void instance_adapter::watch(caf::actor watcher, watch_function f) {
+void instance_adapter::watch(caf::actor watcher, event_callback f) {
   post_to_manager([watcher = std::move(watcher), f = std::move(f)](manager& m) { m.watch(watcher, f); });
 }
 

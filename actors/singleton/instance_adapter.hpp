@@ -17,7 +17,7 @@ class instance_adapter final : public vip_manager {
   /// Before assume(): what the next instance is told.
   void set_activation(const active_passive::activation& activation);
 
-  void watch(caf::actor watcher, watch_function f) override;
+  void watch(caf::actor watcher, event_callback f) override;
   void acquire(time_point until, caf::actor receiver, status_callback callback) override;
   void hold_until(time_point until) override;
   void release(caf::actor receiver, status_callback callback) override;

@@ -45,7 +45,7 @@ void manager::on_exit() {
   node_actor::on_exit();
   if (lease_) lease_->revoke();
   if (instance_) {
-    node().directory->remove(instance_key(singleton_.name), instance_);
+    node().registry->remove(instance_key(singleton_.name), instance_);
     caf::anon_send_exit(instance_, caf::exit_reason::kill);
   }
   instance_ = nullptr;
@@ -56,13 +56,13 @@ void manager::on_exit() {
 }
 
 caf::behavior manager::make_behavior() {
-  listen_as(manager_key(singleton_.name));
+  register_as(manager_key(singleton_.name));
   return serve(
       dispatch_table{{on_frame<message::SingletonRequest>(std::bind_front(&manager::handle_request, this))}},
       {[this](const request_completed& completed) { on_request_completed(completed); }});
 }
 
-void manager::watch(caf::actor watcher, vip_manager::watch_function f) {
+void manager::watch(caf::actor watcher, vip_manager::event_callback f) {
   watcher_ = std::move(watcher);
   watch_callback_ = std::move(f);
 }
@@ -78,7 +78,7 @@ void manager::acquire(std::shared_ptr<us::singleton_lease> lease, completion cal
   lease_ = std::move(lease);
   watch_lease(++generation_);
   const auto& previous = activation_->previous;
-  const auto reason = previous.node.none() ? start_reason::first
+  const auto reason = previous.node.is_none() ? start_reason::first
                    : previous.graceful  ? start_reason::takeover
                                       : start_reason::failover;
   start_instance(reason, previous.node);
@@ -102,8 +102,8 @@ void manager::start_instance(start_reason reason, node_id from) {
 
 void manager::on_instance_started(start_reason reason, node_id from) {
   monitor(instance_);
-  node().directory->add(instance_key(singleton_.name), instance_);
-  const auto origin_suffix = from.none() ? "" : " from " + node().name_of(from);
+  node().registry->add(instance_key(singleton_.name), instance_);
+  const auto origin_suffix = from.is_none() ? "" : " from " + node().name_of(from);
   node().ports.log->write(severity::event, singleton_.name + ": lives on " + node().name +
                                                ", epoch " + to_string(activation_->epoch) + ": " +
                                                to_string(reason) + origin_suffix);
@@ -120,7 +120,7 @@ void manager::stop_instance(bool force) {
   stopping_ = true;
   if (force) return caf::anon_send_exit(instance_, caf::exit_reason::kill);
   caf::anon_send_exit(instance_, caf::exit_reason::user_shutdown);
-  after(config_.drain, [this, instance_id = current_->instance_id] {
+  after(config_.drain_timeout, [this, instance_id = current_->instance_id] {
     if (instance_ && current_->instance_id == instance_id) stop_instance(true);
   });
 }
@@ -139,7 +139,7 @@ void manager::release(bool force, completion callback) {
 
 void manager::on_down(const caf::down_msg& down) {
   if (!instance_ || down.source != instance_.address()) return;
-  node().directory->remove(instance_key(singleton_.name), instance_);
+  node().registry->remove(instance_key(singleton_.name), instance_);
   instance_ = nullptr;
   const auto expected_exit = stopping_ || !lease_ || !lease_->is_valid(now());
   fail_open_requests();
@@ -160,8 +160,8 @@ void manager::on_instance_stopped() {
 }
 
 void manager::on_instance_crashed(const std::string& reason) {
-  if (!restart_window_.allows(now())) return report_crash_loop(reason);
-  const auto attempt = streak_.failed(singleton_.restarts, started_at_, now());
+  if (!restart_window_.record_restart(now())) return report_crash_loop(reason);
+  const auto attempt = streak_.record_failure(singleton_.restarts, started_at_, now());
   const auto delay =
       supervision::backoff(singleton_.restarts, attempt, node().ports.random->next());
   node().ports.log->write(severity::warning, "singleton_crashed",
@@ -177,7 +177,7 @@ void manager::on_instance_crashed(const std::string& reason) {
 /// The seat lets another node have it. Later this one may try again.
 void manager::report_crash_loop(const std::string& reason) {
   const auto report_health = [this](std::string health_error) {
-    if (auto group_supervisor = node().directory->find(replica_key(singleton_.name)))
+    if (auto group_supervisor = node().registry->find(replica_key(singleton_.name)))
       post(group_supervisor, active_passive::health_changed{std::move(health_error)});
   };
   report_health("its instance crashes too often: " + reason);
@@ -200,7 +200,7 @@ void manager::on_lease_expired() {
     on_instance_stopped();
   if (watcher_)
     post(watcher_, task{[f = watch_callback_] {
-           f({address_event_kind::expired, "its time was over before it was renewed", {}});
+           f({vip_event_kind::expired, "its time was over before it was renewed", {}});
          }});
 }
 
@@ -230,16 +230,16 @@ void manager::handle_request(const frame& f, const us::sender& from) {
   const auto record = find_instance(request.getInstance());
   if (!record) {
     instance_record gone{request.getInstance(), from.epoch, {}};
-    return send_reply(gone, id, from.where(), unknown_result("the node has restarted since it was sent"));
+    return send_reply(gone, id, from.reply_address(), unknown_result("the node has restarted since it was sent"));
   }
   if (from.epoch != record->epoch) return report_dropped(node(), f, "other_epoch");
   switch (record->executions.lookup(id, {request.getFirstOpen()})) {
     case execution_state::unseen:
-      if (record == current_ && is_serving()) return deliver(f, id, from.where());
+      if (record == current_ && is_serving()) return deliver(f, id, from.reply_address());
       // That it is not taken must stay true.
       if (record == current_ && lease_) stop_accepting();
-      return send_reply(*record, id, from.where(), not_accepted_result());
-    case execution_state::completed: return send_reply(*record, id, from.where(), *record->executions.find_result(id));
+      return send_reply(*record, id, from.reply_address(), not_accepted_result());
+    case execution_state::completed: return send_reply(*record, id, from.reply_address(), *record->executions.find_result(id));
     case execution_state::full: return report_dropped(node(), f, "singleton_overloaded");
     case execution_state::in_progress:
     case execution_state::stale: return;

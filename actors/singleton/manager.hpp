@@ -41,7 +41,7 @@ class manager final : public node_actor {
   void on_exit() override;
 
   // -- orders; in this actor's context
-  void watch(caf::actor watcher, vip_manager::watch_function f);
+  void watch(caf::actor watcher, vip_manager::event_callback f);
   void set_activation(const active_passive::activation& activation) { activation_ = activation; }
   /// Starts the instance, once the one before it is down.
   void acquire(std::shared_ptr<us::singleton_lease> lease, completion callback);
@@ -92,7 +92,7 @@ class manager final : public node_actor {
   singleton singleton_;
   singleton_config config_;
   caf::actor watcher_;
-  vip_manager::watch_function watch_callback_;
+  vip_manager::event_callback watch_callback_;
 
   std::optional<active_passive::activation> activation_;
   std::shared_ptr<us::singleton_lease> lease_;  ///< null: not this node's turn

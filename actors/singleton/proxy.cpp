@@ -39,11 +39,11 @@ class proxy final : public node_actor {
         config_(std::move(settings)),
         origin_(this->node().ports.random->next() | 1),
         replies_(this->node().ports.random->next()),
-        locator_(config_.heartbeat * config_.missed_max),
+        locator_(config_.heartbeat * config_.missed_heartbeats),
         pending_({.requests_max = config_.requests_max,
                .retry_interval = config_.heartbeat,
                .failover_grace = config_.heartbeat * 5}) {
-    when_stopped([this] { stop(); });
+    set_stop_handler([this] { stop(); });
   }
 
   const char* name() const override { return "singleton proxy"; }
@@ -55,7 +55,7 @@ class proxy final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(singleton_key(config_.name));
+    register_as(singleton_key(config_.name));
     check_timeouts();
     return serve(
         dispatch_table{{on<message::OpenSession>([this](auto request, const us::sender& from) {
@@ -63,7 +63,7 @@ class proxy final : public node_actor {
                         }),
                         on_frame<message::SubmitBatch>(std::bind_front(&proxy::handle_submit_batch, this)),
                         on<message::WatchLeader>([this](auto, const us::sender& from) {
-                          send_leader_changed(*this, from.where(), {.leader = node().id});
+                          send_leader_changed(*this, from.reply_address(), {.leader = node().id});
                         }),
                         on<message::SingletonLocation>(std::bind_front(&proxy::handle_location, this)),
                         on<message::SingletonReply>(std::bind_front(&proxy::handle_reply, this))}});
@@ -85,12 +85,12 @@ class proxy final : public node_actor {
     opened_frame opened{f};
     const auto batch = opened.body<message::SubmitBatch>();
     const session_id session{batch.getSession()};
-    replies_.advance(session, {batch.getFirstOpen()});
+    replies_.advance(session, {batch.getFirstPending()});
     // So that the client hears the outcome within its own patience.
     const milliseconds timeout{batch.getTimeoutMillis() - batch.getTimeoutMillis() / 20};
     const auto requests = batch.getRequests();
     for (unsigned i = 0; i < requests.size(); ++i)
-      accept_request({from.where(), session, {requests[i].getSequence()}, f, i}, now() + timeout);
+      accept_request({from.reply_address(), session, {requests[i].getSequence()}, f, i}, now() + timeout);
   }
 
   void accept_request(caller sender, time_point deadline) {
@@ -98,7 +98,7 @@ class proxy final : public node_actor {
     if (cached != nullptr) send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, *cached);
     if (!is_new) return;
     replies_.start(sender.session, sender.sequence);
-    if (stopping())
+    if (is_stopping())
       return reply_to_caller(sender, error_reply(Outcome::REJECTED, Reason::STOPPING, "this node stops"));
     if (pending_.is_full())
       return reply_to_caller(sender, error_reply(Outcome::REJECTED, Reason::OVERLOADED,
@@ -138,7 +138,7 @@ class proxy final : public node_actor {
   void handle_location(message::SingletonLocation::Reader location, const us::sender& from) {
     if (!node().has_node(from.node) || location.getInstance() == 0) return;
     const auto previous = locator_.newest();
-    switch (locator_.observe({from.epoch, location.getInstance(), from.where()}, location.getLive(), now())) {
+    switch (locator_.observe({from.epoch, location.getInstance(), from.reply_address()}, location.getLive(), now())) {
       case instance_locator::change::none: return;
       case instance_locator::change::stopped: break;
       case instance_locator::change::started: send_waiting(); break;

@@ -46,7 +46,7 @@ child_spec role_supervisor_child(const node_ptr& node, const singleton_parts_ptr
               [node, parts](caf::actor_system& system) {
                 return active_passive::spawn_role_supervisor(system, node, make_failover_group(*parts));
               },
-          .drain_timeout = parts->config.drain + std::chrono::seconds{2}};
+          .drain_timeout = parts->config.drain_timeout + std::chrono::seconds{2}};
 }
 
 /// The seat first hands over, for which it needs the host.
@@ -60,7 +60,7 @@ child_spec lifecycle_child(const node_ptr& node, const singleton_parts_ptr& part
                 spec.children = {manager_child(node, parts), role_supervisor_child(node, parts)};
                 return spawn_supervisor(system, node, std::move(spec)).root;
               },
-          .drain_timeout = parts->config.drain + std::chrono::seconds{3}};
+          .drain_timeout = parts->config.drain_timeout + std::chrono::seconds{3}};
 }
 
 }  // namespace

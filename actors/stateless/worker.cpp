@@ -51,7 +51,7 @@ stateless_worker::stateless_worker(caf::actor_config& config, node_ptr node, ser
       service_(std::move(definition)),
       frame_bytes_(frame_bytes),
       replies_(this->node().ports.random->next()) {
-  when_stopped([this] { start_drain(); });
+  set_stop_handler([this] { start_drain(); });
 }
 
 void stateless_worker::on_exit() {
@@ -60,30 +60,30 @@ void stateless_worker::on_exit() {
 }
 
 caf::behavior stateless_worker::make_behavior() {
-  listen_as(replica_key(service_.name()));
+  register_as(replica_key(service_.name()));
   start_periodic_tasks(*this, service_, service_.name(), [this](const service::periodic_task& periodic) {
-    no_records records{node().date_ms()};
+    no_records records{node().cluster_time_ms()};
     return std::optional{us::execute(periodic, records, *node().ports.busy_heartbeat)};
   });
   return serve(dispatch_table{
       {on<message::SubmitBatch>(std::bind_front(&stateless_worker::handle_submit_batch, this)),
        on<message::HealthCheck>(std::bind_front(&stateless_worker::handle_health_check, this)),
        on<message::OpenSession>([this](auto request, const us::sender& from) {
-         if (!stopping()) open_session(*this, replies_, request, from);
+         if (!is_stopping()) open_session(*this, replies_, request, from);
        }),
        on<message::WatchLeader>([this](auto, const us::sender& from) {
-         if (from.node == node().id) send_leader_changed(*this, from.where(), {.leader = node().id});
+         if (from.node == node().id) send_leader_changed(*this, from.reply_address(), {.leader = node().id});
        }),
        on<message::StatusRequest>([this](auto, const us::sender& from) { send_status(from); }),
        on<message::DrainAck>([this](auto, const us::sender& from) {
-         awaiting_drain_ack_.erase(from.where());
-         if (stopping() && awaiting_drain_ack_.empty()) finish_drain();
+         awaiting_drain_ack_.erase(from.reply_address());
+         if (is_stopping() && awaiting_drain_ack_.empty()) finish_drain();
        })}});
 }
 
 void stateless_worker::handle_submit_batch(message::SubmitBatch::Reader batch, const us::sender& from) {
   const session_id session{batch.getSession()};
-  replies_.advance(session, {batch.getFirstOpen()});
+  replies_.advance(session, {batch.getFirstPending()});
   std::vector<request_reply> replies;
   replies.reserve(batch.getRequests().size());
   for (auto request : batch.getRequests())
@@ -113,31 +113,31 @@ std::optional<reply_cache::cached_reply> stateless_worker::execute_one(session_i
 }
 
 reply_cache::cached_reply stateless_worker::run_handler(message::Request::Reader request) {
-  no_records records{node().date_ms()};
+  no_records records{node().cluster_time_ms()};
   auto executed = us::execute(service_, request, records, *node().ports.busy_heartbeat, frame_bytes_ / 8 * 5);
   if (executed.error) return rejected_reply(executed.error->reason, std::move(executed.error->text));
   return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(executed.reply)};
 }
 
 void stateless_worker::handle_health_check(message::HealthCheck::Reader check, const us::sender& from) {
-  if (routers_.size() < routers_max || routers_.contains(from.where()))
-    routers_[from.where()] = now();
+  if (routers_.size() < routers_max || routers_.contains(from.reply_address()))
+    routers_[from.reply_address()] = now();
   (void)send_frame<message::HealthReply>(
-      from.where(), {},
+      from.reply_address(), {},
       [&](message::HealthReply::Builder reply) {
         reply.setNonce(check.getNonce());
         reply.setSessionKnown(replies_.contains({check.getSession()}));
-        reply.setDraining(stopping());
+        reply.setDraining(is_stopping());
       },
       8);
 }
 
 void stateless_worker::send_status(const us::sender& to) {
   (void)send_frame<message::ServiceStatus>(
-      to.where(), {},
+      to.reply_address(), {},
       [this](message::ServiceStatus::Builder status) {
         status.setName(service_.name());
-        status.setRole(stopping() ? "draining" : "active");
+        status.setRole(is_stopping() ? "draining" : "active");
       },
       64);
 }

@@ -21,7 +21,7 @@ bool is_ip_address(const std::string& text) {
 }
 
 std::string read_name(const us::toml_reader& from, const char* key, const std::string& name) {
-  if (name != us::dns::apex && !us::dns::valid_name(name))
+  if (name != us::dns::apex && !us::dns::is_valid_name(name))
     from.fail(key,
               "\"" + name +
                   "\" is no name in a zone: labels of a-z, 0-9, - and _ with dots between them");
@@ -35,16 +35,16 @@ std::uint32_t read_seconds(const us::toml_reader& from, const char* key, std::ui
 void read_zone(const us::toml_reader& file, us::dns::zone& out) {
   auto from = file.table("zone");
   if (!from) file.fail("zone", "missing; add a table [zone] with the name of the zone");
-  from->allow({"name", "ttl_s", "negative_ttl_s", "static_ttl_s", "all_down", "answers_max", "ns"});
-  out.name = from->text("name");
-  if (!us::dns::valid_name(out.name))
+  from->allow_only({"name", "ttl_s", "negative_ttl_s", "static_ttl_s", "all_down", "answers_max", "ns"});
+  out.name = from->string("name");
+  if (!us::dns::is_valid_name(out.name))
     from->fail("name", "\"" + out.name + "\" is no name of a zone, such as \"example.test\"");
   out.ttl_s = read_seconds(*from, "ttl_s", out.ttl_s);
   out.negative_ttl_s = read_seconds(*from, "negative_ttl_s", out.negative_ttl_s);
   out.static_ttl_s = read_seconds(*from, "static_ttl_s", out.static_ttl_s);
   out.all_down = from->choice_or("all_down", {"open", "servfail"}, "open") == "open"
-                      ? us::dns::all_down::answer_all
-                      : us::dns::all_down::servfail;
+                      ? us::dns::all_down_policy::answer_all
+                      : us::dns::all_down_policy::servfail;
   out.answers_max = static_cast<std::size_t>(from->integer_or(
       "answers_max", 1, backends_max, static_cast<std::int64_t>(out.answers_max)));
 }
@@ -58,10 +58,10 @@ void read_name_servers(const us::toml_reader& file, const us::cluster_config& cl
   for (const auto& node : cluster.nodes)
     if (node.frontends.contains("dns")) dns_nodes.push_back(node.name);
   if (dns_nodes.empty()) file.fail("node", "no node has a key dns: nobody would answer");
-  if (ns_table) ns_table->allow(dns_nodes);
+  if (ns_table) ns_table->allow_only(dns_nodes);
   for (const auto& name : dns_nodes) {
     auto address = cluster.find_node(name)->frontends.at("dns").host;
-    if (ns_table) address = ns_table->text_or(name, address);
+    if (ns_table) address = ns_table->string_or(name, address);
     if (address == "localhost") address = "127.0.0.1";
     if (address == "0.0.0.0" || address == "::" || !is_ip_address(address))
       zone.fail("ns", "node " + name + " listens at " + address +
@@ -79,13 +79,13 @@ class backend_validator {
   void add(const us::toml_reader& from, const us::dns::backend& b) {
     if (!hosts_.insert(b.name).second)
       from.fail("name", "\"" + b.name + "\" is taken by another backend or name server");
-    services_.insert(b.serves);
+    services_.insert(b.service);
     for (const auto& service : services_)
       if (hosts_.contains(service))
         from.fail("name", "\"" + service +
                               "\" is the name of a backend and of what is served; choose another "
                               "for one of them");
-    auto description = b.serves + " at " + b.address + " port " + std::to_string(b.port);
+    auto description = b.service + " at " + b.address + " port " + std::to_string(b.port);
     if (!endpoints_.insert(description).second) from.fail("address", "another backend serves " + description);
   }
 
@@ -96,19 +96,19 @@ class backend_validator {
 };
 
 us::dns::backend read_backend(const us::toml_reader& from, const us::dns::zone& zone) {
-  from.allow({"name", "serves", "srv", "address", "weight", "check"});
+  from.allow_only({"name", "serves", "srv", "address", "weight", "check"});
   us::dns::backend b;
-  b.name = read_name(from, "name", from.text("name"));
+  b.name = read_name(from, "name", from.string("name"));
   if (b.name == us::dns::apex || b.name.find('.') != std::string::npos || b.name.size() > 63)
     from.fail("name", "\"" + b.name + "\" must be one label");
-  b.serves = read_name(from, "serves", from.text_or("serves", b.serves));
-  if (from.has("srv")) b.srv = read_name(from, "srv", from.text("srv"));
+  b.service = read_name(from, "serves", from.string_or("serves", b.service));
+  if (from.has("srv")) b.srv = read_name(from, "srv", from.string("srv"));
   if (!b.srv.empty() && !b.srv.starts_with('_'))
     from.fail("srv", "\"" + b.srv + "\" must be like \"_http._tcp\"");
   for (const auto& name :
-       {us::dns::absolute(zone, b.name), b.srv + "." + us::dns::absolute(zone, b.serves)})
+       {us::dns::absolute_name(zone, b.name), b.srv + "." + us::dns::absolute_name(zone, b.service)})
     if (name.size() > 253) from.fail("name", "\"" + name + "\" is longer than a name may be (253)");
-  auto address = us::parse_endpoint(from.text("address"));
+  auto address = us::parse_endpoint(from.string("address"));
   if (!address) from.fail("address", address.error().text);
   if (!is_ip_address(address->host))
     from.fail("address",
@@ -120,7 +120,7 @@ us::dns::backend read_backend(const us::toml_reader& from, const us::dns::zone& 
 }
 
 us::check_config with_target(us::check_config check, const us::dns::backend& b) {
-  check.probe.where = {b.address, b.port};
+  check.probe.address = {b.address, b.port};
   return check;
 }
 
@@ -153,7 +153,7 @@ config read_config(const us::toml_reader& file, const us::cluster_config& cluste
   read_name_servers(file, cluster, result.zone);
   read_backends(file, result);
   if (auto limits = file.table("limits")) {
-    limits->allow({"responses_per_second", "tcp_connections_max"});
+    limits->allow_only({"responses_per_second", "tcp_connections_max"});
     result.responses_per_second = static_cast<std::uint32_t>(
         limits->integer_or("responses_per_second", 0, 1'000'000'000, result.responses_per_second));
     result.tcp_connections_max = static_cast<std::size_t>(limits->integer_or(

@@ -61,7 +61,7 @@ void add_status(const shared_state_ptr& app, const us::node_context& node,
     const auto& each = backends[i];
     list[i].setName(each.name);
     list[i].setState(each.healthy ? "up" : "down");
-    list[i].setOwn(to_string(each.local_state));
+    list[i].setLocal(to_string(each.local_state));
     list[i].setVotesUp(static_cast<std::uint32_t>(each.votes.up));
     list[i].setVotesDown(static_cast<std::uint32_t>(each.votes.down));
     list[i].setReason(each.reason);

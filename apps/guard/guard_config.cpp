@@ -2,7 +2,7 @@
 
 #include "runtime/config/address_config.hpp"
 #include "runtime/config/check_reader.hpp"
-#include "runtime/config/node_checks.hpp"
+#include "runtime/config/node_validator.hpp"
 #include "runtime/config/toml_file.hpp"
 
 #include <algorithm>
@@ -25,15 +25,15 @@ milliseconds read_ms(const toml_reader& from, const char* key, us::duration fall
 }
 
 std::vector<std::string> read_command(const toml_reader& from, const char* key) {
-  return from.has(key) ? from.texts(key) : std::vector<std::string>{};
+  return from.has(key) ? from.strings(key) : std::vector<std::string>{};
 }
 
 void read_cluster(const toml_reader& file, us::cluster_config& out) {
   const auto from = file.table("cluster");
   if (!from) file.fail("cluster", "missing; a configuration begins with [cluster]");
-  from->allow({"name", "profile", "insecure"});
-  out.name = from->text("name");
-  us::check_name(from->place("name"), out.name);
+  from->allow_only({"name", "profile", "insecure"});
+  out.name = from->string("name");
+  us::check_name(from->location("name"), out.name);
   out.profile = from->choice_or("profile", {"local", "lan", "wan"}, out.profile);
   out.timing = *us::timing::profile(out.profile);
   out.insecure = from->boolean_or("insecure", false);
@@ -50,7 +50,7 @@ us::active_passive::group_timing profile_timing(const std::string& profile) {
 void read_vip(const toml_reader& file, config& out) {
   const auto from = file.table("vip");
   if (!from) file.fail("vip", "missing; add a table [vip] with the addresses");
-  from->allow({"addresses", "safety", "heartbeat_ms", "missed", "lease_ms", "drift_ppm", "preempt",
+  from->allow_only({"addresses", "safety", "heartbeat_ms", "missed", "lease_ms", "drift_ppm", "preempt",
                "preempt_delay_ms", "announce_every_s", "kernel_lifetime_s", "flap_max",
                "flap_window_s"});
   out.addresses = us::read_addresses(*from);
@@ -76,10 +76,10 @@ void read_vip(const toml_reader& file, config& out) {
 /// [server.NAME]: what must live on a node for it to be active.
 void read_servers(const toml_reader& file, config& out) {
   for (const auto& [name, from] : file.tables_of("server")) {
-    from.allow({"address", "check"});
+    from.allow_only({"address", "check"});
     us::check_config fallback;
     if (from.has("address"))
-      fallback.probe.where = us::read_endpoint(from.place("address"), from.text("address"));
+      fallback.probe.address = us::read_endpoint(from.location("address"), from.string("address"));
     const auto check_table = from.table("check");
     const auto check = check_table ? us::read_check(*check_table, fallback) : fallback;
     if (check.probe.kind != us::probe_kind::command && !from.has("address"))
@@ -91,7 +91,7 @@ void read_servers(const toml_reader& file, config& out) {
 void read_hooks(const toml_reader& file, hook_settings& out) {
   const auto from = file.table("hook");
   if (!from) return;
-  from->allow({"active", "passive", "fault", "fence", "timeout_ms"});
+  from->allow_only({"active", "passive", "fault", "fence", "timeout_ms"});
   out.active = read_command(*from, "active");
   out.passive = read_command(*from, "passive");
   out.fault = read_command(*from, "fault");
@@ -99,28 +99,28 @@ void read_hooks(const toml_reader& file, hook_settings& out) {
   out.timeout = read_ms(*from, "timeout_ms", out.timeout);
 }
 
-void read_node(const toml_reader& from, us::node_checks& checks, config& out) {
-  from.allow(
+void read_node(const toml_reader& from, us::node_validator& checks, config& out) {
+  from.allow_only(
       {"name", "address", "second_address", "admin", "data", "interface", "priority", "witness"});
   us::node_config node;
-  node.name = from.text("name");
-  us::check_name(from.place("name"), node.name);
-  node.address = us::read_endpoint(from.place("address"), from.text("address"));
-  if (from.has("admin")) node.admin = us::read_endpoint(from.place("admin"), from.text("admin"));
-  node.data = from.text("data");
+  node.name = from.string("name");
+  us::check_name(from.location("name"), node.name);
+  node.address = us::read_endpoint(from.location("address"), from.string("address"));
+  if (from.has("admin")) node.admin = us::read_endpoint(from.location("admin"), from.string("admin"));
+  node.data = from.string("data");
   if (node.data.empty()) from.fail("data", "must be a directory, is empty");
   node_settings local;
   local.paths.push_back(node.address);
   if (from.has("second_address")) {
     node.frontends["second_address"] =
-        us::read_endpoint(from.place("second_address"), from.text("second_address"));
+        us::read_endpoint(from.location("second_address"), from.string("second_address"));
     local.paths.push_back(node.frontends["second_address"]);
   }
   checks.add(from, node);
   local.witness = from.boolean_or("witness", false);
   if (local.witness && from.has("interface"))
     from.fail("interface", "a witness holds no address; remove this key or witness = true");
-  if (!local.witness) local.interface = from.text("interface");
+  if (!local.witness) local.interface = from.string("interface");
   local.priority = static_cast<unsigned>(from.integer_or("priority", 1, 254, 100));
   out.nodes[node.name] = local;
   out.cluster.nodes.push_back(std::move(node));
@@ -138,17 +138,17 @@ void validate_nodes(const toml_reader& file, const config& parsed) {
 }
 
 config read_file(const toml_reader& from, const std::string& file) {
-  from.allow({"cluster", "vip", "server", "hook", "node"});
+  from.allow_only({"cluster", "vip", "server", "hook", "node"});
   config parsed;
   parsed.cluster.file = file;
   read_cluster(from, parsed.cluster);
   read_vip(from, parsed);
   read_servers(from, parsed);
   read_hooks(from, parsed.hooks);
-  us::node_checks checks{parsed.cluster.insecure, {}};
+  us::node_validator checks{parsed.cluster.insecure, {}};
   for (const auto& node : from.elements_of("node")) read_node(node, checks, parsed);
   validate_nodes(from, parsed);
-  us::check_virtual(*from.table("vip"), parsed.addresses, parsed.cluster.nodes);
+  us::check_not_node_address(*from.table("vip"), parsed.addresses, parsed.cluster.nodes);
   return parsed;
 }
 

@@ -70,7 +70,7 @@ guard_node::~guard_node() {
 
 caf::actor guard_node::start() {
   network_->start(node(), [node = node()](us::node_id peer) {
-    if (auto group_supervisor = node->directory->find(us::replica_key(group_name)))
+    if (auto group_supervisor = node->registry->find(us::replica_key(group_name)))
       us::post(group_supervisor, us::active_passive::peer_connection_refused{peer});
   });
   auto root = make_program(settings_, name_, {vip_, hook_executor_, std::make_shared<us::live_prober>()})(
@@ -100,7 +100,7 @@ void guard_node::handle_http(us::http_request request, const us::http_reply& rep
 
 us::http_response guard_node::handle_post(const std::string& path) const {
   namespace ap = us::active_passive;
-  const auto group_supervisor = node()->directory->find(us::replica_key(group_name));
+  const auto group_supervisor = node()->registry->find(us::replica_key(group_name));
   if (!group_supervisor) return us::error_response(503, "the node is not serving");
   if (path == "/api/v1/handover")
     us::post(group_supervisor, ap::handover_command{});

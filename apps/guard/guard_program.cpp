@@ -4,7 +4,7 @@
 #include "apps/guard/hook_runner.hpp"
 #include "runtime/health/checker.hpp"
 #include "runtime/health/node_status.hpp"
-#include "runtime/node/id_keeper.hpp"
+#include "runtime/node/cluster_id_actor.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>
@@ -61,7 +61,7 @@ us::supervisor_spec root_spec(const us::node_ptr& node, const plan_ptr& plan) {
                              return spawn_role_supervisor(system, node, make_vip_group(node, *plan));
                            }});
   spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
-                             return us::spawn_id_keeper(system, node);
+                             return us::spawn_cluster_id_actor(system, node);
                            }});
   spec.children.push_back({.name = "admin", .start = [node, plan](caf::actor_system& system) {
                              return us::spawn_admin(system, node, {us::reported_service{group_name}},

@@ -66,7 +66,7 @@ class hook_runner final : public us::node_actor {
     us::active_passive::health_changed health;
     if (!failing_checks_.empty())
       health.health_error = "check " + failing_checks_.begin()->first + ": " + failing_checks_.begin()->second;
-    if (auto group_supervisor = node().directory->find(us::replica_key(group_name)))
+    if (auto group_supervisor = node().registry->find(us::replica_key(group_name)))
       us::post(group_supervisor, std::move(health));
   }
 

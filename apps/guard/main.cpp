@@ -67,9 +67,9 @@ int dispatch(const CLI::App& parser, const cli_options& cli) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  us::take_standard_descriptors();
+  us::reserve_standard_descriptors();
   cli_options cli;
-  cli.config = us::usual_config_file("guard");
+  cli.config = us::default_config_file("guard");
   CLI::App parser{"guard: keeps a virtual IP address on a living server; made with understudy " +
                 std::string{us::version()}};
   parser.name("guard");

@@ -9,7 +9,7 @@ namespace guard {
 
 int run(const config& settings, const std::string& name, us::log_style style) {
   if (settings.cluster.find_node(name) == nullptr)
-    return us::usage_error(us::no_such_node(settings.cluster, name));
+    return us::usage_error(us::unknown_node_message(settings.cluster, name));
   us::shutdown_coordinator shutdown;  // before any thread starts
   us::live_system system;
   style.node = name;

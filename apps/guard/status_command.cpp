@@ -127,7 +127,7 @@ int hand_over(const config& settings) {
 
 int post_to_node(const config& settings, const std::string& name, const std::string& path) {
   const auto* node = settings.cluster.find_node(name);
-  if (node == nullptr) return us::usage_error(us::no_such_node(settings.cluster, name));
+  if (node == nullptr) return us::usage_error(us::unknown_node_message(settings.cluster, name));
   if (node->admin.port == 0)
     return us::usage_error(settings.cluster.file + ": node " + name +
                            " has no admin address, so it cannot be asked for anything");

@@ -15,10 +15,10 @@ std::uint32_t read_count(const us::toml_reader& reader, const char* key, std::in
 }
 
 run_options read_run(const us::toml_reader& reader) {
-  reader.allow({"simulation", "length", "fault", "generate"});
+  reader.allow_only({"simulation", "length", "fault", "generate"});
   auto run = default_run_options();
   if (const auto table = reader.table("simulation")) {
-    table->allow({"nodes", "partitions", "clients", "requests_per_second", "keys"});
+    table->allow_only({"nodes", "partitions", "clients", "requests_per_second", "keys"});
     run.cluster.nodes = read_count(*table, "nodes", 26, 5);
     run.cluster.partitions = read_count(*table, "partitions", 64, run.cluster.partitions);
     run.load.clients = read_count(*table, "clients", 10'000, run.load.clients);

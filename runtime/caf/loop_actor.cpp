@@ -6,19 +6,19 @@ namespace {
 
 /// Null: the message is none, or has more than that.
 template <class T>
-const T* only(const caf::type_erased_tuple& content) {
+const T* get_single(const caf::type_erased_tuple& content) {
   return content.match_elements<T>() ? &content.get_as<T>(0) : nullptr;
 }
 
 }  // namespace
 
 caf::invoke_message_result loop_actor::consume(caf::mailbox_element& element) {
-  if (when_reached_) when_reached_();
-  if (!directly_) return event_based_actor::consume(element);
+  if (message_hook_) message_hook_();
+  if (!direct_dispatch_) return event_based_actor::consume(element);
   const auto& content = element.content();
-  if (const auto* f = only<frame>(content))
+  if (const auto* f = get_single<frame>(content))
     receive(*f);
-  else if (const auto* work = only<task>(content))
+  else if (const auto* work = get_single<task>(content))
     (*work)();
   else
     return event_based_actor::consume(element);

@@ -35,16 +35,16 @@ class loop_actor : public caf::event_based_actor {
  protected:
   /// True: from now on frames go to receive() and tasks run, and CAF's behavior gets only the rest.
   /// Its search for a handler costs more than most of ours do.
-  void receive_directly(bool directly) { directly_ = directly; }
+  void set_direct_dispatch(bool enabled) { direct_dispatch_ = enabled; }
   /// Called before this actor handles a message.
-  void when_reached(std::function<void()> f) { when_reached_ = std::move(f); }
+  void set_message_hook(std::function<void()> f) { message_hook_ = std::move(f); }
 
  private:
   virtual void receive(const frame&) {}
 
   actor_loop* loop_;
-  bool directly_ = false;
-  std::function<void()> when_reached_;
+  bool direct_dispatch_ = false;
+  std::function<void()> message_hook_;
 };
 
 }  // namespace us

@@ -14,30 +14,30 @@
 
 namespace us {
 
-void post(const caf::actor& to, frame what) {
-  caf::anon_send(to, std::move(what));
+void post(const caf::actor& to, frame msg) {
+  caf::anon_send(to, std::move(msg));
 }
 
-void post(const caf::actor& to, task what) {
-  caf::anon_send(to, std::move(what));
+void post(const caf::actor& to, task msg) {
+  caf::anon_send(to, std::move(msg));
 }
 
-void post(const caf::actor& to, local_message what) {
-  caf::anon_send(to, std::move(what));
+void post(const caf::actor& to, local_message msg) {
+  caf::anon_send(to, std::move(msg));
 }
 
-void post_after(std::chrono::nanoseconds delay, caf::actor_system& with, const caf::actor& to,
-                task what) {
-  auto& timers = with.scheduler().clock();
+void post_after(std::chrono::nanoseconds delay, caf::actor_system& system, const caf::actor& to,
+                task msg) {
+  auto& timers = system.scheduler().clock();
   timers.schedule_message(
       timers.now() + delay, caf::actor_cast<caf::strong_actor_ptr>(to),
-      caf::make_mailbox_element(nullptr, caf::make_message_id(), {}, std::move(what)));
+      caf::make_mailbox_element(nullptr, caf::make_message_id(), {}, std::move(msg)));
 }
 
-void kill_now(const caf::actor& who) {
-  if (!who) return;
-  who->enqueue(nullptr, caf::make_message_id(caf::message_priority::high),
-               caf::make_message(caf::exit_msg{who.address(), caf::exit_reason::kill}), nullptr);
+void kill_now(const caf::actor& actor) {
+  if (!actor) return;
+  actor->enqueue(nullptr, caf::make_message_id(caf::message_priority::high),
+               caf::make_message(caf::exit_msg{actor.address(), caf::exit_reason::kill}), nullptr);
 }
 
 }  // namespace us

@@ -41,16 +41,16 @@ class local_message {
   std::shared_ptr<const void> value_;
 };
 
-inline std::string to_string(const local_message& what) {
-  return what.type_name();
+inline std::string to_string(const local_message& msg) {
+  return msg.type_name();
 }
 
 namespace detail {
 
 template <class Function>
-struct parameter;
+struct first_parameter;
 template <class Class, class Result, class First>
-struct parameter<Result (Class::*)(First) const> {
+struct first_parameter<Result (Class::*)(First) const> {
   using type = std::remove_cvref_t<First>;
 };
 
@@ -67,18 +67,18 @@ class local_handlers {
   }
 
   /// False: none takes that type.
-  bool take(const local_message& what) const {
-    return std::ranges::any_of(handlers_, [&](const auto& each) { return each(what); });
+  bool dispatch(const local_message& msg) const {
+    return std::ranges::any_of(handlers_, [&](const auto& each) { return each(msg); });
   }
   /// For a caf::behavior.
-  void operator()(const local_message& what) const { (void)take(what); }
+  void operator()(const local_message& msg) const { (void)dispatch(msg); }
 
  private:
   template <class Function>
   void add(Function f) {
-    using type = typename detail::parameter<decltype(&Function::operator())>::type;
-    handlers_.emplace_back([f = std::move(f)](const local_message& what) {
-      const auto* value = what.get<type>();
+    using type = typename detail::first_parameter<decltype(&Function::operator())>::type;
+    handlers_.emplace_back([f = std::move(f)](const local_message& msg) {
+      const auto* value = msg.get<type>();
       if (value != nullptr) f(*value);
       return value != nullptr;
     });
@@ -88,19 +88,19 @@ class local_handlers {
 };
 
 /// Sends to an actor of this process; null: to nobody.
-void post(const caf::actor& to, frame what);
-void post(const caf::actor& to, task what);
-void post(const caf::actor& to, local_message what);
+void post(const caf::actor& to, frame msg);
+void post(const caf::actor& to, task msg);
+void post(const caf::actor& to, local_message msg);
 template <class T>
-void post(const caf::actor& to, T what) {
-  post(to, local_message{std::move(what)});
+void post(const caf::actor& to, T msg) {
+  post(to, local_message{std::move(msg)});
 }
 /// Sends by the clock of CAF, not by that of the node.
-void post_after(std::chrono::nanoseconds delay, caf::actor_system& with, const caf::actor& to,
-                task what);
+void post_after(std::chrono::nanoseconds delay, caf::actor_system& system, const caf::actor& to,
+                task msg);
 
 /// Ends an actor at once, before anything else in its mailbox. It cannot refuse.
-void kill_now(const caf::actor& who);
+void kill_now(const caf::actor& actor);
 
 }  // namespace us
 

@@ -37,20 +37,20 @@ std::unique_ptr<caf::actor_system_config> stepped_config() {
   return config;
 }
 
-template <class What>
-void handle_now(caf::execution_unit* unit, const caf::actor& who, What what) {
-  if (!who) return;
-  caf::mailbox_element_vals<What> message{nullptr, caf::make_message_id(), {}, std::move(what)};
-  auto* actor = static_cast<caf::scheduled_actor*>(caf::actor_cast<caf::abstract_actor*>(who));
+template <class Message>
+void handle_now(caf::execution_unit* unit, const caf::actor& receiver, Message msg) {
+  if (!receiver) return;
+  caf::mailbox_element_vals<Message> message{nullptr, caf::make_message_id(), {}, std::move(msg)};
+  auto* actor = static_cast<caf::scheduled_actor*>(caf::actor_cast<caf::abstract_actor*>(receiver));
   (void)actor->activate(unit, message);
 }
 
 }  // namespace
 
 /// CAF 0.17 polls between two rounds of what was posted to its multiplexer.
-void post_after_poll(actor_loop& loop, caf::actor to, task what) {
+void post_after_poll(actor_loop& loop, caf::actor to, task msg) {
   static_cast<caf::io::network::multiplexer&>(loop).post(
-      [to = std::move(to), what = std::move(what)] { post(to, what); });
+      [to = std::move(to), msg = std::move(msg)] { post(to, msg); });
 }
 
 loop_system::loop_system()
@@ -65,20 +65,20 @@ actor_loop* loop_system::loop() {
 stepped_system::stepped_system()
     : config_(stepped_config()),
       actors_(std::make_unique<caf::actor_system>(*config_)),
-      jobs_(&dynamic_cast<caf::scheduler::test_coordinator&>(actors_->scheduler())) {}
+      scheduler_(&dynamic_cast<caf::scheduler::test_coordinator&>(actors_->scheduler())) {}
 
 stepped_system::~stepped_system() = default;
 
 bool stepped_system::step() {
-  return jobs_->try_run_once();
+  return scheduler_->try_run_once();
 }
 
-void stepped_system::hand(const caf::actor& to, frame what) {
-  handle_now(actors_->dummy_execution_unit(), to, std::move(what));
+void stepped_system::deliver_now(const caf::actor& to, frame msg) {
+  handle_now(actors_->dummy_execution_unit(), to, std::move(msg));
 }
 
-void stepped_system::hand(const caf::actor& to, task what) {
-  handle_now(actors_->dummy_execution_unit(), to, std::move(what));
+void stepped_system::deliver_now(const caf::actor& to, task msg) {
+  handle_now(actors_->dummy_execution_unit(), to, std::move(msg));
 }
 
 }  // namespace us

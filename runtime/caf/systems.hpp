@@ -16,7 +16,7 @@ namespace us {
 using actor_loop = caf::execution_unit;
 
 /// Sends once the loop has looked at its sockets again. A timer would wake two threads for that.
-void post_after_poll(actor_loop& loop, caf::actor to, task what);
+void post_after_poll(actor_loop& loop, caf::actor to, task msg);
 
 /// Destruction waits until every actor has ended.
 class loop_system {
@@ -48,8 +48,8 @@ class stepped_system {
   bool step();
   /// As post() and step(), for an event-based actor while none was sent anything: it handles this
   /// at once, and its mailbox and CAF's scheduler cost nothing.
-  void hand(const caf::actor& to, frame what);
-  void hand(const caf::actor& to, task what);
+  void deliver_now(const caf::actor& to, frame msg);
+  void deliver_now(const caf::actor& to, task msg);
   void run() {
     while (step()) {
     }
@@ -58,7 +58,7 @@ class stepped_system {
  private:
   std::unique_ptr<caf::actor_system_config> config_;
   std::unique_ptr<caf::actor_system> actors_;
-  caf::scheduler::test_coordinator* jobs_;
+  caf::scheduler::test_coordinator* scheduler_;
 };
 
 }  // namespace us

@@ -12,6 +12,6 @@
 namespace us {
 
 /// `where` is what tcp and http ask; it stays as it is in `otherwise` when there is none.
-check_config read_check(const toml_reader& from, const check_config& otherwise);
+check_config read_check(const toml_reader& from, const check_config& fallback);
 
 }  // namespace us

@@ -9,32 +9,32 @@ namespace us {
 namespace {
 
 template <class Named>
-std::string none_named(const cluster_config& config, std::string_view kind, std::string_view name,
-                       const std::vector<Named>& all) {
+std::string unknown_name_message(const cluster_config& config, std::string_view kind, std::string_view name,
+                       const std::vector<Named>& candidates) {
   std::string names;
-  for (const auto& each : all) names += (names.empty() ? "" : ", ") + each.name;
+  for (const auto& each : candidates) names += (names.empty() ? "" : ", ") + each.name;
   return config.file + ": there is no " + std::string{kind} + " " + std::string{name} +
          "; it has " + (names.empty() ? "none" : names);
 }
 
 }  // namespace
 
-void take_standard_descriptors() {
+void reserve_standard_descriptors() {
   for (const int each : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
     if (::fcntl(each, F_GETFD) < 0) (void)::open("/dev/null", O_RDWR);  // takes the lowest number
 }
 
-std::string usual_config_file(const std::string& program) {
-  const char* named = std::getenv("UNDERSTUDY_CONFIG");
-  return named == nullptr || *named == '\0' ? program + ".toml" : named;
+std::string default_config_file(const std::string& program) {
+  const char* from_env = std::getenv("UNDERSTUDY_CONFIG");
+  return from_env == nullptr || *from_env == '\0' ? program + ".toml" : from_env;
 }
 
-std::string no_such_node(const cluster_config& config, std::string_view name) {
-  return none_named(config, "node", name, config.nodes);
+std::string unknown_node_message(const cluster_config& config, std::string_view name) {
+  return unknown_name_message(config, "node", name, config.nodes);
 }
 
-std::string no_such_service(const cluster_config& config, std::string_view name) {
-  return none_named(config, "service", name, config.services);
+std::string unknown_service_message(const cluster_config& config, std::string_view name) {
+  return unknown_name_message(config, "service", name, config.services);
 }
 
 }  // namespace us

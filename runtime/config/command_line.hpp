@@ -13,15 +13,15 @@ namespace us {
 /// First of all in main(). A program may be started with standard descriptors closed (`kv run >&-`).
 /// The next files that it opens would take their numbers, and what is printed would be written into
 /// these: log lines into the change log. So closed ones lead to /dev/null.
-void take_standard_descriptors();
+void reserve_standard_descriptors();
 
 /// The file that is read without --config: the one that UNDERSTUDY_CONFIG names, else PROGRAM.toml
 /// in the working directory.
-std::string usual_config_file(const std::string& program);
+std::string default_config_file(const std::string& program);
 
 /// "demo.toml: there is no node x; it has a, b, c"
-std::string no_such_node(const cluster_config& config, std::string_view name);
+std::string unknown_node_message(const cluster_config& config, std::string_view name);
 /// The same of a service.
-std::string no_such_service(const cluster_config& config, std::string_view name);
+std::string unknown_service_message(const cluster_config& config, std::string_view name);
 
 }  // namespace us

@@ -1,6 +1,6 @@
 #include "runtime/config/config.hpp"
 
-#include "runtime/config/node_checks.hpp"
+#include "runtime/config/node_validator.hpp"
 #include "runtime/config/toml_file.hpp"
 
 #include <algorithm>
@@ -12,52 +12,52 @@ namespace {
 
 using std::chrono::milliseconds;
 
-void read_duration(const toml_reader& from, const char* key, milliseconds& into) {
-  into = milliseconds{from.integer_or(key, 1, hour_ms, into.count())};
+void read_duration(const toml_reader& from, const char* key, milliseconds& out) {
+  out = milliseconds{from.integer_or(key, 1, hour_ms, out.count())};
 }
 
-void read_timing(const toml_reader& from, timing& into) {
-  from.allow({"heartbeat_ms", "heartbeat_silence_max_ms", "phi_threshold", "leader_beat_ms",
+void read_timing(const toml_reader& from, timing& out) {
+  from.allow_only({"heartbeat_ms", "heartbeat_silence_max_ms", "phi_threshold", "leader_beat_ms",
               "election_timeout_min_ms", "work_max_ms", "request_timeout_ms"});
-  read_duration(from, "heartbeat_ms", into.heartbeat);
-  read_duration(from, "heartbeat_silence_max_ms", into.heartbeat_silence_max);
-  into.phi_threshold = from.number_or("phi_threshold", 1, 100, into.phi_threshold);
-  read_duration(from, "leader_beat_ms", into.leader_heartbeat);
-  read_duration(from, "election_timeout_min_ms", into.election_timeout_min);
-  read_duration(from, "work_max_ms", into.work_max);
-  read_duration(from, "request_timeout_ms", into.request_timeout);
+  read_duration(from, "heartbeat_ms", out.heartbeat);
+  read_duration(from, "heartbeat_silence_max_ms", out.heartbeat_timeout);
+  out.phi_threshold = from.number_or("phi_threshold", 1, 100, out.phi_threshold);
+  read_duration(from, "leader_beat_ms", out.leader_heartbeat);
+  read_duration(from, "election_timeout_min_ms", out.election_timeout_min);
+  read_duration(from, "work_max_ms", out.stall_timeout);
+  read_duration(from, "request_timeout_ms", out.request_timeout);
   // Otherwise clients would send the next leader the request that made the last one fail.
-  if (!from.has("work_max_ms")) into.work_max = std::max(into.work_max, 2 * into.request_timeout);
-  if (into.work_max <= into.request_timeout)
+  if (!from.has("work_max_ms")) out.stall_timeout = std::max(out.stall_timeout, 2 * out.request_timeout);
+  if (out.stall_timeout <= out.request_timeout)
     from.fail("work_max_ms", "must be more than request_timeout_ms (" +
-                                 std::to_string(into.request_timeout.count()) + "), is " +
-                                 std::to_string(into.work_max.count()));
-  if (into.heartbeat_silence_max < 2 * into.heartbeat)
+                                 std::to_string(out.request_timeout.count()) + "), is " +
+                                 std::to_string(out.stall_timeout.count()));
+  if (out.heartbeat_timeout < 2 * out.heartbeat)
     from.fail("heartbeat_silence_max_ms", "must be at least twice heartbeat_ms (" +
-                                              std::to_string(into.heartbeat.count()) + "), is " +
-                                              std::to_string(into.heartbeat_silence_max.count()));
-  if (into.election_timeout_min < 2 * into.leader_heartbeat)
+                                              std::to_string(out.heartbeat.count()) + "), is " +
+                                              std::to_string(out.heartbeat_timeout.count()));
+  if (out.election_timeout_min < 2 * out.leader_heartbeat)
     from.fail("election_timeout_min_ms", "must be at least twice leader_beat_ms (" +
-                                             std::to_string(into.leader_heartbeat.count()) + "), is " +
-                                             std::to_string(into.election_timeout_min.count()));
+                                             std::to_string(out.leader_heartbeat.count()) + "), is " +
+                                             std::to_string(out.election_timeout_min.count()));
 }
 
-void read_cluster(const toml_reader& file, cluster_config& into) {
+void read_cluster(const toml_reader& file, cluster_config& out) {
   auto from = file.table("cluster");
   if (!from) file.fail("cluster", "missing; a configuration begins with [cluster]");
-  from->allow({"name", "profile", "insecure", "existing"});
-  into.name = from->text("name");
-  check_name(from->place("name"), into.name);
-  into.profile = from->choice_or("profile", {"fast", "local", "lan", "wan"}, into.profile);
-  into.timing = *timing::profile(into.profile);
-  into.insecure = from->boolean_or("insecure", false);
-  into.existing = from->boolean_or("existing", false);
+  from->allow_only({"name", "profile", "insecure", "existing"});
+  out.name = from->string("name");
+  check_name(from->location("name"), out.name);
+  out.profile = from->choice_or("profile", {"fast", "local", "lan", "wan"}, out.profile);
+  out.timing = *timing::profile(out.profile);
+  out.insecure = from->boolean_or("insecure", false);
+  out.existing = from->boolean_or("existing", false);
 }
 
-acknowledgement read_acknowledge(const toml_reader& from, acknowledgement otherwise) {
+acknowledgement read_acknowledge(const toml_reader& from, acknowledgement fallback) {
   const auto chosen =
-      from.choice_or("acknowledge", {"async", "quorum", "all"}, std::string{name_of(otherwise)});
-  return parse_acknowledgement(chosen).value_or(otherwise);
+      from.choice_or("acknowledge", {"async", "quorum", "all"}, std::string{name_of(fallback)});
+  return parse_acknowledgement(chosen).value_or(fallback);
 }
 
 const pattern_traits& read_pattern(const toml_reader& from) {
@@ -66,17 +66,17 @@ const pattern_traits& read_pattern(const toml_reader& from) {
   const auto chosen = from.choice_or("replication", names, "leader-follower");
   const auto& pattern = *std::ranges::find(all_patterns(), chosen, &pattern_traits::name);
   for (const auto& each : pattern.rejected_keys)
-    if (from.has(each.key) && (each.value.empty() || from.text(each.key) == each.value))
+    if (from.has(each.key) && (each.value.empty() || from.string(each.key) == each.value))
       from.fail(each.key, std::string{each.reason});
   return pattern;
 }
 
-read_policy read_reads(const toml_reader& from, const pattern_traits& pattern) {
-  if (!pattern.chooses_reads) {
+read_policy read_read_policy(const toml_reader& from, const pattern_traits& pattern) {
+  if (!pattern.has_read_policy) {
     (void)from.choice_or("reads", {"linearizable", "quorum", "local"}, "local");
     return {};
   }
-  const auto policy = parse_read_policy(from.text_or("reads", "quorum"));
+  const auto policy = parse_read_policy(from.string_or("reads", "quorum"));
   if (!policy)
     from.fail("reads", "must be quorum, all, local, or how old an answer may be, as 50ms or 2s");
   return *policy;
@@ -92,31 +92,31 @@ milliseconds read_sync_interval(const toml_reader& from) {
   return milliseconds{from.integer_or("sync_interval_ms", 1, 60'000, 100)};
 }
 
-void read_lease(const toml_reader& from, service_config& into) {
-  into.read_lease = from.boolean_or("read_lease", traits_of(into.replication).read_lease);
-  if (!into.read_lease && from.has("clock_drift_ppm"))
+void read_lease(const toml_reader& from, service_config& service) {
+  service.read_lease = from.boolean_or("read_lease", traits_of(service.replication).read_lease);
+  if (!service.read_lease && from.has("clock_drift_ppm"))
     from.fail("clock_drift_ppm", "belongs to read_lease = true; set that, or leave this out");
-  into.clock_drift_ppm = static_cast<std::uint32_t>(
-      from.integer_or("clock_drift_ppm", 1, 500'000, into.clock_drift_ppm));
+  service.clock_drift_ppm = static_cast<std::uint32_t>(
+      from.integer_or("clock_drift_ppm", 1, 500'000, service.clock_drift_ppm));
 }
 
 std::uint32_t read_partitions(const std::string& name, const toml_reader& from, bool passive,
-                              const config_language& language) {
+                              const config_schema& schema) {
   const auto count = from.integer_or("partitions", 1, partitions_max, 1);
   if (count == 1) return 1;
   if (passive)
     from.fail("partitions",
               "addresses follow one leader, and each partition has a leader of its own; leave it "
               "out or use failover = \"active-active\"");
-  if (const auto at = language.undivided.find(name); at != language.undivided.end())
+  if (const auto it = schema.unpartitionable.find(name); it != schema.unpartitionable.end())
     from.fail("partitions", "must be 1: " + name + " does not say which records its request " +
-                                at->second + " touches; its program needs touches<" + at->second +
+                                it->second + " touches; its program needs touches<" + it->second +
                                 ">()");
   return static_cast<std::uint32_t>(count);
 }
 
 service_config read_service(const std::string& name, const toml_reader& from, const timing& timing,
-                            const config_language& language) {
+                            const config_schema& schema) {
   auto failover = from.choice_or("failover", {"active-passive", "active-active"}, "active-active");
   const bool passive = failover == "active-passive";
   std::vector<std::string> known{
@@ -127,21 +127,21 @@ service_config read_service(const std::string& name, const toml_reader& from, co
     for (const auto* key : address_keys) known.emplace_back(key);
   else if (from.has("addresses"))
     from.fail("addresses", "addresses follow the leader only with failover = \"active-passive\"");
-  from.allow(known);
+  from.allow_only(known);
   const auto& pattern = read_pattern(from);
   service_config service{.name = name,
                          .replication = pattern.pattern,
                          .acknowledge = read_acknowledge(from, pattern.acknowledge)};
-  service.reads = read_reads(from, pattern);
+  service.reads = read_read_policy(from, pattern);
   if (from.choice_or("conflicts", {"newest", "siblings"}, "newest") == "siblings")
     service.conflicts = conflict_policy::siblings;
-  service.clients_coordinate =
+  service.client_coordinated =
       from.choice_or("coordinator", {"node", "client"}, "node") == "client";
   service.sync_interval = read_sync_interval(from);
   read_lease(from, service);
   if (from.choice_or("state", {"memory", "rocksdb"}, "memory") == "rocksdb")
     service.state = state_kind::rocksdb;
-  service.partitions = read_partitions(name, from, passive, language);
+  service.partitions = read_partitions(name, from, passive, schema);
   if (passive) service.failover = failover_pattern::active_passive;
   service.in_sync_lag = std::max(service.in_sync_lag, 4 * timing.leader_heartbeat);
   read_duration(from, "in_sync_lag_ms", service.in_sync_lag);
@@ -152,95 +152,95 @@ service_config read_service(const std::string& name, const toml_reader& from, co
   return service;
 }
 
-void read_services(const toml_reader& file, const config_language& language, cluster_config& into) {
+void read_services(const toml_reader& file, const config_schema& schema, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
-    const auto& known = language.services;
+    const auto& known = schema.services;
     if (std::find(known.begin(), known.end(), name) == known.end())
-      from.fail("", "this program has no such service; it has " + listed(known));
-    into.services.push_back(read_service(name, from, into.timing, language));
+      from.fail("", "this program has no such service; it has " + join_with_or(known));
+    out.services.push_back(read_service(name, from, out.timing, schema));
   }
-  for (const auto& name : language.services)
-    if (into.find_service(name) == nullptr)
+  for (const auto& name : schema.services)
+    if (out.find_service(name) == nullptr)
       file.fail("service." + name, "missing; add a table [service." + name + "]");
 }
 
-void read_singletons(const toml_reader& file, const config_language& language,
-                     cluster_config& into) {
-  const auto& known = language.singletons;
+void read_singletons(const toml_reader& file, const config_schema& schema,
+                     cluster_config& out) {
+  const auto& known = schema.singletons;
   for (const auto& name : known)
-    into.singletons.push_back(default_singleton(name, into.nodes.size(), into.timing));
+    out.singletons.push_back(default_singleton(name, out.nodes.size(), out.timing));
   for (const auto& [name, from] : file.tables_of("singleton")) {
-    const auto at = std::find(known.begin(), known.end(), name);
-    if (at == known.end())
+    const auto it = std::find(known.begin(), known.end(), name);
+    if (it == known.end())
       from.fail("", known.empty() ? "this program has no singletons"
-                                  : "this program has no such singleton; it has " + listed(known));
-    into.singletons[static_cast<std::size_t>(at - known.begin())] =
-        read_singleton(name, from, into.nodes.size(), into.timing);
+                                  : "this program has no such singleton; it has " + join_with_or(known));
+    out.singletons[static_cast<std::size_t>(it - known.begin())] =
+        read_singleton(name, from, out.nodes.size(), out.timing);
   }
 }
 
-bool any_follows_a_leader(const cluster_config& config) {
+bool uses_virtual_addresses(const cluster_config& config) {
   return std::ranges::any_of(config.services, [](const service_config& each) {
     return each.failover == failover_pattern::active_passive;
   });
 }
 
-node_config read_node(const toml_reader& from, const config_language& language, bool interface) {
+node_config read_node(const toml_reader& from, const config_schema& schema, bool allows_interface) {
   std::vector<std::string> known{"name", "address", "admin", "data", "priority"};
-  if (interface) known.emplace_back("interface");
-  known.insert(known.end(), language.frontend_keys.begin(), language.frontend_keys.end());
-  from.allow(known);
+  if (allows_interface) known.emplace_back("interface");
+  known.insert(known.end(), schema.frontend_keys.begin(), schema.frontend_keys.end());
+  from.allow_only(known);
   node_config node;
-  node.name = from.text("name");
-  check_name(from.place("name"), node.name);
-  node.address = read_endpoint(from.place("address"), from.text("address"));
-  if (from.has("admin")) node.admin = read_endpoint(from.place("admin"), from.text("admin"));
-  node.data = from.text("data");
+  node.name = from.string("name");
+  check_name(from.location("name"), node.name);
+  node.address = read_endpoint(from.location("address"), from.string("address"));
+  if (from.has("admin")) node.admin = read_endpoint(from.location("admin"), from.string("admin"));
+  node.data = from.string("data");
   if (node.data.empty()) from.fail("data", "must be a directory, is empty");
   node.priority = static_cast<unsigned>(from.integer_or("priority", 0, 100, node.priority));
-  node.interface = from.text_or("interface", "");
-  for (const auto& key : language.frontend_keys)
-    if (from.has(key)) node.frontends[key] = read_endpoint(from.place(key), from.text(key));
+  node.interface = from.string_or("interface", "");
+  for (const auto& key : schema.frontend_keys)
+    if (from.has(key)) node.frontends[key] = read_endpoint(from.location(key), from.string(key));
   return node;
 }
 
-void read_nodes(const toml_reader& file, const config_language& language, cluster_config& into) {
-  node_checks checks{into.insecure, language.public_frontend_keys};
+void read_nodes(const toml_reader& file, const config_schema& schema, cluster_config& out) {
+  node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
-    into.nodes.push_back(read_node(from, language, any_follows_a_leader(into)));
-    checks.add(from, into.nodes.back());
+    out.nodes.push_back(read_node(from, schema, uses_virtual_addresses(out)));
+    checks.add(from, out.nodes.back());
   }
-  if (into.nodes.empty()) file.fail("node", "missing; add a table [[node]] for each node");
+  if (out.nodes.empty()) file.fail("node", "missing; add a table [[node]] for each node");
 }
 
 /// Once the nodes are known.
-void read_replicas(const toml_reader& file, cluster_config& into) {
+void read_replicas(const toml_reader& file, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
     if (!from.has("replicas")) continue;
-    const auto nodes = static_cast<std::int64_t>(into.nodes.size());
-    std::ranges::find(into.services, name, &service_config::name)->replicas =
+    const auto nodes = static_cast<std::int64_t>(out.nodes.size());
+    std::ranges::find(out.services, name, &service_config::name)->replicas =
         static_cast<std::uint32_t>(from.integer_or("replicas", 1, nodes, nodes));
   }
 }
 
 /// Once the nodes are known.
-void read_witnesses(const toml_reader& file, cluster_config& into) {
+void read_witnesses(const toml_reader& file, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
     if (!from.has("witnesses")) continue;
-    auto& service = *std::ranges::find(into.services, name, &service_config::name);
-    service.witnesses = from.texts("witnesses");
-    std::set<std::string> different;
+    auto& service = *std::ranges::find(out.services, name, &service_config::name);
+    service.witnesses = from.strings("witnesses");
+    std::set<std::string> unique;
     for (const auto& each : service.witnesses) {
-      if (into.find_node(each) == nullptr)
+      if (out.find_node(each) == nullptr)
         from.fail("witnesses", "there is no node \"" + each + "\"");
-      if (!different.insert(each).second) from.fail("witnesses", "\"" + each + "\" is in it twice");
+      if (!unique.insert(each).second) from.fail("witnesses", "\"" + each + "\" is in it twice");
     }
-    const auto nodes = into.nodes.size();
-    if (2 * different.size() >= nodes)
+    const auto nodes = out.nodes.size();
+    if (2 * unique.size() >= nodes)
       from.fail("witnesses",
                 "fewer than half of the nodes may be witnesses, so that every majority "
                 "has one that keeps the records: " +
-                    std::to_string(different.size()) + " of " + std::to_string(nodes));
+                    std::to_string(unique.size()) + " of " + std::to_string(nodes));
   }
 }
 
@@ -260,29 +260,29 @@ void check_priorities(const toml_reader& file, const cluster_config& config) {
 }
 
 /// Each would take the address away from the other.
-void check_different(const toml_reader& from, const std::vector<ip_prefix>& addresses,
+void check_addresses_unique(const toml_reader& from, const std::vector<ip_prefix>& addresses,
                      const std::vector<service_config>& others) {
   for (const auto& other : others)
     for (const auto& address : addresses)
       if (other.addresses && std::ranges::any_of(other.addresses->addresses, [&](const auto& each) {
-            return same_address(each, address);
+            return is_same_address(each, address);
           }))
         from.fail("addresses",
                   address_text(address) + " is an address of " + other.name + " already");
 }
 
 /// Once the nodes are known: how many there are, and what their interfaces are called.
-void read_service_addresses(const toml_reader& file, cluster_config& into) {
+void read_service_addresses(const toml_reader& file, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
-    const auto at = std::ranges::find(into.services, name, &service_config::name);
-    if (at->failover != failover_pattern::active_passive) continue;
-    auto group = read_address_group(from, into.nodes.size(), into.timing);
-    check_virtual(from, group.addresses, into.nodes);
-    check_different(from, group.addresses, into.services);
-    at->addresses = std::move(group);
-    const auto usual = from.text_or("interface", "");
-    for (auto& node : into.nodes) {
-      if (node.interface.empty()) node.interface = usual;
+    const auto it = std::ranges::find(out.services, name, &service_config::name);
+    if (it->failover != failover_pattern::active_passive) continue;
+    auto group = read_address_group(from, out.nodes.size(), out.timing);
+    check_not_node_address(from, group.addresses, out.nodes);
+    check_addresses_unique(from, group.addresses, out.services);
+    it->addresses = std::move(group);
+    const auto default_interface = from.string_or("interface", "");
+    for (auto& node : out.nodes) {
+      if (node.interface.empty()) node.interface = default_interface;
       if (node.interface.empty())
         from.fail("interface",
                   "missing; name the interface that holds the addresses, such as "
@@ -292,80 +292,80 @@ void read_service_addresses(const toml_reader& file, cluster_config& into) {
   }
 }
 
-void read_log(const toml_reader& from, log_config& into) {
-  from.allow({"retain_bytes", "retain_seconds", "snapshot_bytes", "snapshot_bytes_per_second",
+void read_log(const toml_reader& from, log_config& out) {
+  from.allow_only({"retain_bytes", "retain_seconds", "snapshot_bytes", "snapshot_bytes_per_second",
               "snapshots_at_once", "segment_bytes", "losses_bytes"});
   const auto bytes = [&from](const char* key, std::int64_t low, std::uint64_t& value) {
     value = static_cast<std::uint64_t>(
         from.integer_or(key, low, std::int64_t{1} << 40, static_cast<std::int64_t>(value)));
   };
-  bytes("retain_bytes", 0, into.retain_bytes);
-  bytes("segment_bytes", 1 << 16, into.segment_bytes);
-  bytes("snapshot_bytes", 1 << 16, into.snapshot_bytes);
-  bytes("losses_bytes", 1 << 16, into.losses_bytes);
-  bytes("snapshot_bytes_per_second", 1 << 16, into.snapshot_rate);
-  into.retain_for = std::chrono::seconds{
-      from.integer_or("retain_seconds", 0, 10 * 366 * 86'400, into.retain_for.count())};
-  into.snapshots_at_once = static_cast<std::uint64_t>(from.integer_or(
-      "snapshots_at_once", 1, 64, static_cast<std::int64_t>(into.snapshots_at_once)));
+  bytes("retain_bytes", 0, out.retain_bytes);
+  bytes("segment_bytes", 1 << 16, out.segment_bytes);
+  bytes("snapshot_bytes", 1 << 16, out.snapshot_bytes);
+  bytes("losses_bytes", 1 << 16, out.loss_journal_bytes);
+  bytes("snapshot_bytes_per_second", 1 << 16, out.snapshot_rate);
+  out.retain_for = std::chrono::seconds{
+      from.integer_or("retain_seconds", 0, 10 * 366 * 86'400, out.retain_for.count())};
+  out.snapshot_transfers_max = static_cast<std::uint64_t>(from.integer_or(
+      "snapshots_at_once", 1, 64, static_cast<std::int64_t>(out.snapshot_transfers_max)));
 }
 
 cluster_config read_file(const toml_reader& from, const std::string& file,
-                         const config_language& language) {
+                         const config_schema& schema) {
   std::vector<std::string> known{"cluster", "timing",    "link", "log",
                                  "service", "singleton", "node"};
-  known.insert(known.end(), language.tables.begin(), language.tables.end());
-  from.allow(known);
+  known.insert(known.end(), schema.tables.begin(), schema.tables.end());
+  from.allow_only(known);
   cluster_config config;
   config.file = file;
   read_cluster(from, config);
   if (auto overrides = from.table("timing")) read_timing(*overrides, config.timing);
   if (auto link = from.table("link")) {
-    link->allow({"max_inflight"});
+    link->allow_only({"max_inflight"});
     config.link.max_inflight = static_cast<std::uint64_t>(
         link->integer_or("max_inflight", 1 << 20, std::int64_t{1} << 40,
                          static_cast<std::int64_t>(config.link.max_inflight)));
   }
   if (auto log = from.table("log")) read_log(*log, config.log);
-  read_services(from, language, config);
-  read_nodes(from, language, config);
+  read_services(from, schema, config);
+  read_nodes(from, schema, config);
   read_replicas(from, config);
   read_witnesses(from, config);
   check_priorities(from, config);
   read_service_addresses(from, config);
-  read_singletons(from, language, config);
-  if (language.read_tables) language.read_tables(from, config);
+  read_singletons(from, schema, config);
+  if (schema.read_tables) schema.read_tables(from, config);
   return config;
 }
 
 }  // namespace
 
 const node_config* cluster_config::find_node(std::string_view node) const {
-  auto at = std::find_if(nodes.begin(), nodes.end(),
+  auto it = std::find_if(nodes.begin(), nodes.end(),
                          [node](const node_config& n) { return n.name == node; });
-  return at == nodes.end() ? nullptr : &*at;
+  return it == nodes.end() ? nullptr : &*it;
 }
 
 const service_config* cluster_config::find_service(std::string_view service) const {
-  auto at = std::find_if(services.begin(), services.end(),
+  auto it = std::find_if(services.begin(), services.end(),
                          [service](const service_config& s) { return s.name == service; });
-  return at == services.end() ? nullptr : &*at;
+  return it == services.end() ? nullptr : &*it;
 }
 
 const singleton_config* cluster_config::find_singleton(std::string_view singleton) const {
-  auto at = std::find_if(singletons.begin(), singletons.end(),
+  auto it = std::find_if(singletons.begin(), singletons.end(),
                          [singleton](const auto& s) { return s.name == singleton; });
-  return at == singletons.end() ? nullptr : &*at;
+  return it == singletons.end() ? nullptr : &*it;
 }
 
 result<cluster_config> parse_config(std::string_view text, const std::string& file,
-                                    const config_language& language) {
+                                    const config_schema& schema) {
   return read_toml(text, file,
-                   [&](const toml_reader& from) { return read_file(from, file, language); });
+                   [&](const toml_reader& from) { return read_file(from, file, schema); });
 }
 
-result<cluster_config> load_config(const std::string& file, const config_language& language) {
-  return load_toml(file, [&](const toml_reader& from) { return read_file(from, file, language); });
+result<cluster_config> load_config(const std::string& file, const config_schema& schema) {
+  return load_toml(file, [&](const toml_reader& from) { return read_file(from, file, schema); });
 }
 
 }  // namespace us

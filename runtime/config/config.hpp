@@ -27,7 +27,7 @@ struct endpoint {
   std::string host;  ///< IPv4, IPv6 without brackets, or a DNS name
   std::uint16_t port = 0;
 
-  bool loopback() const;
+  bool is_loopback() const;
   friend bool operator==(const endpoint&, const endpoint&) = default;
 };
 std::string to_string(const endpoint& e);
@@ -35,7 +35,7 @@ std::string to_string(const endpoint& e);
 result<endpoint> parse_endpoint(std::string_view text);
 /// Whether both may mean the same place, as a name may stand for any address. Two different names,
 /// or two different addresses, count as two places.
-bool may_be_same(const endpoint& x, const endpoint& y);
+bool may_be_same_endpoint(const endpoint& x, const endpoint& y);
 
 struct node_config {
   std::string name;
@@ -74,7 +74,7 @@ struct service_config {
   /// Leaderless: how many nodes own each of them; 0: all.
   std::uint32_t replicas = 0;
   /// Leaderless: clients send each request to all of these themselves, and count their disks.
-  bool clients_coordinate = false;
+  bool client_coordinated = false;
   /// Nodes whose replicas vote and keep no records; when the group is founded.
   std::vector<std::string> witnesses = {};
   /// The virtual addresses that follow the leader, with failover "active-passive".
@@ -93,8 +93,8 @@ struct log_config {
   std::chrono::seconds retain_for{86'400};    ///< unless they are older than this
   std::uint64_t snapshot_bytes = 128u << 20;  ///< of entries between two snapshots, at least
   std::uint64_t snapshot_rate = 64u << 20;    ///< bytes a second, taken or sent to one follower
-  std::uint64_t snapshots_at_once = 1;        ///< that one leader sends
-  std::uint64_t losses_bytes = 64u << 20;     ///< of a replica's loss journal: the oldest go first
+  std::uint64_t snapshot_transfers_max = 1;        ///< that one leader sends
+  std::uint64_t loss_journal_bytes = 64u << 20;     ///< of a replica's loss journal: the oldest go first
 };
 
 struct cluster_config {
@@ -119,7 +119,7 @@ struct cluster_config {
 class toml_reader;
 
 /// The keys and tables that an app adds to the configuration.
-struct config_language {
+struct config_schema {
   std::vector<std::string> services;   ///< names that [service.NAME] may have
   std::vector<std::string> frontend_keys;  ///< keys of [[node]] that hold the app's endpoints
   std::vector<std::string>
@@ -127,14 +127,14 @@ struct config_language {
   std::vector<std::string> singletons{};  ///< names that [singleton.NAME] may have
   /// Services that cannot have partitions, with one of their requests that does not say where it
   /// belongs.
-  std::map<std::string, std::string> undivided{};
+  std::map<std::string, std::string> unpartitionable{};
   std::vector<std::string> tables{};  ///< further keys of the file, which `read_tables` reads
   /// Reads the app's own tables, once the rest is read; throws config_error.
   std::function<void(const toml_reader&, const cluster_config&)> read_tables{};
 };
 
-result<cluster_config> load_config(const std::string& file, const config_language& language);
+result<cluster_config> load_config(const std::string& file, const config_schema& schema);
 result<cluster_config> parse_config(std::string_view text, const std::string& file,
-                                    const config_language& language);
+                                    const config_schema& schema);
 
 }  // namespace us

@@ -31,14 +31,14 @@ bool is_dns_name(const std::string& host) {
   return host.find_first_not_of("0123456789.") != std::string::npos;
 }
 
-failure not_an_endpoint(std::string_view text, const char* reason) {
+failure invalid_endpoint(std::string_view text, const char* reason) {
   return {errc::invalid_config, "\"" + std::string{text} + "\" is no host:port (" + reason +
                                     "), such as \"127.0.0.1:7101\""};
 }
 
 }  // namespace
 
-bool endpoint::loopback() const {
+bool endpoint::is_loopback() const {
   if (host == "localhost" || host == "::1") return true;
   in_addr parsed{};
   return inet_pton(AF_INET, host.c_str(), &parsed) == 1 && (ntohl(parsed.s_addr) >> 24) == 127;
@@ -51,26 +51,26 @@ std::string to_string(const endpoint& e) {
 
 result<endpoint> parse_endpoint(std::string_view text) {
   auto colon = text.rfind(':');
-  if (colon == std::string_view::npos) return not_an_endpoint(text, "the port is missing");
+  if (colon == std::string_view::npos) return invalid_endpoint(text, "the port is missing");
   std::string host{text.substr(0, colon)};
   auto digits = text.substr(colon + 1);
   std::uint16_t port = 0;
   auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), port);
   if (error != std::errc{} || end != digits.data() + digits.size() || port == 0)
-    return not_an_endpoint(text, "the port must be 1 to 65535");
+    return invalid_endpoint(text, "the port must be 1 to 65535");
   if (host.size() > 2 && host.front() == '[' && host.back() == ']') {
     host = host.substr(1, host.size() - 2);
-    if (!is_ipv6(host)) return not_an_endpoint(text, "what is in brackets is no IPv6 address");
+    if (!is_ipv6(host)) return invalid_endpoint(text, "what is in brackets is no IPv6 address");
     return endpoint{host, port};
   }
   if (host.find(':') != std::string::npos)
-    return not_an_endpoint(text, "an IPv6 address stands in brackets");
+    return invalid_endpoint(text, "an IPv6 address stands in brackets");
   if (!is_ipv4(host) && !is_dns_name(host))
-    return not_an_endpoint(text, "the host is neither an address nor a DNS name");
+    return invalid_endpoint(text, "the host is neither an address nor a DNS name");
   return endpoint{host, port};
 }
 
-bool may_be_same(const endpoint& x, const endpoint& y) {
+bool may_be_same_endpoint(const endpoint& x, const endpoint& y) {
   if (x.port != y.port) return false;
   const auto is_address = [](const endpoint& e) { return is_ipv4(e.host) || is_ipv6(e.host); };
   return x.host == y.host || is_address(x) != is_address(y);

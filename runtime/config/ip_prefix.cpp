@@ -9,12 +9,12 @@ namespace us {
 
 namespace {
 
-failure wrong(std::string_view text, const char* reason) {
+failure invalid_prefix(std::string_view text, const char* reason) {
   return {errc::invalid_config, "\"" + std::string{text} + "\" is no address of an interface (" +
                                     reason + "), such as \"10.0.0.100/24\" or \"fd00::100/64\""};
 }
 
-bool unfit(const ip_prefix& a) {
+bool is_reserved(const ip_prefix& a) {
   const auto zero_until = [&a](std::size_t end) {
     return std::all_of(a.bytes.begin(), a.bytes.begin() + static_cast<std::ptrdiff_t>(end),
                        [](unsigned char byte) { return byte == 0; });
@@ -41,17 +41,17 @@ result<ip_prefix> parse_ip_prefix(std::string_view text) {
   ip_prefix parsed;
   parsed.v6 = host.find(':') != std::string::npos;
   if (::inet_pton(parsed.v6 ? AF_INET6 : AF_INET, host.c_str(), parsed.bytes.data()) != 1)
-    return wrong(text, "no IP address");
-  const unsigned most = parsed.v6 ? 128 : 32;
-  parsed.length = most;
+    return invalid_prefix(text, "no IP address");
+  const unsigned length_max = parsed.v6 ? 128 : 32;
+  parsed.length = length_max;
   if (slash != std::string_view::npos) {
     const auto digits = text.substr(slash + 1);
     const auto* last = digits.data() + digits.size();
     const auto [end, error] = std::from_chars(digits.data(), last, parsed.length);
-    if (error != std::errc{} || end != last || parsed.length == 0 || parsed.length > most)
-      return wrong(text, parsed.v6 ? "the prefix must be 1 to 128" : "the prefix must be 1 to 32");
+    if (error != std::errc{} || end != last || parsed.length == 0 || parsed.length > length_max)
+      return invalid_prefix(text, parsed.v6 ? "the prefix must be 1 to 128" : "the prefix must be 1 to 32");
   }
-  if (unfit(parsed)) return wrong(text, "multicast, loopback and unspecified do not move");
+  if (is_reserved(parsed)) return invalid_prefix(text, "multicast, loopback and unspecified do not move");
   return parsed;
 }
 

@@ -22,7 +22,7 @@ struct ip_prefix {
 };
 
 /// The same address, whatever the prefixes.
-inline bool same_address(const ip_prefix& a, const ip_prefix& b) {
+inline bool is_same_address(const ip_prefix& a, const ip_prefix& b) {
   return a.v6 == b.v6 && a.bytes == b.bytes;
 }
 /// With the prefix length.

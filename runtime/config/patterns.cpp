@@ -9,71 +9,71 @@ namespace {
 
 using rejected_key = pattern_traits::rejected_key;
 
-constexpr std::string_view nothing_acknowledged =
+constexpr std::string_view needs_replication_to_acknowledge =
     "there is nothing to acknowledge with replication = \"none\"; leave it out";
-constexpr std::string_view nothing_kept =
+constexpr std::string_view needs_replication =
     "there is nothing to keep with replication = \"none\"; leave it out";
-constexpr std::string_view of_one_leader = "needs replication = \"leader-follower\"; leave it out";
+constexpr std::string_view needs_leader_follower = "needs replication = \"leader-follower\"; leave it out";
 
-constexpr std::string_view of_several_writers =
+constexpr std::string_view needs_multi_writer =
     "conflicts arise only with replication = \"leader-leader\" or \"leaderless\"; leave it out";
 
 constexpr std::string_view replicas_need_leaderless =
     "every node has all partitions; only replication = \"leaderless\" knows replicas; leave it out";
 
-constexpr std::string_view of_coordinators =
+constexpr std::string_view coordinator_needs_leaderless =
     "only with replication = \"leaderless\" does somebody coordinate several owners; leave it out";
 
-constexpr rejected_key by_none[]{
-    {"replicas", "", nothing_kept},
-    {"coordinator", "", of_coordinators},
-    {"conflicts", "", of_several_writers},
+constexpr rejected_key none_rejects[]{
+    {"replicas", "", needs_replication},
+    {"coordinator", "", coordinator_needs_leaderless},
+    {"conflicts", "", needs_multi_writer},
     {"failover", "active-passive",
      "\"active-passive\" needs replication, as whoever executes the requests is the active; for a "
      "server without replication there is guard"},
-    {"acknowledge", "", nothing_acknowledged},
-    {"in_sync_lag_ms", "", nothing_acknowledged},
-    {"durability", "", nothing_kept},
-    {"sync_interval_ms", "", nothing_kept},
-    {"state", "", nothing_kept},
-    {"read_lease", "", nothing_kept},
-    {"clock_drift_ppm", "", nothing_kept},
-    {"partitions", "", nothing_kept},
-    {"witnesses", "", nothing_kept},
-    {"reads", "", nothing_kept}};
+    {"acknowledge", "", needs_replication_to_acknowledge},
+    {"in_sync_lag_ms", "", needs_replication_to_acknowledge},
+    {"durability", "", needs_replication},
+    {"sync_interval_ms", "", needs_replication},
+    {"state", "", needs_replication},
+    {"read_lease", "", needs_replication},
+    {"clock_drift_ppm", "", needs_replication},
+    {"partitions", "", needs_replication},
+    {"witnesses", "", needs_replication},
+    {"reads", "", needs_replication}};
 
-constexpr rejected_key by_leader_follower[]{
+constexpr rejected_key leader_follower_rejects[]{
     {"replicas", "", replicas_need_leaderless},
-    {"coordinator", "", of_coordinators},
-    {"conflicts", "", of_several_writers},
+    {"coordinator", "", coordinator_needs_leaderless},
+    {"conflicts", "", needs_multi_writer},
     {"reads", "local",
      "with replication = \"leader-follower\" each request chooses its own reads; leave it out"}};
 
-constexpr std::string_view of_newer_elsewhere =
+constexpr std::string_view only_local_reads =
     "only \"local\" holds with replication = \"leader-leader\": another leader may have taken a "
     "newer write that is not here yet; use \"leader-follower\" or \"leaderless\", or leave it out "
     "and read what the node that is asked has";
 
-constexpr rejected_key by_leader_leader[]{
+constexpr rejected_key leader_leader_rejects[]{
     {"replicas", "", replicas_need_leaderless},
-    {"coordinator", "", of_coordinators},
-    {"reads", "linearizable", of_newer_elsewhere},
-    {"reads", "quorum", of_newer_elsewhere},
+    {"coordinator", "", coordinator_needs_leaderless},
+    {"reads", "linearizable", only_local_reads},
+    {"reads", "quorum", only_local_reads},
     {"in_sync_lag_ms", "", "\"all\" waits for every leader that is heard; leave it out"},
-    {"read_lease", "", of_one_leader},
-    {"clock_drift_ppm", "", of_one_leader},
+    {"read_lease", "", needs_leader_follower},
+    {"clock_drift_ppm", "", needs_leader_follower},
     {"witnesses", "", "nobody votes with replication = \"leader-leader\"; leave it out"},
     {"state", "rocksdb",
      "\"rocksdb\" is not available with replication = \"leader-leader\"; use \"memory\""}};
 
-constexpr rejected_key by_leaderless[]{
+constexpr rejected_key leaderless_rejects[]{
     {"in_sync_lag_ms", "", "\"all\" waits for every owner; leave it out"},
-    {"clock_drift_ppm", "", of_one_leader},
+    {"clock_drift_ppm", "", needs_leader_follower},
     {"witnesses", "", "nobody votes with replication = \"leaderless\"; leave it out"},
     {"state", "rocksdb",
      "\"rocksdb\" is not available with replication = \"leaderless\"; use \"memory\""}};
 
-constexpr pattern_words of_nodes{
+constexpr pattern_labels stateless_labels{
     "active",
     "active",
     "answers",
@@ -82,9 +82,9 @@ constexpr pattern_words of_nodes{
     "is not replicated: every node answers, and nobody leads it",
     "is not replicated: the configuration file says which nodes run it"};
 
-constexpr pattern_words of_followers{"leader", "follower", "leads", "follows", "LEADER", "", ""};
+constexpr pattern_labels leader_follower_labels{"leader", "follower", "leads", "follows", "LEADER", "", ""};
 
-constexpr pattern_words of_leaders{
+constexpr pattern_labels leader_leader_labels{
     "leader",
     "leader",
     "leads",
@@ -94,7 +94,7 @@ constexpr pattern_words of_leaders{
     "is on the nodes that the configuration file names: change it, and restart the nodes one after "
     "another"};
 
-constexpr pattern_words of_owned{
+constexpr pattern_labels leaderless_labels{
     "executing",
     "owner",
     "executes",
@@ -105,13 +105,13 @@ constexpr pattern_words of_owned{
     "stays on the nodes that it began with: its copies do not move"};
 
 constexpr std::array<pattern_traits, 4> patterns{{
-    {replication_pattern::none, "none", acknowledgement::quorum, by_none, std::nullopt, of_nodes},
+    {replication_pattern::none, "none", acknowledgement::quorum, none_rejects, std::nullopt, stateless_labels},
     {replication_pattern::leader_follower, "leader-follower", acknowledgement::quorum,
-     by_leader_follower, "", of_followers},
-    {replication_pattern::leader_leader, "leader-leader", acknowledgement::async, by_leader_leader,
-     "/leaders", of_leaders},
-    {replication_pattern::leaderless, "leaderless", acknowledgement::quorum, by_leaderless,
-     "/owners", of_owned, true, true},
+     leader_follower_rejects, "", leader_follower_labels},
+    {replication_pattern::leader_leader, "leader-leader", acknowledgement::async, leader_leader_rejects,
+     "/leaders", leader_leader_labels},
+    {replication_pattern::leaderless, "leaderless", acknowledgement::quorum, leaderless_rejects,
+     "/owners", leaderless_labels, true, true},
 }};
 
 }  // namespace

@@ -14,15 +14,15 @@ namespace us {
 enum class replication_pattern : unsigned char { none, leader_follower, leader_leader, leaderless };
 
 /// How people speak of a pattern's replicas, in status, events, errors and what commands print.
-struct pattern_words {
-  std::string_view executing;  ///< role of a replica that executes clients' requests
-  std::string_view replica;    ///< what any other one is
-  std::string_view leads;      ///< "a leads"
-  std::string_view follows;    ///< "b follows"
-  std::string_view column;     ///< over the names of those that execute
+struct pattern_labels {
+  std::string_view leader_role;  ///< role of a replica that executes clients' requests
+  std::string_view follower_role;    ///< what any other one is
+  std::string_view leader_verb;      ///< "a leads"
+  std::string_view follower_verb;    ///< "b follows"
+  std::string_view leader_column;     ///< over the names of those that execute
   std::string_view
-      not_chosen;  ///< behind the service's name: why `lead` chooses nobody; empty: it does
-  std::string_view not_changed;  ///< likewise: why `members` changes nothing
+      lead_unsupported;  ///< behind the service's name: why `lead` chooses nobody; empty: it does
+  std::string_view members_unsupported;  ///< likewise: why `members` changes nothing
 };
 
 struct pattern_traits {
@@ -39,13 +39,13 @@ struct pattern_traits {
   std::span<const rejected_key> rejected_keys;
   /// Behind the service's name: where a node has the service's files. No pattern takes those of
   /// another for its own. nullopt: it has none.
-  std::optional<std::string_view> files;
-  pattern_words words;
+  std::optional<std::string_view> directory_suffix;
+  pattern_labels labels;
   bool read_lease = false;  ///< unless the configuration says otherwise
-  bool chooses_reads = false;  ///< false: the key `reads` only states what holds anyway
+  bool has_read_policy = false;  ///< false: the key `reads` only states what holds anyway
 
   std::string directory(const std::string& service) const {
-    return service + std::string{files.value_or("")};
+    return service + std::string{directory_suffix.value_or("")};
   }
 };
 

@@ -12,15 +12,15 @@ namespace us {
 
 struct singleton_config : group_config {
   std::string name{};
-  std::chrono::milliseconds drain{5000};  ///< what an instance may take to end in order
+  std::chrono::milliseconds drain_timeout{5000};  ///< what an instance may take to end in order
   std::uint64_t requests_max = 10'000;    ///< that a node keeps without outcome
 };
 
 /// See default_group().
-singleton_config default_singleton(std::string name, std::size_t nodes, const timing& of);
+singleton_config default_singleton(std::string name, std::size_t nodes, const timing& timings);
 
 /// The defaults with what the table says; throws config_error.
 singleton_config read_singleton(std::string name, const toml_reader& from, std::size_t nodes,
-                                const timing& of);
+                                const timing& timings);
 
 }  // namespace us

@@ -24,10 +24,10 @@ std::optional<failure> parse_toml(std::string_view text, const std::string& file
 template <class Read>
 auto read_toml(std::string_view text, const std::string& file, Read read)
     -> result<std::invoke_result_t<Read, const toml_reader&>> {
-  std::optional<std::invoke_result_t<Read, const toml_reader&>> made;
-  auto wrong = parse_toml(text, file, [&](const toml_reader& root) { made.emplace(read(root)); });
-  if (wrong) return std::move(*wrong);
-  return std::move(*made);
+  std::optional<std::invoke_result_t<Read, const toml_reader&>> value;
+  auto error = parse_toml(text, file, [&](const toml_reader& root) { value.emplace(read(root)); });
+  if (error) return std::move(*error);
+  return std::move(*value);
 }
 
 /// The same for a file.

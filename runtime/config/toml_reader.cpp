@@ -39,25 +39,25 @@ const char* type_name(const toml::node& node) {
 }
 
 // Enough digits for limits as people write them: 1, 0.5.
-std::string shown(double number) {
+std::string format_number(double number) {
   auto text = std::to_string(number);
   text.erase(text.find_last_not_of('0') + 1);
   if (text.back() == '.') text.pop_back();
   return text;
 }
 
-std::string range_text(const std::string& low, const std::string& high, const std::string& is) {
-  return "must be from " + low + " to " + high + ", is " + is;
+std::string range_text(const std::string& low, const std::string& high, const std::string& actual) {
+  return "must be from " + low + " to " + high + ", is " + actual;
 }
 
 }  // namespace
 
-void config_place::fail(const std::string& what) const {
-  auto where = *file + ":" + std::to_string(line) + ": ";
-  throw config_error{where + (key.empty() ? "" : key + ": ") + what};
+void config_location::fail(const std::string& problem) const {
+  auto prefix = *file + ":" + std::to_string(line) + ": ";
+  throw config_error{prefix + (key.empty() ? "" : key + ": ") + problem};
 }
 
-std::string nearest(std::string_view word, const std::vector<std::string>& candidates) {
+std::string closest_match(std::string_view word, const std::vector<std::string>& candidates) {
   std::string best;
   auto best_distance = std::max<std::size_t>(1, word.size() / 3) + 1;
   for (const auto& candidate : candidates) {
@@ -70,7 +70,7 @@ std::string nearest(std::string_view word, const std::vector<std::string>& candi
   return best;
 }
 
-std::string listed(const std::vector<std::string>& words) {
+std::string join_with_or(const std::vector<std::string>& words) {
   std::string text;
   for (std::size_t i = 0; i < words.size(); ++i) {
     if (i > 0) text += i + 1 == words.size() ? " or " : ", ";
@@ -79,7 +79,7 @@ std::string listed(const std::vector<std::string>& words) {
   return text;
 }
 
-std::string toml_reader::dotted(std::string_view key) const {
+std::string toml_reader::dotted_key(std::string_view key) const {
   if (path_.empty() || key.empty()) return path_ + std::string{key};
   return path_ + "." + std::string{key};
 }
@@ -91,19 +91,19 @@ std::uint32_t toml_reader::line_of(std::string_view key) const {
   return std::max<std::uint32_t>(1, table_->source().begin.line);
 }
 
-config_place toml_reader::place(std::string_view key) const {
-  return {file_, line_of(key), dotted(key)};
+config_location toml_reader::location(std::string_view key) const {
+  return {file_, line_of(key), dotted_key(key)};
 }
 
-void toml_reader::fail(std::string_view key, const std::string& what) const {
-  place(key).fail(what);
+void toml_reader::fail(std::string_view key, const std::string& problem) const {
+  location(key).fail(problem);
 }
 
-void toml_reader::wrong_type(std::string_view key, const toml::node& is, const char* must) const {
-  fail(key, std::string{"must be "} + must + ", is " + type_name(is));
+void toml_reader::fail_wrong_type(std::string_view key, const toml::node& actual, const char* expected) const {
+  fail(key, std::string{"must be "} + expected + ", is " + type_name(actual));
 }
 
-void toml_reader::allow(const std::vector<std::string>& keys) const {
+void toml_reader::allow_only(const std::vector<std::string>& keys) const {
   const toml::key* first = nullptr;
   for (const auto& [name, node] : *table_) {
     auto known = std::find(keys.begin(), keys.end(), name.str()) != keys.end();
@@ -111,42 +111,42 @@ void toml_reader::allow(const std::vector<std::string>& keys) const {
       first = &name;
   }
   if (first == nullptr) return;
-  auto meant = nearest(first->str(), keys);
-  fail(first->str(), meant.empty() ? "unknown key; known are " + listed(keys)
-                                   : "unknown key; did you mean " + meant + "?");
+  auto suggestion = closest_match(first->str(), keys);
+  fail(first->str(), suggestion.empty() ? "unknown key; known are " + join_with_or(keys)
+                                   : "unknown key; did you mean " + suggestion + "?");
 }
 
-std::string toml_reader::text(std::string_view key) const {
+std::string toml_reader::string(std::string_view key) const {
   if (!has(key)) fail(key, "missing");
-  return text_or(key, "");
+  return string_or(key, "");
 }
 
-std::string toml_reader::text_or(std::string_view key, std::string otherwise) const {
+std::string toml_reader::string_or(std::string_view key, std::string fallback) const {
   const auto* node = find(key);
-  if (node == nullptr) return otherwise;
-  if (!node->is_string()) wrong_type(key, *node, "a string");
+  if (node == nullptr) return fallback;
+  if (!node->is_string()) fail_wrong_type(key, *node, "a string");
   return node->as_string()->get();
 }
 
-std::vector<std::string> toml_reader::texts(std::string_view key) const {
+std::vector<std::string> toml_reader::strings(std::string_view key) const {
   if (find(key) == nullptr) fail(key, "missing");
-  return texts_or(key, {});
+  return strings_or(key, {});
 }
 
 std::string toml_reader::choice_or(std::string_view key, const std::vector<std::string>& choices,
-                                   std::string otherwise) const {
-  auto chosen = text_or(key, std::move(otherwise));
+                                   std::string fallback) const {
+  auto chosen = string_or(key, std::move(fallback));
   if (std::find(choices.begin(), choices.end(), chosen) != choices.end()) return chosen;
-  auto meant = nearest(chosen, choices);
-  fail(key, "\"" + chosen + "\" is not " + listed(choices) +
-                (meant.empty() ? "" : "; did you mean " + meant + "?"));
+  auto suggestion = closest_match(chosen, choices);
+  fail(key, "\"" + chosen + "\" is not " + join_with_or(choices) +
+                (suggestion.empty() ? "" : "; did you mean " + suggestion + "?"));
 }
 
 std::int64_t toml_reader::integer_or(std::string_view key, std::int64_t low, std::int64_t high,
-                                     std::int64_t otherwise) const {
+                                     std::int64_t fallback) const {
   const auto* node = find(key);
-  if (node == nullptr) return otherwise;
-  if (!node->is_integer()) wrong_type(key, *node, "an integer");
+  if (node == nullptr) return fallback;
+  if (!node->is_integer()) fail_wrong_type(key, *node, "an integer");
   auto value = node->as_integer()->get();
   if (value < low || value > high)
     fail(key, range_text(std::to_string(low), std::to_string(high), std::to_string(value)));
@@ -154,31 +154,31 @@ std::int64_t toml_reader::integer_or(std::string_view key, std::int64_t low, std
 }
 
 double toml_reader::number_or(std::string_view key, double low, double high,
-                              double otherwise) const {
+                              double fallback) const {
   const auto* node = find(key);
-  if (node == nullptr) return otherwise;
-  if (!node->is_number()) wrong_type(key, *node, "a number");
+  if (node == nullptr) return fallback;
+  if (!node->is_number()) fail_wrong_type(key, *node, "a number");
   auto value = *node->value<double>();
   if (!std::isfinite(value) || value < low || value > high)
-    fail(key, range_text(shown(low), shown(high), shown(value)));
+    fail(key, range_text(format_number(low), format_number(high), format_number(value)));
   return value;
 }
 
-bool toml_reader::boolean_or(std::string_view key, bool otherwise) const {
+bool toml_reader::boolean_or(std::string_view key, bool fallback) const {
   const auto* node = find(key);
-  if (node == nullptr) return otherwise;
-  if (!node->is_boolean()) wrong_type(key, *node, "true or false");
+  if (node == nullptr) return fallback;
+  if (!node->is_boolean()) fail_wrong_type(key, *node, "true or false");
   return node->as_boolean()->get();
 }
 
-std::vector<std::string> toml_reader::texts_or(std::string_view key,
-                                               std::vector<std::string> otherwise) const {
+std::vector<std::string> toml_reader::strings_or(std::string_view key,
+                                               std::vector<std::string> fallback) const {
   const auto* node = find(key);
-  if (node == nullptr) return otherwise;
-  if (!node->is_array()) wrong_type(key, *node, "an array of strings");
+  if (node == nullptr) return fallback;
+  if (!node->is_array()) fail_wrong_type(key, *node, "an array of strings");
   std::vector<std::string> found;
   for (const auto& element : *node->as_array()) {
-    if (!element.is_string()) wrong_type(key, element, "an array of strings");
+    if (!element.is_string()) fail_wrong_type(key, element, "an array of strings");
     found.push_back(element.as_string()->get());
   }
   return found;
@@ -193,8 +193,8 @@ std::vector<std::string> toml_reader::keys() const {
 std::optional<toml_reader> toml_reader::table(std::string_view key) const {
   const auto* node = find(key);
   if (node == nullptr) return std::nullopt;
-  if (!node->is_table()) wrong_type(key, *node, ("a table: [" + dotted(key) + "]").c_str());
-  return toml_reader{*node->as_table(), dotted(key), *file_};
+  if (!node->is_table()) fail_wrong_type(key, *node, ("a table: [" + dotted_key(key) + "]").c_str());
+  return toml_reader{*node->as_table(), dotted_key(key), *file_};
 }
 
 std::vector<std::pair<std::string, toml_reader>> toml_reader::tables_of(
@@ -214,11 +214,11 @@ std::vector<toml_reader> toml_reader::elements_of(std::string_view key) const {
   std::vector<toml_reader> found;
   const auto* node = find(key);
   if (node == nullptr) return found;
-  auto must = "an array of tables: [[" + dotted(key) + "]]";
-  if (!node->is_array()) wrong_type(key, *node, must.c_str());
+  auto expected = "an array of tables: [[" + dotted_key(key) + "]]";
+  if (!node->is_array()) fail_wrong_type(key, *node, expected.c_str());
   for (const auto& element : *node->as_array()) {
-    if (!element.is_table()) wrong_type(key, element, must.c_str());
-    found.emplace_back(*element.as_table(), dotted(key), *file_);
+    if (!element.is_table()) fail_wrong_type(key, element, expected.c_str());
+    found.emplace_back(*element.as_table(), dotted_key(key), *file_);
   }
   return found;
 }

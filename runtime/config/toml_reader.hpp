@@ -25,12 +25,12 @@ struct config_error : std::runtime_error {
 };
 
 /// Where a value stands.
-struct config_place {
+struct config_location {
   const std::string* file;
   std::uint32_t line;
   std::string key;  ///< dotted, as it is shown
 
-  [[noreturn]] void fail(const std::string& what) const;
+  [[noreturn]] void fail(const std::string& problem) const;
 };
 
 class toml_reader {
@@ -40,28 +40,28 @@ class toml_reader {
       : table_(&table), path_(std::move(path)), file_(&file) {}
 
   /// Refuses the first key, in the file's order, that is not among these.
-  void allow(const std::vector<std::string>& keys) const;
+  void allow_only(const std::vector<std::string>& keys) const;
 
   bool has(std::string_view key) const { return table_->contains(key); }
   /// The place of a key, or of the table when it does not have the key.
-  config_place place(std::string_view key) const;
-  [[noreturn]] void fail(std::string_view key, const std::string& what) const;
+  config_location location(std::string_view key) const;
+  [[noreturn]] void fail(std::string_view key, const std::string& problem) const;
 
   /// Required.
-  std::string text(std::string_view key) const;
-  std::string text_or(std::string_view key, std::string otherwise) const;
+  std::string string(std::string_view key) const;
+  std::string string_or(std::string_view key, std::string fallback) const;
   /// Required: an array of strings.
-  std::vector<std::string> texts(std::string_view key) const;
+  std::vector<std::string> strings(std::string_view key) const;
   /// One of `choices`.
   std::string choice_or(std::string_view key, const std::vector<std::string>& choices,
-                        std::string otherwise) const;
+                        std::string fallback) const;
   std::int64_t integer_or(std::string_view key, std::int64_t low, std::int64_t high,
-                          std::int64_t otherwise) const;
-  double number_or(std::string_view key, double low, double high, double otherwise) const;
-  bool boolean_or(std::string_view key, bool otherwise) const;
+                          std::int64_t fallback) const;
+  double number_or(std::string_view key, double low, double high, double fallback) const;
+  bool boolean_or(std::string_view key, bool fallback) const;
 
   /// An array of strings.
-  std::vector<std::string> texts_or(std::string_view key, std::vector<std::string> otherwise) const;
+  std::vector<std::string> strings_or(std::string_view key, std::vector<std::string> fallback) const;
   /// Every key, in alphabetical order.
   std::vector<std::string> keys() const;
 
@@ -72,9 +72,9 @@ class toml_reader {
 
  private:
   const toml::node* find(std::string_view key) const { return table_->get(key); }
-  std::string dotted(std::string_view key) const;
+  std::string dotted_key(std::string_view key) const;
   std::uint32_t line_of(std::string_view key) const;
-  [[noreturn]] void wrong_type(std::string_view key, const toml::node& is, const char* must) const;
+  [[noreturn]] void fail_wrong_type(std::string_view key, const toml::node& actual, const char* expected) const;
 
   const toml::table* table_;
   std::string path_;
@@ -82,8 +82,8 @@ class toml_reader {
 };
 
 /// The candidate that `word` is most likely a slip of; empty when none is near.
-std::string nearest(std::string_view word, const std::vector<std::string>& candidates);
+std::string closest_match(std::string_view word, const std::vector<std::string>& candidates);
 /// "a, b or c"
-std::string listed(const std::vector<std::string>& words);
+std::string join_with_or(const std::vector<std::string>& words);
 
 }  // namespace us

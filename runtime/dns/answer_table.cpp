@@ -21,59 +21,59 @@ std::string address_record(const std::string& name, std::uint32_t ttl, const std
 
 }  // namespace
 
-const answer_table::answer_set* answer_table::name::find(record_type type) const {
+const answer_table::answer_set* answer_table::name_entry::find(record_type type) const {
   for (const auto& each : types)
     if (each.type == type) return &each;
   return nullptr;
 }
 
-bool answer_table::in_zone(std::string_view wire_name) const {
-  for (std::size_t at = 0; wire_name.size() - at >= zone_.size();) {
-    if (wire_name.size() - at == zone_.size()) return wire_name.substr(at) == zone_;
-    at += static_cast<unsigned char>(wire_name[at]) + std::size_t{1};
-    if (at > wire_name.size()) return false;
+bool answer_table::is_in_zone(std::string_view wire_name) const {
+  for (std::size_t offset = 0; wire_name.size() - offset >= zone_.size();) {
+    if (wire_name.size() - offset == zone_.size()) return wire_name.substr(offset) == zone_;
+    offset += static_cast<unsigned char>(wire_name[offset]) + std::size_t{1};
+    if (offset > wire_name.size()) return false;
   }
   return false;
 }
 
 /// Makes one table.
-class table_maker {
+class table_builder {
  public:
-  table_maker(const zone& z, const std::vector<bool>& living, std::uint32_t serial)
-      : zone_(z), living_(living), serial_(serial), table_(std::make_shared<answer_table>()) {}
+  table_builder(const zone& config, const std::vector<bool>& healthy, std::uint32_t serial)
+      : zone_(config), healthy_(healthy), serial_(serial), table_(std::make_shared<answer_table>()) {}
 
-  std::shared_ptr<const answer_table> make();
+  std::shared_ptr<const answer_table> build();
 
  private:
-  using group = std::vector<std::size_t>;  ///< indexes of backends
+  using backend_group = std::vector<std::size_t>;  ///< indexes of backends
 
   void add_apex();
   void add_backend_names();
   void add_services();
-  void add_addresses(const std::string& service, const group& backends, record_type type);
-  void add_srv(const std::string& name, const group& backends);
+  void add_addresses(const std::string& service, const backend_group& backends, record_type type);
+  void add_srv(const std::string& name, const backend_group& backends);
   void add_missing_parents();
   void add_any();
   void add(const std::string& name, record_type type, record_texts records);
-  answer_table::name& at(const std::string& name) { return table_->names_[encode_name(name)]; }
+  answer_table::name_entry& entry_for(const std::string& name) { return table_->names_[encode_name(name)]; }
 
-  struct chosen {
-    group backends;
-    bool failing = false;
+  struct selection {
+    backend_group backends;
+    bool servfail = false;
   };
-  chosen choose(const group& backends) const;
+  selection select_backends(const backend_group& backends) const;
   std::string soa(std::uint32_t ttl) const;
 
   const zone& zone_;
-  const std::vector<bool>& living_;
+  const std::vector<bool>& healthy_;
   std::uint32_t serial_;
   std::shared_ptr<answer_table> table_;
 };
 
-std::shared_ptr<const answer_table> table_maker::make() {
-  ensure(living_.size() == zone_.backends.size(), living_.size(), zone_.backends.size());
+std::shared_ptr<const answer_table> table_builder::build() {
+  ensure(healthy_.size() == zone_.backends.size(), healthy_.size(), zone_.backends.size());
   table_->zone_ = encode_name(zone_.name);
-  table_->negative_ = encode_authority(soa(std::min(zone_.static_ttl_s, zone_.negative_ttl_s)));
+  table_->negative_answer_ = encode_authority(soa(std::min(zone_.static_ttl_s, zone_.negative_ttl_s)));
   add_apex();
   add_backend_names();
   add_services();
@@ -82,22 +82,22 @@ std::shared_ptr<const answer_table> table_maker::make() {
   return table_;
 }
 
-std::string table_maker::soa(std::uint32_t ttl) const {
+std::string table_builder::soa(std::uint32_t ttl) const {
   const auto first = zone_.name_servers.empty() ? std::string{"ns"} : zone_.name_servers[0].name;
-  return zone_.name + ". " + std::to_string(ttl) + " IN SOA " + absolute(zone_, first) +
+  return zone_.name + ". " + std::to_string(ttl) + " IN SOA " + absolute_name(zone_, first) +
          ". hostmaster." + zone_.name + ". " + std::to_string(serial_) + " 3600 600 86400 " +
          std::to_string(zone_.negative_ttl_s);
 }
 
-void table_maker::add(const std::string& name, record_type type, record_texts records) {
-  at(name).types.push_back({type, false, {encode_behind(name, records)}});
+void table_builder::add(const std::string& name, record_type type, record_texts records) {
+  entry_for(name).types.push_back({type, false, {encode_sections(name, records)}});
 }
 
-void table_maker::add_apex() {
+void table_builder::add_apex() {
   add(zone_.name, record_type::soa, {{soa(zone_.static_ttl_s)}, {}, {}});
   record_texts servers;
   for (const auto& server : zone_.name_servers) {
-    const auto name = absolute(zone_, server.name);
+    const auto name = absolute_name(zone_, server.name);
     servers.answers.push_back(zone_.name + ". " + std::to_string(zone_.static_ttl_s) + " IN NS " +
                               name + ".");
     auto glue = address_record(name, zone_.static_ttl_s, server.address);
@@ -107,20 +107,20 @@ void table_maker::add_apex() {
   if (!servers.answers.empty()) add(zone_.name, record_type::ns, std::move(servers));
 }
 
-void table_maker::add_backend_names() {
+void table_builder::add_backend_names() {
   for (const auto& each : zone_.backends) {
-    const auto name = absolute(zone_, each.name);
+    const auto name = absolute_name(zone_, each.name);
     add(name, address_type(each.address),
         {{address_record(name, zone_.static_ttl_s, each.address)}, {}, {}});
   }
 }
 
-void table_maker::add_services() {
-  std::map<std::string, group> services;
-  std::map<std::string, group> srvs;
+void table_builder::add_services() {
+  std::map<std::string, backend_group> services;
+  std::map<std::string, backend_group> srvs;
   for (std::size_t i = 0; i < zone_.backends.size(); ++i) {
     const auto& each = zone_.backends[i];
-    const auto service = absolute(zone_, each.serves);
+    const auto service = absolute_name(zone_, each.service);
     services[service].push_back(i);
     if (!each.srv.empty()) srvs[each.srv + "." + service].push_back(i);
   }
@@ -132,56 +132,56 @@ void table_maker::add_services() {
 }
 
 // Who is answered: those who live; when nobody does, what the zone says for that.
-table_maker::chosen table_maker::choose(const group& backends) const {
-  chosen found;
+table_builder::selection table_builder::select_backends(const backend_group& backends) const {
+  selection found;
   for (auto i : backends)
-    if (living_[i]) found.backends.push_back(i);
+    if (healthy_[i]) found.backends.push_back(i);
   if (!found.backends.empty()) return found;
-  if (zone_.all_down == all_down::answer_all) return {backends, false};
+  if (zone_.all_down == all_down_policy::answer_all) return {backends, false};
   return {{}, true};
 }
 
-void table_maker::add_addresses(const std::string& service, const group& backends,
+void table_builder::add_addresses(const std::string& service, const backend_group& backends,
                                 record_type type) {
   auto is_of_type = [&](std::size_t i) { return address_type(zone_.backends[i].address) == type; };
   if (std::none_of(backends.begin(), backends.end(), is_of_type)) return;
-  auto found = choose(backends);
+  auto found = select_backends(backends);
   std::erase_if(found.backends, [&](std::size_t i) { return !is_of_type(i); });
-  answer_table::answer_set made{type, found.failing, {}};
+  answer_table::answer_set answers{type, found.servfail, {}};
   std::vector<std::uint16_t> weights;
   for (auto i : found.backends) weights.push_back(zone_.backends[i].weight);
-  for (const auto& order : rotations(weights, zone_.answers_max)) {
+  for (const auto& order : make_rotations(weights, zone_.answers_max)) {
     record_texts records;
     for (auto i : order)
       records.answers.push_back(
           address_record(service, zone_.ttl_s, zone_.backends[found.backends[i]].address));
-    made.orders.push_back(encode_behind(service, records));
+    answers.rotations.push_back(encode_sections(service, records));
   }
-  if (made.failing || !made.orders.empty()) at(service).types.push_back(std::move(made));
+  if (answers.servfail || !answers.rotations.empty()) entry_for(service).types.push_back(std::move(answers));
 }
 
-void table_maker::add_srv(const std::string& name, const group& backends) {
-  const auto found = choose(backends);
-  answer_table::answer_set made{record_type::srv, found.failing, {}};
+void table_builder::add_srv(const std::string& name, const backend_group& backends) {
+  const auto found = select_backends(backends);
+  answer_table::answer_set answers{record_type::srv, found.servfail, {}};
   std::vector<std::uint16_t> weights;
   for (auto i : found.backends) weights.push_back(zone_.backends[i].weight);
-  for (const auto& order : rotations(weights, zone_.answers_max)) {
+  for (const auto& order : make_rotations(weights, zone_.answers_max)) {
     record_texts records;
     for (auto i : order) {
       const auto& each = zone_.backends[found.backends[i]];
-      const auto host = absolute(zone_, each.name);
+      const auto host = absolute_name(zone_, each.name);
       records.answers.push_back(name + ". " + std::to_string(zone_.ttl_s) + " IN SRV 0 " +
                                 std::to_string(each.weight) + " " + std::to_string(each.port) +
                                 " " + host + ".");
       records.additionals.push_back(address_record(host, zone_.static_ttl_s, each.address));
     }
-    made.orders.push_back(encode_behind(name, records));
+    answers.rotations.push_back(encode_sections(name, records));
   }
-  at(name).types.push_back(std::move(made));
+  entry_for(name).types.push_back(std::move(answers));
 }
 
 // A name below which there are names exists, even without records of its own (RFC 8020).
-void table_maker::add_missing_parents() {
+void table_builder::add_missing_parents() {
   std::vector<std::string> names;
   for (const auto& [name, unused] : table_->names_) names.push_back(name);
   for (std::string_view name : names)
@@ -192,20 +192,20 @@ void table_maker::add_missing_parents() {
 }
 
 // One small record instead of everything (RFC 8482). It points at nothing but the question's name.
-void table_maker::add_any() {
+void table_builder::add_any() {
   const auto texts = record_texts{
       {zone_.name + ". " + std::to_string(zone_.static_ttl_s) + " IN HINFO \"RFC8482\" \"\""},
       {},
       {}};
-  const auto record = encode_behind(zone_.name, texts);
+  const auto record = encode_sections(zone_.name, texts);
   for (auto& [name, entry] : table_->names_)
     entry.types.push_back({record_type::any, false, {record}});
 }
 
-std::shared_ptr<const answer_table> answer_table::make(const zone& z,
-                                                       const std::vector<bool>& living,
+std::shared_ptr<const answer_table> answer_table::build(const zone& config,
+                                                       const std::vector<bool>& healthy,
                                                        std::uint32_t serial) {
-  return table_maker{z, living, serial}.make();
+  return table_builder{config, healthy, serial}.build();
 }
 
 }  // namespace us::dns

@@ -31,31 +31,31 @@ class answer_table {
   /// The answers to one type of question for a name: one after another, in rotation.
   struct answer_set {
     record_type type;
-    bool failing = false;  ///< SERVFAIL: all are down
-    std::vector<encoded> orders;
+    bool servfail = false;  ///< SERVFAIL: all are down
+    std::vector<encoded_sections> rotations;
   };
-  struct name {
+  struct name_entry {
     std::vector<answer_set> types;
 
     const answer_set* find(record_type type) const;
   };
 
   /// `living[i]` belongs to z.backends[i]. `serial` is that of the SOA record.
-  static std::shared_ptr<const answer_table> make(const zone& z, const std::vector<bool>& living,
+  static std::shared_ptr<const answer_table> build(const zone& config, const std::vector<bool>& healthy,
                                                   std::uint32_t serial);
 
   /// Names are as in a question, in lower case. Null: there is no such name.
-  const name* find(std::string_view wire_name) const {
-    auto at = names_.find(wire_name);
-    return at == names_.end() ? nullptr : &at->second;
+  const name_entry* find(std::string_view wire_name) const {
+    auto it = names_.find(wire_name);
+    return it == names_.end() ? nullptr : &it->second;
   }
   /// Whether this table speaks for a name. Only meaningful for well-formed names.
-  bool in_zone(std::string_view wire_name) const;
+  bool is_in_zone(std::string_view wire_name) const;
   /// Behind any question in the zone: SOA for "no such name" and "no such record".
-  const encoded& negative() const { return negative_; }
+  const encoded_sections& negative_answer() const { return negative_answer_; }
 
  private:
-  friend class table_maker;
+  friend class table_builder;
   struct hash {
     using is_transparent = void;
     std::size_t operator()(std::string_view text) const {
@@ -64,8 +64,8 @@ class answer_table {
   };
 
   std::string zone_;  ///< wire format
-  encoded negative_;
-  std::unordered_map<std::string, name, hash, std::equal_to<>> names_;
+  encoded_sections negative_answer_;
+  std::unordered_map<std::string, name_entry, hash, std::equal_to<>> names_;
 };
 
 /// Where the current table is found. Thread-safe; empty before the first table.

@@ -24,8 +24,8 @@ enum class rcode : std::uint8_t {
   bad_version = 16,
 };
 
-enum class verdict : std::uint8_t {
-  good,
+enum class parse_result : std::uint8_t {
+  ok,
   drop,             ///< no query: too short, or itself a response
   form_error,       ///< answered with the header alone
   not_implemented,  ///< likewise
@@ -42,10 +42,10 @@ struct query {
   std::uint16_t edns_size = 0;
 
   /// The name in lower case.
-  std::string_view name() const { return {lower.data(), question_size - 4}; }
-  std::array<char, 256> lower;
+  std::string_view name() const { return {lowercase_name.data(), question_size - 4}; }
+  std::array<char, 256> lowercase_name;
 };
 
-verdict read_query(packet_bytes packet, query& into);
+parse_result read_query(packet_bytes packet, query& out);
 
 }  // namespace us::dns

@@ -24,19 +24,19 @@ rate_limiter::bucket& rate_limiter::bucket_of(std::span<const std::uint8_t> addr
   return buckets_[XXH64(address.data(), std::min(prefix, address.size()), seed_) % bucket_count];
 }
 
-ruling rate_limiter::judge(std::span<const std::uint8_t> address, time now) {
-  if (!limits()) return ruling::send;
+limit_action rate_limiter::check(std::span<const std::uint8_t> address, time now) {
+  if (!is_enabled()) return limit_action::send;
   auto& b = bucket_of(address);
-  const double full = per_second_;
-  const std::chrono::duration<double> since = now - b.filled;
-  b.tokens = b.tokens < 0 ? full : std::min(full, b.tokens + since.count() * full);
-  b.filled = now;
+  const double capacity = per_second_;
+  const std::chrono::duration<double> elapsed = now - b.refilled_at;
+  b.tokens = b.tokens < 0 ? capacity : std::min(capacity, b.tokens + elapsed.count() * capacity);
+  b.refilled_at = now;
   if (b.tokens >= 1) {
     b.tokens -= 1;
-    return ruling::send;
+    return limit_action::send;
   }
   b.slipped = !b.slipped;
-  return b.slipped ? ruling::truncate : ruling::drop;
+  return b.slipped ? limit_action::truncate : limit_action::drop;
 }
 
 }  // namespace us::dns

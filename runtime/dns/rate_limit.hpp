@@ -14,7 +14,7 @@
 
 namespace us::dns {
 
-enum class ruling : unsigned char { send, truncate, drop };
+enum class limit_action : unsigned char { send, truncate, drop };
 
 class rate_limiter {
  public:
@@ -23,13 +23,13 @@ class rate_limiter {
   /// `per_second` 0: no limit. As many may come at once after a second of silence.
   rate_limiter(std::uint32_t per_second, std::uint64_t seed);
 
-  bool limits() const { return per_second_ != 0; }
+  bool is_enabled() const { return per_second_ != 0; }
   /// `address`: 4 or 16 bytes in network order.
-  ruling judge(std::span<const std::uint8_t> address, time now);
+  limit_action check(std::span<const std::uint8_t> address, time now);
 
  private:
   struct bucket {
-    time filled{};
+    time refilled_at{};
     double tokens = -1;  ///< below 0: never used
     bool slipped = false;
   };

@@ -16,19 +16,19 @@ using record_ptr = std::unique_ptr<ldns_rr, decltype(&ldns_rr_free)>;
 using name_ptr = std::unique_ptr<ldns_rdf, decltype(&ldns_rdf_deep_free)>;
 using wire_ptr = std::unique_ptr<std::uint8_t, decltype(&std::free)>;
 
-constexpr std::size_t type_and_class = 4;
+constexpr std::size_t type_and_class_bytes = 4;
 
 record_ptr parse(const std::string& text) {
-  ldns_rr* made = nullptr;
-  const auto status = ldns_rr_new_frm_str(&made, text.c_str(), 0, nullptr, nullptr);
+  ldns_rr* record = nullptr;
+  const auto status = ldns_rr_new_frm_str(&record, text.c_str(), 0, nullptr, nullptr);
   ensure(status == LDNS_STATUS_OK, text, ldns_get_errorstr_by_id(status));
-  return {made, &ldns_rr_free};
+  return {record, &ldns_rr_free};
 }
 
-void push(ldns_pkt* into, ldns_pkt_section section, const std::vector<std::string>& records) {
+void push(ldns_pkt* out, ldns_pkt_section section, const std::vector<std::string>& records) {
   for (const auto& text : records) {
     auto record = parse(text);
-    ensure(ldns_pkt_push_rr(into, section, record.get()), text);
+    ensure(ldns_pkt_push_rr(out, section, record.get()), text);
     (void)record.release();
   }
 }
@@ -41,13 +41,13 @@ std::string bytes_of(std::uint8_t* wire, std::size_t size) {
 }  // namespace
 
 std::string encode_name(const std::string& name) {
-  const name_ptr made{ldns_dname_new_frm_str((name + ".").c_str()), &ldns_rdf_deep_free};
-  ensure(made != nullptr, name);
-  ldns_dname2canonical(made.get());
-  return {reinterpret_cast<const char*>(ldns_rdf_data(made.get())), ldns_rdf_size(made.get())};
+  const name_ptr domain{ldns_dname_new_frm_str((name + ".").c_str()), &ldns_rdf_deep_free};
+  ensure(domain != nullptr, name);
+  ldns_dname2canonical(domain.get());
+  return {reinterpret_cast<const char*>(ldns_rdf_data(domain.get())), ldns_rdf_size(domain.get())};
 }
 
-encoded encode_behind(const std::string& name, const record_texts& records) {
+encoded_sections encode_sections(const std::string& name, const record_texts& records) {
   const packet_ptr packet{ldns_pkt_new(), &ldns_pkt_free};
   ldns_rr* question = nullptr;
   auto status =
@@ -62,13 +62,13 @@ encoded encode_behind(const std::string& name, const record_texts& records) {
   status = ldns_pkt2wire(&wire, packet.get(), &size);
   ensure(status == LDNS_STATUS_OK, name, ldns_get_errorstr_by_id(status));
   auto bytes = bytes_of(wire, size);
-  const auto behind = header_size + encode_name(name).size() + type_and_class;
-  ensure(bytes.size() >= behind, bytes.size(), behind);
-  return {bytes.substr(behind), ldns_pkt_ancount(packet.get()), ldns_pkt_nscount(packet.get()),
+  const auto sections_offset = header_size + encode_name(name).size() + type_and_class_bytes;
+  ensure(bytes.size() >= sections_offset, bytes.size(), sections_offset);
+  return {bytes.substr(sections_offset), ldns_pkt_ancount(packet.get()), ldns_pkt_nscount(packet.get()),
           ldns_pkt_arcount(packet.get())};
 }
 
-encoded encode_authority(const std::string& record) {
+encoded_sections encode_authority(const std::string& record) {
   std::uint8_t* wire = nullptr;
   std::size_t size = 0;
   const auto status = ldns_rr2wire(&wire, parse(record).get(), LDNS_SECTION_AUTHORITY, &size);

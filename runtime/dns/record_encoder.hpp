@@ -13,7 +13,7 @@ namespace us::dns {
 
 /// Everything of a response behind the question, ready to be sent. Its names may point into the
 /// question, so it fits only behind the name that it was made for.
-struct encoded {
+struct encoded_sections {
   std::string bytes;
   std::uint16_t answers = 0;
   std::uint16_t authorities = 0;
@@ -27,10 +27,10 @@ struct record_texts {
 };
 
 /// The sections of a response to a question for `name`.
-encoded encode_behind(const std::string& name, const record_texts& records);
+encoded_sections encode_sections(const std::string& name, const record_texts& records);
 
 /// One record of the authority section that points nowhere: it fits behind any question.
-encoded encode_authority(const std::string& record);
+encoded_sections encode_authority(const std::string& record);
 
 /// A name in lower case as it stands in a question.
 std::string encode_name(const std::string& name);

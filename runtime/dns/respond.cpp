@@ -18,45 +18,45 @@ constexpr bool is_meta(std::uint16_t type) {
 }
 
 /// One past the record that begins at `at`.
-std::size_t record_end(std::string_view records, std::size_t at) {
+std::size_t record_end(std::string_view records, std::size_t offset) {
   const auto byte = [&](std::size_t i) { return static_cast<std::uint8_t>(records[i]); };
-  while (byte(at) != 0 && byte(at) < 0xc0) at += std::size_t{1} + byte(at);
-  at += byte(at) == 0 ? 1 : 2;  // a name ends with the root, or with a pointer
-  constexpr std::size_t length_at = 8;
-  return at + length_at + 2 + (std::size_t{byte(at + length_at)} << 8 | byte(at + length_at + 1));
+  while (byte(offset) != 0 && byte(offset) < 0xc0) offset += std::size_t{1} + byte(offset);
+  offset += byte(offset) == 0 ? 1 : 2;  // a name ends with the root, or with a pointer
+  constexpr std::size_t length_offset = 8;
+  return offset + length_offset + 2 + (std::size_t{byte(offset + length_offset)} << 8 | byte(offset + length_offset + 1));
 }
 
 /// The first records of an answer.
-struct fitting_records {
+struct fitted_records {
   std::size_t size = 0;
   unsigned additionals = 0;
 };
 
 /// Everything that was asked for, and as many additional records as there is room for: those are
 /// no reason to ask again over TCP (RFC 2181, 9). nullopt: what was asked for does not fit.
-std::optional<fitting_records> fit(const encoded& records, std::size_t room) {
+std::optional<fitted_records> fit_records(const encoded_sections& records, std::size_t room) {
   if (records.bytes.size() <= room)
-    return fitting_records{records.bytes.size(), records.additionals};
-  fitting_records kept;
+    return fitted_records{records.bytes.size(), records.additionals};
+  fitted_records fitted;
   for (int i = 0; i < records.answers + records.authorities; ++i)
-    kept.size = record_end(records.bytes, kept.size);
-  if (kept.size > room) return std::nullopt;
-  for (; kept.additionals < records.additionals; ++kept.additionals) {
-    const auto end = record_end(records.bytes, kept.size);
+    fitted.size = record_end(records.bytes, fitted.size);
+  if (fitted.size > room) return std::nullopt;
+  for (; fitted.additionals < records.additionals; ++fitted.additionals) {
+    const auto end = record_end(records.bytes, fitted.size);
     if (end > room) break;
-    kept.size = end;
+    fitted.size = end;
   }
-  return kept;
+  return fitted;
 }
 
 /// Writes one response.
-class writer {
+class response_writer {
  public:
-  writer(packet_bytes packet, std::span<std::uint8_t> into) : packet_(packet), into_(into) {
-    std::memcpy(into_.data(), packet_.data(), 4);
-    into_[2] = static_cast<std::uint8_t>(0x80 | (packet_[2] & 0x79));  // QR, opcode and RD as asked
-    into_[3] = 0;
-    std::memset(into_.data() + 4, 0, 8);
+  response_writer(packet_bytes packet, std::span<std::uint8_t> out) : packet_(packet), out_(out) {
+    std::memcpy(out_.data(), packet_.data(), 4);
+    out_[2] = static_cast<std::uint8_t>(0x80 | (packet_[2] & 0x79));  // QR, opcode and RD as asked
+    out_[3] = 0;
+    std::memset(out_.data() + 4, 0, 8);
   }
 
   response header_only(rcode code) {
@@ -64,48 +64,48 @@ class writer {
     return {size_, code, false};
   }
 
-  void question(const query& q) {
-    std::memcpy(into_.data() + header_size, packet_.data() + header_size, q.question_size);
+  void write_question(const query& q) {
+    std::memcpy(out_.data() + header_size, packet_.data() + header_size, q.question_size);
     size_ = header_size + q.question_size;
-    set_number(4, 1);
+    write_u16(4, 1);
   }
 
-  response end(const query& q, rcode code, const encoded* records, std::size_t limit,
+  response finish(const query& q, rcode code, const encoded_sections* records, std::size_t limit,
                bool authoritative) {
-    response done{0, code, false};
+    response summary{0, code, false};
     set_code(code);
-    if (authoritative) into_[2] |= 0x04;
-    const auto taken = size_ + (q.edns ? opt_size : 0);
-    std::optional<fitting_records> kept = fitting_records{};
-    if (records != nullptr) kept = taken > limit ? std::nullopt : fit(*records, limit - taken);
-    if (!kept) {
-      into_[2] |= 0x02;
-      done.truncated = true;
+    if (authoritative) out_[2] |= 0x04;
+    const auto used = size_ + (q.edns ? opt_size : 0);
+    std::optional<fitted_records> fitted = fitted_records{};
+    if (records != nullptr) fitted = used > limit ? std::nullopt : fit_records(*records, limit - used);
+    if (!fitted) {
+      out_[2] |= 0x02;
+      summary.truncated = true;
     } else if (records != nullptr) {
-      append(*records, *kept);
+      append(*records, *fitted);
     }
-    if (q.edns) append_opt(q, code, kept ? kept->additionals : 0);
-    done.size = size_;
-    return done;
+    if (q.edns) append_opt(q, code, fitted ? fitted->additionals : 0);
+    summary.size = size_;
+    return summary;
   }
 
  private:
   void set_code(rcode code) {
-    into_[3] = static_cast<std::uint8_t>(static_cast<unsigned>(code) & 0x0f);
+    out_[3] = static_cast<std::uint8_t>(static_cast<unsigned>(code) & 0x0f);
   }
-  void set_number(std::size_t at, unsigned number) {
-    into_[at] = static_cast<std::uint8_t>(number >> 8);
-    into_[at + 1] = static_cast<std::uint8_t>(number);
+  void write_u16(std::size_t offset, unsigned number) {
+    out_[offset] = static_cast<std::uint8_t>(number >> 8);
+    out_[offset + 1] = static_cast<std::uint8_t>(number);
   }
-  void append(const encoded& records, const fitting_records& kept) {
-    std::memcpy(into_.data() + size_, records.bytes.data(), kept.size);
-    size_ += kept.size;
-    set_number(6, records.answers);
-    set_number(8, records.authorities);
-    set_number(10, kept.additionals);
+  void append(const encoded_sections& records, const fitted_records& fitted) {
+    std::memcpy(out_.data() + size_, records.bytes.data(), fitted.size);
+    size_ += fitted.size;
+    write_u16(6, records.answers);
+    write_u16(8, records.authorities);
+    write_u16(10, fitted.additionals);
   }
   void append_opt(const query& q, rcode code, unsigned additionals) {
-    auto* opt = into_.data() + size_;
+    auto* opt = out_.data() + size_;
     std::memset(opt, 0, opt_size);
     opt[2] = 41;
     opt[3] = datagram_max >> 8;
@@ -113,68 +113,68 @@ class writer {
     opt[5] = static_cast<std::uint8_t>(static_cast<unsigned>(code) >> 4);
     opt[7] = q.dnssec_ok ? 0x80 : 0;
     size_ += opt_size;
-    set_number(10, additionals + 1);
+    write_u16(10, additionals + 1);
   }
 
   packet_bytes packet_;
-  std::span<std::uint8_t> into_;
+  std::span<std::uint8_t> out_;
   std::size_t size_ = header_size;
 };
 
-std::size_t limit_of(const query& q, transport via, std::size_t room) {
-  if (via == transport::tcp) return std::min(message_max, room);
+std::size_t size_limit(const query& q, transport protocol, std::size_t room) {
+  if (protocol == transport::tcp) return std::min(message_max, room);
   if (!q.edns) return plain_datagram_max;
   return std::clamp<std::size_t>(q.edns_size, plain_datagram_max, datagram_max);
 }
 
-response header_alone(verdict parsed, packet_bytes packet, std::span<std::uint8_t> into) {
-  if (parsed == verdict::drop) return {};
-  return writer{packet, into}.header_only(parsed == verdict::form_error ? rcode::form_error
+response respond_header_only(parse_result parsed, packet_bytes packet, std::span<std::uint8_t> out) {
+  if (parsed == parse_result::drop) return {};
+  return response_writer{packet, out}.header_only(parsed == parse_result::form_error ? rcode::form_error
                                                                      : rcode::not_implemented);
 }
 
 /// What the table says to a question.
-struct said {
+struct lookup_result {
   rcode code;
-  const encoded* records;
+  const encoded_sections* records;
   bool authoritative;
 };
 
-said look_up(const answer_table* table, const query& q, std::uint32_t& rotation) {
+lookup_result look_up(const answer_table* table, const query& q, std::uint32_t& rotation) {
   if (q.edns && q.edns_version != 0) return {rcode::bad_version, nullptr, false};
   if (q.klass != class_in || is_meta(q.type)) return {rcode::refused, nullptr, false};
   if (table == nullptr) return {rcode::server_failure, nullptr, false};
   const auto* name = table->find(q.name());
   if (name == nullptr)
-    return table->in_zone(q.name()) ? said{rcode::name_error, &table->negative(), true}
-                                    : said{rcode::refused, nullptr, false};
+    return table->is_in_zone(q.name()) ? lookup_result{rcode::name_error, &table->negative_answer(), true}
+                                    : lookup_result{rcode::refused, nullptr, false};
   const auto* found = name->find(static_cast<record_type>(q.type));
-  if (found == nullptr) return {rcode::no_error, &table->negative(), true};
-  if (found->failing) return {rcode::server_failure, nullptr, false};
-  const auto& orders = found->orders;
-  return {rcode::no_error, &orders[orders.size() == 1 ? 0 : rotation++ % orders.size()], true};
+  if (found == nullptr) return {rcode::no_error, &table->negative_answer(), true};
+  if (found->servfail) return {rcode::server_failure, nullptr, false};
+  const auto& rotations = found->rotations;
+  return {rcode::no_error, &rotations[rotations.size() == 1 ? 0 : rotation++ % rotations.size()], true};
 }
 
 }  // namespace
 
-response respond(const answer_table* table, packet_bytes packet, transport via, std::uint32_t& rotation,
-                 std::span<std::uint8_t> into) {
+response respond(const answer_table* table, packet_bytes packet, transport protocol, std::uint32_t& rotation,
+                 std::span<std::uint8_t> out) {
   query q;
-  if (auto read = read_query(packet, q); read != verdict::good)
-    return header_alone(read, packet, into);
-  const auto what = look_up(table, q, rotation);
-  writer writer{packet, into};
-  writer.question(q);
-  return writer.end(q, what.code, what.records, limit_of(q, via, into.size()), what.authoritative);
+  if (auto parsed = read_query(packet, q); parsed != parse_result::ok)
+    return respond_header_only(parsed, packet, out);
+  const auto lookup = look_up(table, q, rotation);
+  response_writer writer{packet, out};
+  writer.write_question(q);
+  return writer.finish(q, lookup.code, lookup.records, size_limit(q, protocol, out.size()), lookup.authoritative);
 }
 
-response respond_truncated(packet_bytes packet, std::span<std::uint8_t> into) {
+response respond_truncated(packet_bytes packet, std::span<std::uint8_t> out) {
   query q;
-  if (read_query(packet, q) != verdict::good) return {};
-  writer writer{packet, into};
-  writer.question(q);
-  static const encoded never_fits;
-  return writer.end(q, rcode::no_error, &never_fits, 0, true);
+  if (read_query(packet, q) != parse_result::ok) return {};
+  response_writer writer{packet, out};
+  writer.write_question(q);
+  static const encoded_sections never_fits;
+  return writer.finish(q, rcode::no_error, &never_fits, 0, true);
 }
 
 }  // namespace us::dns

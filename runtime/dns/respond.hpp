@@ -30,10 +30,10 @@ struct response {
 
 /// Writes the response to `packet` into `into`, which holds datagram_max bytes for UDP and
 /// message_max for TCP. `turn` grows with each answer that rotates. A null table: SERVFAIL.
-response respond(const answer_table* table, packet_bytes packet, transport via, std::uint32_t& rotation,
-                 std::span<std::uint8_t> into);
+response respond(const answer_table* table, packet_bytes packet, transport protocol, std::uint32_t& rotation,
+                 std::span<std::uint8_t> out);
 
 /// The truncated, empty response to a packet: "ask over TCP". Size 0 when there is no question.
-response respond_truncated(packet_bytes packet, std::span<std::uint8_t> into);
+response respond_truncated(packet_bytes packet, std::span<std::uint8_t> out);
 
 }  // namespace us::dns

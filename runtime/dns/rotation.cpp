@@ -8,60 +8,60 @@ namespace us::dns {
 namespace {
 
 constexpr std::size_t records_max = 4096;
-constexpr std::size_t orders_max = 256;
+constexpr std::size_t rotations_max = 256;
 
 /// Each member's claim grows by its weight; who has the largest is next and pays for it.
-class claims {
+class weighted_round_robin {
  public:
-  explicit claims(const std::vector<std::uint16_t>& weights)
-      : weights_(&weights), claim_(weights.size()), taken_(weights.size()) {}
+  explicit weighted_round_robin(const std::vector<std::uint16_t>& weights)
+      : weights_(&weights), current_weights_(weights.size()), excluded_(weights.size()) {}
 
   std::size_t next() {
     std::size_t best = weights_->size();
-    std::int64_t paid = 0;
+    std::int64_t total_weight = 0;
     for (std::size_t i = 0; i < weights_->size(); ++i) {
-      if (taken_[i]) continue;
-      claim_[i] += (*weights_)[i];
-      paid += (*weights_)[i];
-      if (best == weights_->size() || claim_[i] > claim_[best]) best = i;
+      if (excluded_[i]) continue;
+      current_weights_[i] += (*weights_)[i];
+      total_weight += (*weights_)[i];
+      if (best == weights_->size() || current_weights_[i] > current_weights_[best]) best = i;
     }
-    claim_[best] -= paid;
+    current_weights_[best] -= total_weight;
     return best;
   }
-  void take(std::size_t i) { taken_[i] = true; }
+  void exclude(std::size_t i) { excluded_[i] = true; }
 
  private:
   const std::vector<std::uint16_t>* weights_;
-  std::vector<std::int64_t> claim_;
-  std::vector<bool> taken_;
+  std::vector<std::int64_t> current_weights_;
+  std::vector<bool> excluded_;
 };
 
-std::size_t orders_of(const std::vector<std::uint16_t>& weights, std::size_t answers) {
+std::size_t rotation_count(const std::vector<std::uint16_t>& weights, std::size_t answers) {
   std::uint64_t sum = 0;
   std::uint64_t divisor = 0;
   for (auto weight : weights) {
     sum += weight;
     divisor = std::gcd(divisor, std::uint64_t{weight});
   }
-  const auto fit = std::clamp<std::size_t>(records_max / answers, 1, orders_max);
-  return std::min<std::size_t>(sum / divisor, fit);
+  const auto count_max = std::clamp<std::size_t>(records_max / answers, 1, rotations_max);
+  return std::min<std::size_t>(sum / divisor, count_max);
 }
 
 }  // namespace
 
-std::vector<std::vector<std::size_t>> rotations(const std::vector<std::uint16_t>& weights,
+std::vector<std::vector<std::size_t>> make_rotations(const std::vector<std::uint16_t>& weights,
                                                 std::size_t answers_max) {
   if (weights.empty() || answers_max == 0) return {};
   const auto answers = std::min(weights.size(), answers_max);
-  std::vector<std::vector<std::size_t>> orders(orders_of(weights, answers));
-  claims balancer{weights};
+  std::vector<std::vector<std::size_t>> orders(rotation_count(weights, answers));
+  weighted_round_robin balancer{weights};
   for (auto& order : orders) {
     order.push_back(balancer.next());
     auto remaining = balancer;
-    remaining.take(order.front());
+    remaining.exclude(order.front());
     while (order.size() < answers) {
       order.push_back(remaining.next());
-      remaining.take(order.back());
+      remaining.exclude(order.back());
     }
   }
   return orders;

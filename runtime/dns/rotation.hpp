@@ -12,7 +12,7 @@ namespace us::dns {
 /// at most `answers_max` members, all different: indexes into `weights`, which are from 1.
 /// Exact when the weights' sum, divided by what divides them all, is at most the number of
 /// orders that fits into memory (4096 records, 256 orders), else the nearest that does.
-std::vector<std::vector<std::size_t>> rotations(const std::vector<std::uint16_t>& weights,
+std::vector<std::vector<std::size_t>> make_rotations(const std::vector<std::uint16_t>& weights,
                                                 std::size_t answers_max);
 
 }  // namespace us::dns

@@ -6,7 +6,7 @@ namespace us::dns {
 
 namespace {
 
-bool valid_label(std::string_view label) {
+bool is_valid_label(std::string_view label) {
   auto allowed = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_';
   };
@@ -15,11 +15,11 @@ bool valid_label(std::string_view label) {
 
 }  // namespace
 
-bool valid_name(std::string_view name) {
+bool is_valid_name(std::string_view name) {
   if (name.size() > 253) return false;
   for (;;) {
     const auto dot = name.find('.');
-    if (!valid_label(name.substr(0, dot))) return false;
+    if (!is_valid_label(name.substr(0, dot))) return false;
     if (dot == std::string_view::npos) return true;
     name.remove_prefix(dot + 1);
   }

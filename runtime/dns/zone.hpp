@@ -20,7 +20,7 @@ constexpr std::string_view apex = "@";
 
 struct backend {
   std::string name;          ///< one label
-  std::string serves{apex};  ///< relative to the zone
+  std::string service{apex};  ///< relative to the zone
   std::string srv;           ///< "_http._tcp"; empty: no SRV record
   std::string address;       ///< IPv4 or IPv6
   std::uint16_t port = 0;
@@ -33,7 +33,7 @@ struct name_server {
 };
 
 /// What a name answers when none of its backends lives.
-enum class all_down : unsigned char {
+enum class all_down_policy : unsigned char {
   answer_all,  ///< as if all lived: the checks may be wrong, and nothing is lost by trying
   servfail,    ///< the client is told to ask another server, or to give up
 };
@@ -43,18 +43,18 @@ struct zone {
   std::uint32_t ttl_s = 1;           ///< of what depends on who lives
   std::uint32_t negative_ttl_s = 1;  ///< how long "no such name" is believed
   std::uint32_t static_ttl_s = 60;   ///< of SOA, NS and the machines' names
-  dns::all_down all_down = dns::all_down::answer_all;
+  dns::all_down_policy all_down = dns::all_down_policy::answer_all;
   std::size_t answers_max = 8;  ///< records in one answer, from 1
   std::vector<name_server> name_servers;
   std::vector<backend> backends;
 };
 
 /// "www" -> "www.example.test"; "@" -> "example.test"
-inline std::string absolute(const zone& z, std::string_view relative) {
+inline std::string absolute_name(const zone& z, std::string_view relative) {
   return relative == apex ? z.name : std::string{relative} + "." + z.name;
 }
 
 /// Labels of 1 to 63 of a-z, 0-9, - and _, 253 characters in all; no wildcards.
-bool valid_name(std::string_view name);
+bool is_valid_name(std::string_view name);
 
 }  // namespace us::dns

@@ -11,16 +11,16 @@ std::string to_string(check_state state) {
   return "?";
 }
 
-bool check_history::add(bool well) {
-  const auto says = well ? check_state::up : check_state::down;
-  if (says == state_) {
-    against_ = 0;
+bool check_history::record(bool healthy) {
+  const auto observed = healthy ? check_state::up : check_state::down;
+  if (observed == state_) {
+    contrary_results_ = 0;
     return false;
   }
-  ++against_;
-  if (state_ != check_state::unknown && against_ < (well ? rise_ : fall_)) return false;
-  state_ = says;
-  against_ = 0;
+  ++contrary_results_;
+  if (state_ != check_state::unknown && contrary_results_ < (healthy ? rise_ : fall_)) return false;
+  state_ = observed;
+  contrary_results_ = 0;
   return true;
 }
 

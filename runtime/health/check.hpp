@@ -38,14 +38,14 @@ class check_history {
   check_history(std::uint32_t rise, std::uint32_t fall) : rise_(rise), fall_(fall) {}
 
   /// Takes a result. True: the state has changed.
-  bool add(bool well);
+  bool record(bool healthy);
   check_state state() const { return state_; }
 
  private:
   std::uint32_t rise_;
   std::uint32_t fall_;
   check_state state_ = check_state::unknown;
-  std::uint32_t against_ = 0;  ///< results in a row that speak against the state
+  std::uint32_t contrary_results_ = 0;  ///< results in a row that speak against the state
 };
 
 }  // namespace us

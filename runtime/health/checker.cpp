@@ -20,36 +20,36 @@ class checker final : public node_actor {
   void on_exit() override;
 
  private:
-  struct checked {
+  struct target_state {
     check_target target;
     check_history history;
-    time_point due{};
+    time_point next_probe_at{};
     bool probing = false;
   };
-  void probe(std::size_t at);
-  void take(std::size_t at, const probe_result& result);
+  void probe(std::size_t index);
+  void on_result(std::size_t index, const probe_result& result);
 
   std::shared_ptr<prober> prober_;
-  std::vector<checked> checked_;
+  std::vector<target_state> targets_;
   caf::actor watcher_;
 };
 
-checker::checker(caf::actor_config& config, node_ptr with, std::shared_ptr<prober> prober,
+checker::checker(caf::actor_config& config, node_ptr context, std::shared_ptr<prober> prober,
                  std::vector<check_target> targets, caf::actor watcher)
-    : node_actor(config, std::move(with)),
+    : node_actor(config, std::move(context)),
       prober_(std::move(prober)),
       watcher_(std::move(watcher)) {
   for (auto& target : targets) {
     const check_history fresh{target.check.rise, target.check.fall};
-    checked_.push_back({std::move(target), fresh});
+    targets_.push_back({std::move(target), fresh});
   }
 }
 
 caf::behavior checker::make_behavior() {
-  const auto count = static_cast<std::int64_t>(checked_.size());
-  for (std::size_t i = 0; i < checked_.size(); ++i) {
-    const duration interval = checked_[i].target.check.interval;
-    checked_[i].due = now() - interval * static_cast<std::int64_t>(i) / count;
+  const auto count = static_cast<std::int64_t>(targets_.size());
+  for (std::size_t i = 0; i < targets_.size(); ++i) {
+    const duration interval = targets_[i].target.check.interval;
+    targets_[i].next_probe_at = now() - interval * static_cast<std::int64_t>(i) / count;
     probe(i);
   }
   return serve(dispatch_table{});
@@ -61,22 +61,22 @@ void checker::on_exit() {
   node_actor::on_exit();
 }
 
-void checker::probe(std::size_t at) {
-  auto& each = checked_[at];
-  const duration interval = each.target.check.interval;
-  each.due += interval;
-  if (each.due < now()) each.due = now() + interval;  // this node was not scheduled
-  after(each.due - now(), [this, at] { probe(at); });
-  if (std::exchange(each.probing, true)) return;  // its result is late and will count
-  prober_->run(each.target.check.probe, each.target.check.timeout, handle(),
-               [this, at](const probe_result& result) { take(at, result); });
+void checker::probe(std::size_t index) {
+  auto& entry = targets_[index];
+  const duration interval = entry.target.check.interval;
+  entry.next_probe_at += interval;
+  if (entry.next_probe_at < now()) entry.next_probe_at = now() + interval;  // this node was not scheduled
+  after(entry.next_probe_at - now(), [this, index] { probe(index); });
+  if (std::exchange(entry.probing, true)) return;  // its result is late and will count
+  prober_->run(entry.target.check.probe, entry.target.check.timeout, handle(),
+               [this, index](const probe_result& result) { on_result(index, result); });
 }
 
-void checker::take(std::size_t at, const probe_result& result) {
-  auto& each = checked_[at];
-  each.probing = false;
-  if (!each.history.add(result.well)) return;
-  post(watcher_, check_changed{each.target.name, each.history.state(), result.reason});
+void checker::on_result(std::size_t index, const probe_result& result) {
+  auto& entry = targets_[index];
+  entry.probing = false;
+  if (!entry.history.record(result.healthy)) return;
+  post(watcher_, check_changed{entry.target.name, entry.history.state(), result.reason});
 }
 
 }  // namespace

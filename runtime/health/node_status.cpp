@@ -25,17 +25,17 @@ std::vector<node_status> node_status_table::snapshot() const {
 void node_status_table::put(const node_status& info) {
   std::lock_guard lock{mutex_};
   auto same = [&](const node_status& m) { return m.node == info.node; };
-  auto at = std::find_if(nodes_.begin(), nodes_.end(), same);
-  if (at == nodes_.end())
+  auto it = std::find_if(nodes_.begin(), nodes_.end(), same);
+  if (it == nodes_.end())
     nodes_.push_back(info);
   else
-    *at = info;
+    *it = info;
 }
 
-void node_status_table::heard(node_id node, time_point when) {
+void node_status_table::record_contact(node_id node, time_point time) {
   std::lock_guard lock{mutex_};
   for (auto& entry : nodes_)
-    if (entry.node == node) entry.last_heard = when;
+    if (entry.node == node) entry.last_contact = time;
 }
 
 }  // namespace us

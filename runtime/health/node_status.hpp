@@ -33,7 +33,7 @@ struct node_status_changed {
   node_state state = node_state::unknown;
   std::uint64_t version = 0;
   std::string reason;     ///< plain words to follow its name: "was not heard for 412 ms"
-  bool ended = false;  ///< the process that was heard before has died, as it seems
+  bool process_ended = false;  ///< the process that was heard before has died, as it seems
 };
 
 /// To the monitor: tell me. The watcher is dropped when it ends.
@@ -64,7 +64,7 @@ struct node_status {
   node_state state = node_state::unknown;
   std::uint64_t version = 0;
   std::string reason;
-  std::optional<time_point> last_heard;  ///< on this node's clock
+  std::optional<time_point> last_contact;  ///< on this node's clock
 };
 
 /// The current state of every other member. Thread-safe.
@@ -72,7 +72,7 @@ class node_status_table {
  public:
   std::vector<node_status> snapshot() const;  ///< in the order they were put
   void put(const node_status& info);          ///< replaces what is there for info.node
-  void heard(node_id node, time_point when);
+  void record_contact(node_id node, time_point time);
 
  private:
   mutable std::mutex mutex_;

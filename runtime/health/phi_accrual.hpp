@@ -17,19 +17,19 @@ namespace us {
 class phi_accrual {
  public:
   struct options {
-    duration expected;       ///< the interval, as long as few were seen
+    duration expected_interval;       ///< the interval, as long as few were seen
     duration deviation_min;
     std::size_t window = 100;  ///< newest intervals that count
   };
 
-  explicit phi_accrual(options how) : options_(how) {}
+  explicit phi_accrual(options settings) : options_(settings) {}
 
-  void heard(time_point now);
+  void record_heartbeat(time_point now);
   /// Silence counts from here: this node was not listening before. The interval that is under
   /// way is no sample.
-  void listen_from(time_point now);
+  void skip_interval(time_point now);
   /// Forgets the intervals too: whoever is heard next may have another rhythm.
-  void restart(time_point now);
+  void reset(time_point now);
 
   /// Since it was heard last, or since listening began; zero before either.
   duration silence(time_point now) const;
@@ -41,7 +41,7 @@ class phi_accrual {
   double deviation() const;
 
   options options_;
-  std::optional<time_point> last_;
+  std::optional<time_point> last_heartbeat_;
   bool sampling_ = false;  ///< the interval under way counts
   std::deque<double> intervals_;
   double sum_ = 0;

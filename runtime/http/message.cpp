@@ -74,15 +74,15 @@ void append_encoded(std::string& to, std::string_view text, std::string_view pla
 
 }  // namespace
 
-bool ignoring_case::operator()(std::string_view a, std::string_view b) const {
+bool case_insensitive_less::operator()(std::string_view a, std::string_view b) const {
   return std::ranges::lexicographical_compare(a, b, {}, lower, lower);
 }
 
-std::string http_text(const http_response& response, bool with_body) {
+std::string serialize_http(const http_response& response, bool with_body) {
   std::string text = "HTTP/1.1 " + std::to_string(response.status) + " ";
   text += reason_of(response.status);
   text += "\r\n";
-  append_header(text, "Content-Type", response.type);
+  append_header(text, "Content-Type", response.content_type);
   append_header(text, "Content-Length", std::to_string(response.body.size()));
   append_header(text, "Connection", "close");
   for (const auto& [name, value] : response.headers) append_header(text, name, value);
@@ -92,7 +92,7 @@ std::string http_text(const http_response& response, bool with_body) {
 }
 
 // HTTP/1.0, which has no chunked answers.
-std::string http_text(const http_request& request, const std::string& host) {
+std::string serialize_http(const http_request& request, const std::string& host) {
   std::string text = request.method + " ";
   append_encoded(text, request.path, "/-._~");
   char before = '?';
@@ -113,14 +113,14 @@ std::string http_text(const http_request& request, const std::string& host) {
   return text + "\r\n" + request.body;
 }
 
-bool read_header(std::string_view line, http_headers& into) {
+bool read_header(std::string_view line, http_headers& out) {
   const auto colon = line.find(':');
   if (colon == line.npos || !is_token(line.substr(0, colon))) return false;
   auto value = line.substr(colon + 1);
   const auto first = value.find_first_not_of(" \t");
   value = first == value.npos ? "" : value.substr(first, value.find_last_not_of(" \t") - first + 1);
   if (std::ranges::any_of(value, [](char c) { return c == '\0' || c == '\r'; })) return false;
-  auto [at, added] = into.emplace(line.substr(0, colon), value);
+  auto [at, added] = out.emplace(line.substr(0, colon), value);
   if (!added) at->second.append(", ").append(value);
   return true;
 }
@@ -143,7 +143,7 @@ std::optional<http_response> read_response(std::string_view bytes) {
       length != response.headers.end() && length->second != std::to_string(response.body.size()))
     return std::nullopt;
   const auto type = response.headers.find("Content-Type");
-  response.type = type == response.headers.end() ? "" : type->second;
+  response.content_type = type == response.headers.end() ? "" : type->second;
   return response;
 }
 

@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t head_max = 16u << 10;
 
 bool same_word(std::string_view a, std::string_view b) {
-  return !ignoring_case{}(a, b) && !ignoring_case{}(b, a);
+  return !case_insensitive_less{}(a, b) && !case_insensitive_less{}(b, a);
 }
 
 template <class Number>
@@ -55,17 +55,17 @@ bool read_query(std::string_view text, std::multimap<std::string, std::string>& 
 
 }  // namespace
 
-request_reader::state request_reader::take(std::string_view bytes) {
-  begun_ = begun_ || !bytes.empty();
+request_reader::state request_reader::feed(std::string_view bytes) {
+  started_ = started_ || !bytes.empty();
   bytes_ += bytes;
   while (!rejected_ && part_ != part::end && step()) {
   }
   bytes_.erase(0, std::exchange(at_, 0));
   if (rejected_) return state::rejected;
-  return part_ == part::end ? state::whole : state::reading;
+  return part_ == part::end ? state::complete : state::reading;
 }
 
-bool request_reader::must_invite() {
+bool request_reader::should_send_continue() {
   return std::exchange(invites_, false) && bytes_.empty() && body_size() == 0;
 }
 

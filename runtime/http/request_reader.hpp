@@ -17,22 +17,22 @@ namespace us {
 
 class request_reader {
  public:
-  enum class state { reading, whole, rejected };
+  enum class state { reading, complete, rejected };
 
   /// Takes the next bytes. What comes after a whole request is ignored.
-  state take(std::string_view bytes);
+  state feed(std::string_view bytes);
 
   /// Whole: to be taken once.
   http_request& request() { return request_; }
   /// Whole: it was HEAD, which `request` calls GET; the answer has no body.
-  bool head_only() const { return head_only_; }
+  bool is_head() const { return head_only_; }
   /// Refused: why.
   const http_response& rejection() const { return rejection_; }
 
   /// Whether anything has come.
-  bool begun() const { return begun_; }
+  bool has_started() const { return started_; }
   /// True once, when the client waits to be told that it may send the body.
-  bool must_invite();
+  bool should_send_continue();
   /// Of the body, so far.
   std::size_t body_size() const { return request_.body.size(); }
 
@@ -54,7 +54,7 @@ class request_reader {
   std::size_t at_ = 0;          ///< what is before it in `bytes_` has been read
   std::size_t lines_size_ = 0;  ///< of the lines read since the last body
   std::size_t missing_ = 0;     ///< of the body or chunk
-  bool begun_ = false;
+  bool started_ = false;
   bool old_ = false;  ///< HTTP/1.0
   bool head_only_ = false;
   bool invites_ = false;

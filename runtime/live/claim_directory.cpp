@@ -54,7 +54,7 @@ status check_identity(const live_disk& storage, const std::string& text, const s
 status claim_directory(live_disk& storage, const std::string& cluster, const std::string& node) {
   auto expected = identity_text(cluster, node);
   auto requester = "node " + node + " of cluster " + cluster;
-  auto text = read_whole(storage, "identity", 4096);
+  auto text = read_whole_file(storage, "identity", 4096);
   if (text) return check_identity(storage, *text, expected, requester);
   if (text.error().code != errc::not_found) return text.error();
   auto names = storage.list("");

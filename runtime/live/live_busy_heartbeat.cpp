@@ -83,7 +83,7 @@ void live_busy_heartbeat::on_link_up(node_id node, int descriptor) {
   peer.size = size;
 }
 
-void live_busy_heartbeat::believe(node_id node, std::uint64_t incarnation) {
+void live_busy_heartbeat::set_incarnation(node_id node, std::uint64_t incarnation) {
   std::lock_guard lock{mutex_};
   auto& peer = peers_[node];
   if (std::exchange(peer.incarnation, incarnation) == incarnation) return;
@@ -143,7 +143,7 @@ void live_busy_heartbeat::on_datagram(const frame& f, const sockaddr_storage& so
   peer.has_contact = true;
   peer.address = source;
   peer.size = size;
-  const milliseconds busy{heartbeat.getWorkMillis()};
+  const milliseconds busy{heartbeat.getBusyMillis()};
   if (busy > 0ms || is_congested(it->first)) peer.last_busy_at = node_->ports.clock->now();
   if (busy > 0ms && !stalled_) send(peer, 0ms);
 }
@@ -157,7 +157,7 @@ void live_busy_heartbeat::send(const peer_state& to, milliseconds busy) const {
       {0, {node_->id, {}}, {}, {}},
       [&](message::BusyHeartbeat::Builder heartbeat) {
         heartbeat.setIncarnation(node_->incarnation);
-        heartbeat.setWorkMillis(static_cast<std::uint32_t>(busy.count()));
+        heartbeat.setBusyMillis(static_cast<std::uint32_t>(busy.count()));
       },
       8);
   const auto header = wire_header(f);
@@ -170,7 +170,7 @@ void live_busy_heartbeat::send(const peer_state& to, milliseconds busy) const {
 void live_busy_heartbeat::send_heartbeats() {
   const auto now = node_->ports.clock->now();
   const auto busy = stall_detector_.check(*node_);
-  stalled_ = busy > node_->timing.work_max || (busy > 0ms && sources_.is_blocked_on_disk());
+  stalled_ = busy > node_->timing.stall_timeout || (busy > 0ms && sources_.is_blocked_on_disk());
   if (stalled_) return;
   std::unique_lock lock{mutex_};
   if (busy > 0ms) peers_[node_->id].last_busy_at = now;

@@ -41,8 +41,8 @@ class live_busy_heartbeat final : public busy_heartbeat {
   void on_link_up(node_id node, int descriptor);
 
   void on_loop_iteration() override { stall_detector_.on_loop_iteration(monotonic_now()); }
-  void runs(const char* label) override { stall_detector_.set_current_handler(label); }
-  void believe(node_id node, std::uint64_t incarnation) override;
+  void set_current_handler(const char* label) override { stall_detector_.set_current_handler(label); }
+  void set_incarnation(node_id node, std::uint64_t incarnation) override;
   time_point last_busy_at(node_id node) const override;
 
  private:

@@ -267,7 +267,7 @@ status live_disk::sync_directory(const std::string& directory) {
   return done{};
 }
 
-std::uint64_t live_disk::boot() {
+std::uint64_t live_disk::boot_id() {
   std::ifstream from{"/proc/sys/kernel/random/boot_id"};
   std::string id;
   if (!std::getline(from, id) || id.empty()) return 0;

@@ -43,7 +43,7 @@ class live_disk final : public disk {
   bool is_in_place() override;
   status claim(const std::string& cluster, const std::string& node) override;
   /// The kernel's boot_id.
-  std::uint64_t boot() override;
+  std::uint64_t boot_id() override;
   std::string real_path(const std::string& path) const override { return full_path(path); }
 
  private:

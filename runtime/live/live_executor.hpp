@@ -48,7 +48,7 @@ class live_executor final : public executor {
   std::chrono::nanoseconds inline_backoff_;
   std::chrono::nanoseconds starvation_timeout_;
   std::shared_ptr<worker> fallback_worker_;                              ///< for what starves on lane::idle
-  std::array<std::unique_ptr<worker>, count_of_lanes> workers_;  ///< by lane
+  std::array<std::unique_ptr<worker>, lane_count> workers_;  ///< by lane
   std::atomic<std::int64_t> inline_disabled_until_{0};                ///< steady clock, ns
   std::atomic<bool> running_inline_{false};
 };

@@ -138,8 +138,8 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->metrics = std::make_shared<us::metrics>();
   owned->disk->count_syncs(context->metrics->make_counter("understudy_disk_syncs_total",
                                                          "Syncs of files in the data directory"));
-  context->directory = std::make_shared<us::directory>();
-  context->identity->learn(load_cluster_id(*context->ports.disk));
+  context->registry = std::make_shared<us::actor_registry>();
+  context->identity->set_id(load_cluster_id(*context->ports.disk));
   context->loop = system.loop();
   std::shared_ptr<live_busy_heartbeat> heartbeat;
   if (options.local)

@@ -48,7 +48,7 @@ bool has_later_group(std::span<const std::byte> bytes, std::uint64_t seed, std::
 status check_version(std::span<const std::byte> bytes, const std::string& path) {
   auto version = peek_format_version(bytes);
   if (!version || *version <= log_format_version) return done{};
-  return newer_format(path, "written in log format", *version, log_format_version);
+  return newer_format_error(path, "written in log format", *version, log_format_version);
 }
 
 }  // namespace

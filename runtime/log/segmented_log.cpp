@@ -214,7 +214,7 @@ void segmented_log::compact(log_index up_to, const log_retention& retention) {
 
 void segmented_log::store_vote(us::vote new_vote, std::function<void()> callback) {
   ensure(new_vote.epoch >= vote_.epoch, new_vote.epoch.value, vote_.epoch.value);
-  ensure(new_vote.epoch > vote_.epoch || vote_.candidate.none() || new_vote.candidate == vote_.candidate,
+  ensure(new_vote.epoch > vote_.epoch || vote_.candidate.is_none() || new_vote.candidate == vote_.candidate,
          new_vote.epoch.value, new_vote.candidate.value, vote_.candidate.value);
   vote_ = new_vote;
   if (mutant(bug::vote_not_durable)) return callback ? callback() : void();

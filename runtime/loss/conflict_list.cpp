@@ -72,7 +72,7 @@ status write_conflict_list(disk& storage, const std::string& directory, const co
 
 result<conflict_list> read_conflict_list(disk& storage, const std::string& directory) {
   const auto path = conflict_list_path(directory);
-  auto bytes = read_whole(storage, path, bytes_max);
+  auto bytes = read_whole_file(storage, path, bytes_max);
   if (!bytes && bytes.error().code == errc::not_found) return conflict_list{};
   if (!bytes) return bytes.error();
   const failure corruption{errc::corrupted, path + ": is damaged"};

@@ -81,7 +81,7 @@ result<loss_file> read_file(disk& storage, const std::string& path, std::uint64_
   const auto* data = loaded.bytes.data();
   if (loaded.bytes.size() < loss_file_header_bytes || get_u64(data) != loss_magic) return loaded;
   if (const auto version = get_u32(data + 8); version > format_version)
-    return newer_format(path, "written in format", version, format_version);
+    return newer_format_error(path, "written in format", version, format_version);
   if (XXH3_64bits(data, loss_file_header_bytes - 8) != get_u64(data + loss_file_header_bytes - 8)) return loaded;
   const loss_file_header header{get_u64(data + 16), get_u64(data + 24), get_u64(data + 32)};
   if (header.number == number) loaded.header = header;

@@ -17,18 +17,18 @@ bool node_context::has_node(node_id node) const {
   return std::any_of(nodes.begin(), nodes.end(), [&](const peer& m) { return m.id == node; });
 }
 
-std::int64_t node_context::date_ms() const {
-  const auto middle = middle_of(clocks->shown(*ports.clock));
-  return std::clamp(ports.clock->wall_ms(), middle.low_ms, middle.high_ms);
+std::int64_t node_context::cluster_time_ms() const {
+  const auto median = median_of(clocks->readings(*ports.clock));
+  return std::clamp(ports.clock->wall_ms(), median.low_ms, median.high_ms);
 }
 
-std::int64_t node_context::clock_ahead_ms(node_id node) const {
-  return clocks->ahead_ms(node == id ? node_id{} : node, *ports.clock);
+std::int64_t node_context::clock_offset_ms(node_id node) const {
+  return clocks->offset_ms(node == id ? node_id{} : node, *ports.clock);
 }
 
 errc node_context::send(node_id to, const frame& f) const {
   if (to != id) return ports.network->send(to, f);
-  return directory->deliver(f) ? errc::none : errc::unreachable;
+  return registry->deliver(f) ? errc::none : errc::unreachable;
 }
 
 }  // namespace us

@@ -6,7 +6,7 @@
 #include "runtime/caf/systems.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/node/cluster_identity.hpp"
-#include "runtime/node/directory.hpp"
+#include "runtime/node/actor_registry.hpp"
 #include "runtime/node/inspection.hpp"
 #include "runtime/node/timing.hpp"
 #include "runtime/node/wall_clocks.hpp"
@@ -48,9 +48,9 @@ struct node_context {
   us::timing timing;
   us::ports ports;
   std::shared_ptr<us::metrics> metrics;
-  std::shared_ptr<us::directory> directory;
+  std::shared_ptr<us::actor_registry> registry;
   std::shared_ptr<wall_clocks> clocks = std::make_shared<wall_clocks>();  ///< all nodes'
-  std::shared_ptr<us::inspection> inspection;  ///< null: nobody looks (live)
+  std::shared_ptr<us::replica_inspector> inspector;  ///< null: nobody looks (live)
   std::shared_ptr<cluster_identity> identity = std::make_shared<cluster_identity>();
   /// Where this node's actors run: the loop thread of the live family, so that a request
   /// crosses no thread between its socket and its role. Null: CAF's scheduler (simulation).
@@ -60,9 +60,9 @@ struct node_context {
   std::string name_of(node_id node) const;
   bool has_node(node_id node) const;
   /// Milliseconds since 1970, by this node's wall clock, unless most nodes' disagree. May jump.
-  std::int64_t date_ms() const;
+  std::int64_t cluster_time_ms() const;
   /// How far the wall clock of a node, or of this one, is ahead of the others'; negative: behind.
-  std::int64_t clock_ahead_ms(node_id node) const;
+  std::int64_t clock_offset_ms(node_id node) const;
 
   /// Sends a frame to an actor of any node; this node's get the pointer.
   errc send(node_id to, const frame& f) const;

@@ -20,24 +20,24 @@ struct replica_view {
   std::string_view role;  ///< "leader", "follower", ...; "ending": about to be another
   us::epoch epoch;
   node_id leader;  ///< whom it follows; 0: nobody
-  log_index commit;
-  log_index applied;
-  log_index last;
+  log_index commit_index;
+  log_index applied_index;
+  log_index last_index;
   std::span<const node_id> members = {};  ///< of its group as it knows them, voters first
   std::size_t voters = 0;
-  time_point opened{};  ///< when its store was: what the disk did not hold then is forgotten
+  time_point opened_at{};  ///< when its store was: what the disk did not hold then is forgotten
   /// A leader that was elected although what a majority had acknowledged may be on no disk any
   /// more.
   bool elected_after_loss = false;
   bool witness = false;  ///< it has no records, and its entries are without data
   /// Where every replica takes writes: a digest of the set of entries that it has applied. 0: the
   /// group has one leader.
-  std::uint64_t entries = 0;
+  std::uint64_t entries_digest = 0;
 };
 
-class inspected {
+class inspectable {
  public:
-  virtual ~inspected() = default;
+  virtual ~inspectable() = default;
   virtual replica_view view() const = 0;
   /// Throws invariant_violation when what it holds contradicts itself.
   virtual void check_invariants() const = 0;
@@ -52,22 +52,22 @@ class inspected {
 };
 
 /// The replicas of one node that can be looked at now. Used by one thread.
-class inspection {
+class replica_inspector {
  public:
-  void add(const inspected& replica) {
-    all_.push_back(&replica);
-    reached_ = true;
+  void add(const inspectable& replica) {
+    replicas_.push_back(&replica);
+    dirty_ = true;
   }
-  void remove(const inspected& replica) { std::erase(all_, &replica); }
+  void remove(const inspectable& replica) { std::erase(replicas_, &replica); }
   /// Call it when a replica gets a message, which may change its state.
-  void reach() { reached_ = true; }
+  void mark_dirty() { dirty_ = true; }
   /// Whether one was reached since the last call.
-  bool take_reached() { return std::exchange(reached_, false); }
-  const std::vector<const inspected*>& all() const { return all_; }
+  bool take_dirty() { return std::exchange(dirty_, false); }
+  const std::vector<const inspectable*>& replicas() const { return replicas_; }
 
  private:
-  std::vector<const inspected*> all_;
-  bool reached_ = false;
+  std::vector<const inspectable*> replicas_;
+  bool dirty_ = false;
 };
 
 }  // namespace us

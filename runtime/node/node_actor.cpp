@@ -7,12 +7,12 @@ namespace us {
 
 node_actor::node_actor(caf::actor_config& config, node_ptr node)
     : loop_actor(config, node->loop), node_(std::move(node)) {
-  set_exception_handler([this](std::exception_ptr& thrown) { return ended_by(thrown); });
+  set_exception_handler([this](std::exception_ptr& thrown) { return on_exception(thrown); });
 }
 
 node_actor::~node_actor() = default;
 
-caf::error node_actor::ended_by(const std::exception_ptr& thrown) {
+caf::error node_actor::on_exception(const std::exception_ptr& thrown) {
   std::string text = "unknown exception";
   try {
     std::rethrow_exception(thrown);
@@ -33,7 +33,7 @@ void node_actor::fail(std::string reason) {
   quit(caf::make_error(caf::sec::runtime_error, std::move(reason)));
 }
 
-void node_actor::when_stopped(std::function<void()> f) {
+void node_actor::set_stop_handler(std::function<void()> f) {
   set_exit_handler([this, f = std::move(f)](const caf::exit_msg& exit) {
     if (exit.reason == caf::exit_reason::kill) return quit(exit.reason);
     if (!std::exchange(stopping_, true)) f();
@@ -41,37 +41,37 @@ void node_actor::when_stopped(std::function<void()> f) {
 }
 
 void node_actor::on_exit() {
-  table_ = former_ = {};
-  others_ = {};
+  table_ = previous_table_ = {};
+  fallback_ = {};
 }
 
-void node_actor::listen_as(actor_key key) {
+void node_actor::register_as(actor_key key) {
   key_ = key;
-  node_->directory->add(key, handle());
+  node_->registry->add(key, handle());
   attach_functor([node = node_, key, self = caf::actor_cast<caf::actor_addr>(this)] {
-    auto who = node->directory->find(key);
-    if (who && who.address() == self) node->directory->remove(key, who);
+    auto registered = node->registry->find(key);
+    if (registered && registered.address() == self) node->registry->remove(key, registered);
   });
 }
 
-void node_actor::show(const inspected& replica) {
-  if (!node_->inspection) return;
-  node_->inspection->add(replica);
-  when_reached([by = node_->inspection] { by->reach(); });
+void node_actor::start_inspection(const inspectable& replica) {
+  if (!node_->inspector) return;
+  node_->inspector->add(replica);
+  set_message_hook([inspector = node_->inspector] { inspector->mark_dirty(); });
 }
 
-void node_actor::hide(const inspected& replica) {
-  if (node_->inspection) node_->inspection->remove(replica);
+void node_actor::stop_inspection(const inspectable& replica) {
+  if (node_->inspector) node_->inspector->remove(replica);
 }
 
-caf::behavior node_actor::serve(dispatch_table table, local_handlers more,
-                                std::function<void(const frame&)> others) {
-  former_ = std::exchange(table_, std::move(table));
-  others_ = std::move(others);
-  receive_directly(true);
-  return {[this, more = std::move(more)](const local_message& what) {
-    if (!more.take(what))
-      node_->ports.log->write(severity::warning, "message_not_taken", {{"type", what.type_name()}});
+caf::behavior node_actor::serve(dispatch_table table, local_handlers handlers,
+                                std::function<void(const frame&)> fallback) {
+  previous_table_ = std::exchange(table_, std::move(table));
+  fallback_ = std::move(fallback);
+  set_direct_dispatch(true);
+  return {[this, handlers = std::move(handlers)](const local_message& msg) {
+    if (!handlers.dispatch(msg))
+      node_->ports.log->write(severity::warning, "message_not_taken", {{"type", msg.type_name()}});
   }};
 }
 
@@ -79,7 +79,7 @@ void node_actor::receive(const frame& f) {
   switch (table_.dispatch(f)) {
     case dispatch_result::handled: return;
     case dispatch_result::unknown_type:
-      return others_ ? others_(f) : report_dropped(*node_, f, "unknown_type");
+      return fallback_ ? fallback_(f) : report_dropped(*node_, f, "unknown_type");
     case dispatch_result::malformed: return report_dropped(*node_, f, "malformed");
   }
 }

@@ -33,12 +33,12 @@ class node_actor : public loop_actor {
     node_->ports.clock->after(delay, handle(), task{std::move(f)});
   }
   /// Runs `job` on the executor, then `then(its result)` in this actor, unless it is gone by then.
-  template <class Job, class Then>
-  void run_job(lane where, Job job, Then then) {
+  template <class Job, class OnDone>
+  void run_job(lane job_lane, Job job, OnDone on_done) {
     auto result = std::make_shared<std::optional<std::invoke_result_t<Job>>>();
     node_->ports.executor->run(
-        where, [result, job = std::move(job)] { result->emplace(job()); }, handle(),
-        task{[result, then = std::move(then)] { then(std::move(**result)); }});
+        job_lane, [result, job = std::move(job)] { result->emplace(job()); }, handle(),
+        task{[result, on_done = std::move(on_done)] { on_done(std::move(**result)); }});
   }
   /// Runs `f` in this actor once what is in its mailbox now has been handled: the end of a batch.
   template <class F>
@@ -69,38 +69,38 @@ class node_actor : public loop_actor {
 
  protected:
   /// Lists this actor in the node's directory until it ends.
-  void listen_as(actor_key key);
+  void register_as(actor_key key);
   /// `f` begins an orderly end, once, on user_shutdown or when a parent fails. Killed, the actor
   /// ends at once.
-  void when_stopped(std::function<void()> f);
+  void set_stop_handler(std::function<void()> f);
   /// It is to end.
-  bool stopping() const { return stopping_; }
+  bool is_stopping() const { return stopping_; }
   /// Sets the key put into what this actor sends, without listing it (a role speaks as its seat).
-  void speak_as(actor_key key) { key_ = key; }
+  void set_sender_key(actor_key key) { key_ = key; }
 
   /// Lets the simulation look at a replica after every event that reaches this actor, until it is
   /// hidden.
-  void show(const inspected& replica);
-  void hide(const inspected& replica);
+  void start_inspection(const inspectable& replica);
+  void stop_inspection(const inspectable& replica);
 
   /// The behavior every node actor has: tasks run, frames go through the table. A frame whose type
   /// the table does not have goes to `others`; without it, it is counted and logged with its
   /// source. `more` handles other values, see post(). From this call on frames and tasks go past
   /// CAF's behavior, whatever become() is given later; who wants them there calls
   /// receive_directly(false).
-  caf::behavior serve(dispatch_table table, local_handlers more = {},
-                      std::function<void(const frame&)> others = {});
+  caf::behavior serve(dispatch_table table, local_handlers handlers = {},
+                      std::function<void(const frame&)> fallback = {});
   void receive(const frame& f) final;
 
  private:
-  caf::error ended_by(const std::exception_ptr& thrown);
+  caf::error on_exception(const std::exception_ptr& thrown);
 
   node_ptr node_;
   actor_key key_;
   bool stopping_ = false;
   dispatch_table table_;
-  dispatch_table former_;  ///< the handler that called serve() may be of this one, and still runs
-  std::function<void(const frame&)> others_;  ///< must not call serve()
+  dispatch_table previous_table_;  ///< the handler that called serve() may be of this one, and still runs
+  std::function<void(const frame&)> fallback_;  ///< must not call serve()
 };
 
 /// Counts and logs a frame that was dropped.

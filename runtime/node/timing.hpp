@@ -11,7 +11,7 @@ struct timing {
   /// Between nodes: one beat per pair in each direction.
   std::chrono::milliseconds heartbeat{20};
   /// Suspected at the latest after this silence, whatever phi says.
-  std::chrono::milliseconds heartbeat_silence_max{400};
+  std::chrono::milliseconds heartbeat_timeout{400};
   /// Phi at which a node is suspected (8: one false suspicion in 10^8 intervals).
   double phi_threshold = 8;
   /// A leader's sign of life to its followers.
@@ -21,7 +21,7 @@ struct timing {
   /// A node that is busy with one piece of work for longer, such as a handler that does not return,
   /// counts as failed. Longer than clients wait, so that they do not send the next leader the
   /// request that made this one fail.
-  std::chrono::milliseconds work_max{30'000};
+  std::chrono::milliseconds stall_timeout{30'000};
   /// How long a client waits for an outcome before it is unknown.
   std::chrono::milliseconds request_timeout{5000};
 

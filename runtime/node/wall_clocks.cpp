@@ -8,60 +8,60 @@ namespace us {
 
 namespace {
 
-constexpr auto period = std::chrono::seconds{5};
+constexpr auto window_length = std::chrono::seconds{5};
 /// Year 9999: no clock shows more, whatever a message says.
 constexpr std::int64_t wall_ms_max = 253'402'300'799'999;
 
-std::int64_t ms_of(time_point at) {
-  return at.time_since_epoch() / std::chrono::milliseconds{1};
+std::int64_t ms_of(time_point time) {
+  return time.time_since_epoch() / std::chrono::milliseconds{1};
 }
 
 }  // namespace
 
-middle_clocks middle_of(std::vector<std::int64_t> shown) {
-  std::ranges::sort(shown);
-  return {shown[(shown.size() - 1) / 2], shown[shown.size() / 2]};
+clock_median median_of(std::vector<std::int64_t> readings) {
+  std::ranges::sort(readings);
+  return {readings[(readings.size() - 1) / 2], readings[readings.size() / 2]};
 }
 
-void wall_clocks::heard(node_id node, std::int64_t wall_ms, time_point now) {
+void wall_clocks::record(node_id node, std::int64_t wall_ms, time_point now) {
   if (wall_ms <= 0 || wall_ms > wall_ms_max) return;  // ignore an implausible clock
-  const auto distance = wall_ms - ms_of(now);
+  const auto delta = wall_ms - ms_of(now);
   std::lock_guard lock{mutex_};
-  auto& known = others_.try_emplace(node, reading{distance, distance, now}).first->second;
-  if (now - known.since >= period) known = {distance, known.distance_ms, now};
-  known.distance_ms = std::max(known.distance_ms, distance);
+  auto& estimate = peers_.try_emplace(node, clock_estimate{delta, delta, now}).first->second;
+  if (now - estimate.window_start >= window_length) estimate = {delta, estimate.delta_ms, now};
+  estimate.delta_ms = std::max(estimate.delta_ms, delta);
 }
 
-std::int64_t wall_clocks::reading::at(time_point now) const {
-  return ms_of(now) + std::max(distance_ms, former_distance_ms);
+std::int64_t wall_clocks::clock_estimate::wall_ms_at(time_point now) const {
+  return ms_of(now) + std::max(delta_ms, previous_delta_ms);
 }
 
-std::vector<std::int64_t> wall_clocks::shown(const clock& own) const {
-  const auto now = own.now();
-  std::vector<std::int64_t> all{own.wall_ms()};
+std::vector<std::int64_t> wall_clocks::readings(const clock& local_clock) const {
+  const auto now = local_clock.now();
+  std::vector<std::int64_t> values{local_clock.wall_ms()};
   std::lock_guard lock{mutex_};
-  for (const auto& [node, r] : others_) all.push_back(r.at(now));
-  return all;
+  for (const auto& [node, r] : peers_) values.push_back(r.wall_ms_at(now));
+  return values;
 }
 
-std::int64_t wall_clocks::ahead_ms(node_id node, const clock& own) const {
-  const auto now = own.now();
-  std::optional<std::int64_t> asked;
+std::int64_t wall_clocks::offset_ms(node_id node, const clock& local_clock) const {
+  const auto now = local_clock.now();
+  std::optional<std::int64_t> subject_ms;
   std::vector<std::int64_t> others;
-  if (node.none())
-    asked = own.wall_ms();
+  if (node.is_none())
+    subject_ms = local_clock.wall_ms();
   else
-    others.push_back(own.wall_ms());
+    others.push_back(local_clock.wall_ms());
   std::lock_guard lock{mutex_};
-  for (const auto& [each, r] : others_) {
+  for (const auto& [each, r] : peers_) {
     if (each == node)
-      asked = r.at(now);
+      subject_ms = r.wall_ms_at(now);
     else
-      others.push_back(r.at(now));
+      others.push_back(r.wall_ms_at(now));
   }
-  if (!asked || others.empty()) return 0;
-  const auto middle = middle_of(std::move(others));
-  return *asked - std::clamp(*asked, middle.low_ms, middle.high_ms);
+  if (!subject_ms || others.empty()) return 0;
+  const auto median = median_of(std::move(others));
+  return *subject_ms - std::clamp(*subject_ms, median.low_ms, median.high_ms);
 }
 
 }  // namespace us

@@ -18,38 +18,38 @@
 namespace us {
 
 /// A clock that is further from the others' is off, and people are told.
-constexpr std::int64_t clock_off_max_ms = 1000;
+constexpr std::int64_t clock_skew_max_ms = 1000;
 
 /// What the middle clocks show: the same, but for an even number of clocks that disagree.
-struct middle_clocks {
+struct clock_median {
   std::int64_t low_ms = 0;
   std::int64_t high_ms = 0;
 };
 /// `shown` is not empty.
-middle_clocks middle_of(std::vector<std::int64_t> shown);
+clock_median median_of(std::vector<std::int64_t> readings);
 
 class wall_clocks {
  public:
   /// Another node's clock showed `wall_ms` when it sent what has just come.
-  void heard(node_id node, std::int64_t wall_ms, time_point now);
+  void record(node_id node, std::int64_t wall_ms, time_point now);
 
   /// All that are known, this node's `own` among them.
-  std::vector<std::int64_t> shown(const clock& own) const;
+  std::vector<std::int64_t> readings(const clock& local_clock) const;
   /// How far the clock of `node` (none: this node's) is ahead of what the others agree on;
   /// negative: behind. 0 while it, or every other, is unknown.
-  std::int64_t ahead_ms(node_id node, const clock& own) const;
+  std::int64_t offset_ms(node_id node, const clock& local_clock) const;
 
  private:
-  struct reading {
-    std::int64_t distance_ms;         ///< the highest of this period
-    std::int64_t former_distance_ms;  ///< and of the one before
-    time_point since;
+  struct clock_estimate {
+    std::int64_t delta_ms;         ///< the highest of this period
+    std::int64_t previous_delta_ms;  ///< and of the one before
+    time_point window_start;
 
-    std::int64_t at(time_point now) const;
+    std::int64_t wall_ms_at(time_point now) const;
   };
 
   mutable std::mutex mutex_;
-  std::map<node_id, reading> others_;
+  std::map<node_id, clock_estimate> peers_;
 };
 
 }  // namespace us

@@ -22,9 +22,9 @@ class busy_heartbeat {
   virtual void on_loop_iteration() {}
   /// The loop now runs something of this name; null: it has ended. The name is shown to people if
   /// it takes long. It must never be freed.
-  virtual void runs(const char* what) { (void)what; }
+  virtual void set_current_handler(const char* label) { (void)label; }
   /// Only this incarnation of `node` is believed; 0: none.
-  virtual void believe(node_id node, std::uint64_t incarnation) {
+  virtual void set_incarnation(node_id node, std::uint64_t incarnation) {
     (void)node;
     (void)incarnation;
   }
@@ -37,15 +37,15 @@ class busy_heartbeat {
 };
 
 /// While it lives, the loop runs that.
-class loop_work {
+class handler_scope {
  public:
-  loop_work(busy_heartbeat& where, const char* what) : where_(where) { where_.runs(what); }
-  ~loop_work() { where_.runs(nullptr); }
-  loop_work(const loop_work&) = delete;
-  loop_work& operator=(const loop_work&) = delete;
+  handler_scope(busy_heartbeat& heartbeat, const char* label) : heartbeat_(heartbeat) { heartbeat_.set_current_handler(label); }
+  ~handler_scope() { heartbeat_.set_current_handler(nullptr); }
+  handler_scope(const handler_scope&) = delete;
+  handler_scope& operator=(const handler_scope&) = delete;
 
  private:
-  busy_heartbeat& where_;
+  busy_heartbeat& heartbeat_;
 };
 
 }  // namespace us

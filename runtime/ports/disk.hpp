@@ -28,7 +28,7 @@ class file {
  public:
   virtual ~file() = default;
   /// Reads up to into.size() bytes; fewer only at the end of the file.
-  virtual result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> into) = 0;
+  virtual result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> out) = 0;
   /// Writes all of it, extending the file when needed, or fails.
   virtual status write_at(std::uint64_t offset, std::span<const std::byte> bytes) = 0;
   /// Makes written data durable (and the size, when it changed).
@@ -59,7 +59,7 @@ class disk {
   virtual status sync_directory(const std::string& directory) = 0;
   /// Identifies the present run of the machine's kernel; 0: not known. While it stays the same,
   /// everything that was written is there, synced or not.
-  virtual std::uint64_t boot() = 0;
+  virtual std::uint64_t boot_id() = 0;
   /// False: the directory that this disk was opened on is no longer at its place. Somebody deleted
   /// it, or put another one there.
   virtual bool is_in_place() { return true; }

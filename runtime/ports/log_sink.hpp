@@ -41,7 +41,7 @@ struct log_field {
 class log_sink {
  public:
   virtual ~log_sink() = default;
-  virtual void write(severity level, std::string_view what,
+  virtual void write(severity level, std::string_view text,
                      std::initializer_list<log_field> fields = {}) = 0;
 };
 

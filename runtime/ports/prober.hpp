@@ -24,7 +24,7 @@ enum class probe_kind : unsigned char {
 
 struct probe_request {
   probe_kind kind = probe_kind::tcp;
-  endpoint where;                    ///< tcp, http; the host is an IP address
+  endpoint address;                    ///< tcp, http; the host is an IP address
   std::string path = "/";            ///< http
   std::string host;                  ///< http: the Host header; empty: `where`
   int status_min = 200;              ///< http
@@ -33,7 +33,7 @@ struct probe_request {
 };
 
 struct probe_result {
-  bool well = false;
+  bool healthy = false;
   std::string reason;  ///< for a person: "connection refused", "status 503", "no answer in 50 ms"
 };
 
@@ -41,8 +41,8 @@ class prober {
  public:
   virtual ~prober() = default;
   /// Runs `then` with the result in the context of `receiver`, or never when it is gone by then.
-  virtual void run(const probe_request& what, std::chrono::milliseconds timeout,
-                   caf::actor receiver, std::function<void(const probe_result&)> then) = 0;
+  virtual void run(const probe_request& request, std::chrono::milliseconds timeout,
+                   caf::actor receiver, std::function<void(const probe_result&)> on_done) = 0;
 };
 
 }  // namespace us

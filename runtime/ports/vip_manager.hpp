@@ -23,42 +23,42 @@
 
 namespace us {
 
-enum class address_event_kind : unsigned char {
+enum class vip_event_kind : unsigned char {
   expired,    ///< not renewed in time: released
-  taken,      ///< somebody else removed an address from the interface
+  removed,      ///< somebody else removed an address from the interface
   duplicate,  ///< another machine, `who`, says that it has an address
   link_down,  ///< the interface has no carrier, is down or gone
   link_up,
-  moved,  ///< the interface has another hardware address, which the neighbours do not know
+  mac_changed,  ///< the interface has another hardware address, which the neighbours do not know
 };
 
-struct address_event {
-  address_event_kind kind;
+struct vip_event {
+  vip_event_kind kind;
   std::string reason;  ///< plain words
-  hardware_address who{};
+  hardware_address claimed_by{};
 };
 
 class vip_manager {
  public:
   using status_callback = std::function<void(const status&)>;
-  using watch_function = std::function<void(const address_event&)>;
+  using event_callback = std::function<void(const vip_event&)>;
   using probe_callback = std::function<void(const std::vector<hardware_address>&)>;
 
   virtual ~vip_manager() = default;
 
   /// Tells one watcher what happens unasked; replaces the former one.
-  virtual void watch(caf::actor watcher, watch_function f) = 0;
+  virtual void watch(caf::actor watcher, event_callback f) = 0;
   /// Adds the addresses and announces them once. On failure none is held.
-  virtual void acquire(time_point until, caf::actor receiver, status_callback then) = 0;
+  virtual void acquire(time_point until, caf::actor receiver, status_callback on_done) = 0;
   /// Held until then at the latest; may only be moved on. No effect when they are not held.
   virtual void hold_until(time_point until) = 0;
-  virtual void release(caf::actor receiver, status_callback then) = 0;
+  virtual void release(caf::actor receiver, status_callback on_done) = 0;
   /// Tells the neighbours where the addresses are: gratuitous ARP, unsolicited neighbour
   /// advertisements. No effect when they are not held.
   virtual void announce() = 0;
   /// Asks the network who has the addresses; answers after `wait` with those that said so, and with
   /// hardware() when somebody else has set one on this interface. Only while they are not held.
-  virtual void probe(duration wait, caf::actor receiver, probe_callback then) = 0;
+  virtual void probe(duration wait, caf::actor receiver, probe_callback on_done) = 0;
 
   virtual const std::vector<ip_prefix>& addresses() const = 0;
   virtual hardware_address mac_address() const = 0;

@@ -13,16 +13,16 @@ namespace us {
 
 /// Puts the new content in the place of the old one; durable on return. A crash leaves one of the
 /// two.
-status replace_file(disk& where, const std::string& path, std::string_view content);
+status replace_file(disk& storage, const std::string& path, std::string_view content);
 /// The same with content that names the file it is written to, see file::made().
-status replace_file(disk& where, const std::string& path,
+status replace_file(disk& storage, const std::string& path,
                     const std::function<std::string(const file&)>& content);
 
 /// The content, or its first `bytes_max` bytes.
-result<std::string> read_whole(disk& where, const std::string& path, std::size_t bytes_max);
+result<std::string> read_whole_file(disk& storage, const std::string& path, std::size_t bytes_max);
 
 /// A newer program wrote this file. `what`: "written in log format".
-failure newer_format(const std::string& path, std::string_view what, std::uint64_t version,
-                     std::uint64_t known);
+failure newer_format_error(const std::string& path, std::string_view description, std::uint64_t version,
+                     std::uint64_t version_max);
 
 }  // namespace us

@@ -98,7 +98,7 @@ status rocks_state::load() {
   if (!outcome.ok() && !outcome.IsNotFound()) return to_failure(outcome, db_->path());
   const auto version = bytes.size() < 4 ? 0 : get_u32(bytes.data());
   if (version > format_version)
-    return newer_format(db_->path(), "records in format", version, format_version);
+    return newer_format_error(db_->path(), "records in format", version, format_version);
   if (bytes.size() != metadata_bytes || get_u64(bytes.data() + 4) != name_.number)
     return failure{errc::corrupted,
                    db_->path() + ": the records are not those that its snapshot names"};

@@ -34,7 +34,7 @@ execution_result execute(const service& target, message::Request::Reader request
         {},
         rejection{message::Reason::UNKNOWN_TYPE, "service " + target.name() + " has no such request"}};
   try {
-    const loop_work scope{heartbeat, type->label};
+    const handler_scope scope{heartbeat, type->label};
     small_message_builder reply;
     type->run(records, request.getBody(), reply);
     auto bytes = to_bytes(reply);
@@ -47,7 +47,7 @@ execution_result execute(const service& target, message::Request::Reader request
 
 periodic_task_result execute(const service::periodic_task& periodic, record_view& records, busy_heartbeat& heartbeat) {
   try {
-    const loop_work scope{heartbeat, periodic.label};
+    const handler_scope scope{heartbeat, periodic.label};
     return {periodic.run(records)};
   } catch (...) {
     return {false, rejection_from_exception()};

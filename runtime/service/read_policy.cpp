@@ -37,7 +37,7 @@ std::string to_string(const read_policy& policy) {
 }
 
 std::string format_read_token(log_index index, std::string_view vector) {
-  if (!index.none()) return to_string(index);
+  if (!index.is_none()) return to_string(index);
   if (vector.empty()) return {};
   constexpr std::string_view digits = "0123456789abcdef";
   std::string text = "v";

@@ -11,7 +11,7 @@ namespace {
 
 void reserve(std::string& empty, std::size_t bytes) {
   empty.reserve(bytes);
-  will_fill(empty.data(), bytes);
+  advise_bulk_write(empty.data(), bytes);
 }
 
 }  // namespace

@@ -46,9 +46,9 @@ caf::actor node::root() const {
   return incarnation_ ? incarnation_->root : caf::actor{};
 }
 
-const std::vector<const inspected*>& node::replicas() const {
-  static const std::vector<const inspected*> none;
-  return incarnation_ ? incarnation_->context->inspection->all() : none;
+const std::vector<const inspectable*>& node::replicas() const {
+  static const std::vector<const inspectable*> none;
+  return incarnation_ ? incarnation_->context->inspector->replicas() : none;
 }
 
 std::shared_ptr<incarnation> node::make_incarnation() {
@@ -76,9 +76,9 @@ std::shared_ptr<incarnation> node::make_incarnation() {
       make_log_port(process),
       make_busy_heartbeat_port(process)};
   context->metrics = std::make_shared<us::metrics>();
-  context->directory = std::make_shared<us::directory>();
-  context->inspection = std::make_shared<us::inspection>();
-  context->identity->learn(load_cluster_id(*context->ports.disk));
+  context->registry = std::make_shared<us::actor_registry>();
+  context->inspector = std::make_shared<us::replica_inspector>();
+  context->identity->set_id(load_cluster_id(*context->ports.disk));
   process->context = std::move(context);
   return process;
 }
@@ -157,7 +157,7 @@ void node::stall() {
 std::optional<duration> node::last_busy_heartbeat() const {
   if (!incarnation_) return std::nullopt;
   if (!stall_started_at_) return last_busy_heartbeat_;
-  return std::min(world_.now(), *stall_started_at_ + world_.options().timing.work_max);
+  return std::min(world_.now(), *stall_started_at_ + world_.options().timing.stall_timeout);
 }
 
 void node::end_stall() {
@@ -218,7 +218,7 @@ void node::run_iteration(const std::function<void()>& f) {
   world_.run_iteration(*process, f);
   if (!process->alive) return;
   if (process->root_exited) return handle_root_exit();
-  if (process->context->inspection->take_reached()) world_.check_replicas(*this);
+  if (process->context->inspector->take_dirty()) world_.check_replicas(*this);
 }
 
 void node::handle_root_exit() {

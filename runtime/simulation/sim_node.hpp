@@ -92,7 +92,7 @@ class node {
   /// The root of the running incarnation; null when the node is down.
   caf::actor root() const;
   /// What can be looked at now; empty when the node is down.
-  const std::vector<const inspected*>& replicas() const;
+  const std::vector<const inspectable*>& replicas() const;
   /// Starts an actor beside the program's, e.g. a client; it ends with the incarnation.
   caf::actor spawn(const std::function<caf::actor(caf::actor_system&, const node_ptr&)>& factory);
   /// Runs `f` as if an event had come to this node: the way to call into its actors.

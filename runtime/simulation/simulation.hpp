@@ -106,7 +106,7 @@ class simulation {
   void add_check(std::string name, std::function<std::optional<std::string>()> f);
   /// Called for each replica of a node after every event of that node, its own invariants being
   /// checked already; returns what is wrong, or nullopt.
-  using replica_check = std::function<std::optional<std::string>(sim::node&, const inspected&)>;
+  using replica_check = std::function<std::optional<std::string>(sim::node&, const inspectable&)>;
   void add_replica_check(replica_check f);
   /// Hash over every event so far: time, kind, from, to, type and bytes of frames.
   std::uint64_t trace_hash() const;

@@ -70,7 +70,7 @@ class world {
   /// Has an actor of `who` handle a frame or a task, as the first thing in its turn.
   template <class Message>
   void deliver(const incarnation& process, const caf::actor& to, Message message) {
-    system_.hand(to, std::move(message));
+    system_.deliver_now(to, std::move(message));
     if (step_hook_) step_hook_(process.name);
   }
   void set_step_hook(std::function<void(const std::string&)> f) { step_hook_ = std::move(f); }

@@ -36,7 +36,7 @@ void write_block(std::byte* block, std::string_view key, std::string_view value)
 std::byte* new_block(std::string_view key, std::string_view value) {
   const auto bytes = block_header_bytes + key.size() + value.size();
   auto* block =
-      static_cast<std::byte*>(bytes < pooled_block_bytes_min ? ::operator new(bytes) : take_memory(bytes));
+      static_cast<std::byte*>(bytes < pooled_block_bytes_min ? ::operator new(bytes) : pool_allocate(bytes));
   write_block(block, key, value);
   return block;
 }
@@ -46,7 +46,7 @@ void free_block(std::byte* block) {
   if (block_header_bytes + key + value < pooled_block_bytes_min)
     ::operator delete(block);
   else
-    give_memory(block);
+    pool_free(block);
 }
 
 }  // namespace

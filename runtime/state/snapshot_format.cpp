@@ -46,7 +46,7 @@ result<snapshot_id> decode_snapshot_header(std::string_view bytes, const std::st
     return failure{errc::corrupted, path + ": offset 0: does not begin as a snapshot"};
   const auto version = get_u32(bytes.data() + 8);
   if (version > snapshot_format_version)
-    return newer_format(path, "written in snapshot format", version, snapshot_format_version);
+    return newer_format_error(path, "written in snapshot format", version, snapshot_format_version);
   if (get_u64(bytes.data() + checksummed_bytes) != XXH3_64bits(bytes.data(), checksummed_bytes))
     return failure{errc::corrupted, path + ": offset 0: the head is damaged"};
   return snapshot_id{

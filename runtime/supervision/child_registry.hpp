@@ -18,17 +18,17 @@ class child_registry {
   /// The current actor of a child; null while it is down, or when there is no such child.
   caf::actor find(std::string_view name) const;
   /// How often a child was started, the first time included.
-  std::uint64_t starts(std::string_view name) const;
+  std::uint64_t start_count(std::string_view name) const;
 
-  void set(std::string_view name, caf::actor who);
+  void set(std::string_view name, caf::actor actor);
   void clear(std::string_view name);
   /// Ends every living child at once.
   void kill_all();
 
  private:
   struct entry {
-    caf::actor who;
-    std::uint64_t starts = 0;
+    caf::actor actor;
+    std::uint64_t start_count = 0;
   };
   mutable std::mutex mutex_;
   std::map<std::string, entry, std::less<>> children_;

@@ -41,14 +41,14 @@ struct restart_policy {
 namespace supervision {
 
 /// `in_order`: the child ended without an error (normally, or shut down on purpose).
-bool restarts(restart kind, bool in_order);
+bool should_restart(restart kind, bool clean_exit);
 
 /// First of the children, by position, that end together with the one at `failed`.
 std::size_t first_affected(strategy kind, std::size_t failed);
 
 /// Delay before the `attempt`th restart in a row (from 1): half of min(backoff_min *
 /// 2^(attempt-1), backoff_max), plus up to the other half by `chance`.
-duration backoff(const restart_policy& policy, std::size_t attempt, std::uint64_t chance);
+duration backoff(const restart_policy& policy, std::size_t attempt, std::uint64_t random);
 
 /// Counts restarts within a sliding window.
 class restart_window {
@@ -56,7 +56,7 @@ class restart_window {
   explicit restart_window(const restart_policy& policy) : policy_(policy) {}
 
   /// Notes a restart at `now`. False: it is one too many.
-  [[nodiscard]] bool allows(time_point now);
+  [[nodiscard]] bool record_restart(time_point now);
   std::size_t count() const { return times_.size(); }
 
  private:
@@ -68,7 +68,7 @@ class restart_window {
 class failure_streak {
  public:
   /// The child started at `started` and ended at `now`. Returns the attempt that follows.
-  std::size_t failed(const restart_policy& policy, time_point started, time_point now);
+  std::size_t record_failure(const restart_policy& policy, time_point started_at, time_point now);
 
  private:
   std::size_t attempts_ = 0;

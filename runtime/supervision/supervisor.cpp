@@ -12,13 +12,13 @@ namespace us {
 
 namespace {
 
-bool ended_in_order(const caf::error& reason) {
+bool is_clean_exit(const caf::error& reason) {
   return !reason || reason == caf::exit_reason::user_shutdown;
 }
 
 }  // namespace
 
-supervised spawn_supervisor(caf::actor_system& system, const node_ptr& node, supervisor_spec spec) {
+supervisor_handle spawn_supervisor(caf::actor_system& system, const node_ptr& node, supervisor_spec spec) {
   auto children = std::make_shared<child_registry>();
   auto root = system.spawn<supervisor>(node, std::move(spec), children);
   return {std::move(root), std::move(children)};
@@ -51,79 +51,79 @@ caf::behavior supervisor::make_behavior() {
 // -- starting
 
 void supervisor::start_waiting(std::size_t first) {
-  for (auto at = first; at < children_.size() && !ending_; ++at) {
-    if (children_[at].state != phase::waiting) continue;
-    if (!start(at) && strategy_ != strategy::one_for_one) return;  // it restarts as a group
+  for (auto index = first; index < children_.size() && !shutting_down_; ++index) {
+    if (children_[index].state != phase::waiting) continue;
+    if (!start(index) && strategy_ != strategy::one_for_one) return;  // it restarts as a group
   }
 }
 
-bool supervisor::start(std::size_t at) {
-  auto& which = children_[at];
-  which.started = now();
+bool supervisor::start(std::size_t index) {
+  auto& entry = children_[index];
+  entry.started_at = now();
   caf::error reason;
   try {
-    which.who = which.spec.start(system());
-    if (!which.who) reason = make_error(caf::sec::runtime_error, "the factory made no actor");
+    entry.actor = entry.spec.start(system());
+    if (!entry.actor) reason = make_error(caf::sec::runtime_error, "the factory made no actor");
   } catch (const std::exception& e) {
     reason = make_error(caf::sec::runtime_error, std::string{e.what()});
   } catch (...) {
     reason = make_error(caf::sec::runtime_error, "the factory threw");
   }
   if (reason) {
-    ended(at, reason);
+    on_child_ended(index, reason);
     return false;
   }
-  ++which.generation;
-  which.state = phase::running;
-  registry_->set(which.spec.name, which.who);
-  monitor(which.who);
+  ++entry.generation;
+  entry.state = phase::running;
+  registry_->set(entry.spec.name, entry.actor);
+  monitor(entry.actor);
   return true;
 }
 
 // -- a child ended
 
 void supervisor::on_down(const caf::down_msg& down) {
-  for (std::size_t at = 0; at < children_.size(); ++at) {
-    auto& which = children_[at];
-    if (!which.who || which.who.address() != down.source) continue;
-    which.who = nullptr;
-    registry_->clear(which.spec.name);
-    return ended(at, down.reason);
+  for (std::size_t index = 0; index < children_.size(); ++index) {
+    auto& entry = children_[index];
+    if (!entry.actor || entry.actor.address() != down.source) continue;
+    entry.actor = nullptr;
+    registry_->clear(entry.spec.name);
+    return on_child_ended(index, down.reason);
   }
 }
 
-void supervisor::ended(std::size_t at, const caf::error& reason) {
-  auto& which = children_[at];
-  ++which.generation;
-  if (at >= stop_from_) {  // it was to end anyway
-    which.state = ending_ || which.spec.restart == restart::temporary ? phase::ended : phase::waiting;
+void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
+  auto& entry = children_[index];
+  ++entry.generation;
+  if (index >= stop_from_) {  // it was to end anyway
+    entry.state = shutting_down_ || entry.spec.restart == restart::temporary ? phase::ended : phase::waiting;
     return stop_next();
   }
-  if (supervision::restarts(which.spec.restart, ended_in_order(reason))) return failed(at, reason);
-  which.state = phase::ended;
+  if (supervision::should_restart(entry.spec.restart, is_clean_exit(reason))) return on_child_failed(index, reason);
+  entry.state = phase::ended;
   node().ports.log->write(severity::info, "child_ended",
                           {{"supervisor", name_},
-                           {"child", which.spec.name},
+                           {"child", entry.spec.name},
                            {"reason", system().render(reason)}});
 }
 
-void supervisor::failed(std::size_t at, const caf::error& reason) {
-  auto& which = children_[at];
-  which.state = phase::waiting;
-  if (!window_.allows(now())) return escalate(at, reason);
-  const auto attempt = which.streak.failed(policy_, which.started, now());
+void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
+  auto& entry = children_[index];
+  entry.state = phase::waiting;
+  if (!window_.record_restart(now())) return escalate(index, reason);
+  const auto attempt = entry.streak.record_failure(policy_, entry.started_at, now());
   const auto delay = supervision::backoff(policy_, attempt, node().ports.random->next());
-  log_restart(which, reason, attempt, delay);
+  log_restart(entry, reason, attempt, delay);
   if (strategy_ == strategy::one_for_one)
-    restart_one(at, delay);
+    restart_one(index, delay);
   else
-    restart_group(supervision::first_affected(strategy_, at), delay);
+    restart_group(supervision::first_affected(strategy_, index), delay);
 }
 
-void supervisor::restart_one(std::size_t at, duration delay) {
-  after(delay, [this, at, generation = children_[at].generation] {
-    const auto& which = children_[at];
-    if (!ending_ && which.state == phase::waiting && which.generation == generation) start(at);
+void supervisor::restart_one(std::size_t index, duration delay) {
+  after(delay, [this, index, generation = children_[index].generation] {
+    const auto& entry = children_[index];
+    if (!shutting_down_ && entry.state == phase::waiting && entry.generation == generation) start(index);
   });
 }
 
@@ -131,10 +131,10 @@ void supervisor::restart_group(std::size_t first, duration delay) {
   stop_from_ = std::min(stop_from_, first);
   restart_delay_ = delay;
   ++group_generation_;
-  for (auto at = first; at < children_.size(); ++at) {
-    auto& which = children_[at];
-    if (which.state == phase::ended && which.spec.restart != restart::temporary)
-      which.state = phase::waiting;
+  for (auto index = first; index < children_.size(); ++index) {
+    auto& entry = children_[index];
+    if (entry.state == phase::ended && entry.spec.restart != restart::temporary)
+      entry.state = phase::waiting;
   }
   stop_next();
 }
@@ -146,64 +146,64 @@ void supervisor::on_exit(const caf::exit_msg& exit) {
 }
 
 void supervisor::stop_all(caf::error reason) {
-  if (ending_) return;
-  ending_ = true;
-  end_reason_ = std::move(reason);
+  if (shutting_down_) return;
+  shutting_down_ = true;
+  exit_reason_ = std::move(reason);
   ++group_generation_;
-  for (auto& which : children_)
-    if (which.state == phase::waiting) which.state = phase::ended;
+  for (auto& entry : children_)
+    if (entry.state == phase::waiting) entry.state = phase::ended;
   stop_from_ = 0;
   stop_next();
 }
 
 void supervisor::stop_next() {
-  for (auto at = children_.size(); at-- > stop_from_;) {
-    if (children_[at].state == phase::stopping) return;  // its down message comes
-    if (children_[at].state == phase::running) return drain(at);
+  for (auto index = children_.size(); index-- > stop_from_;) {
+    if (children_[index].state == phase::stopping) return;  // its down message comes
+    if (children_[index].state == phase::running) return drain(index);
   }
-  const auto first = std::exchange(stop_from_, nobody);
-  if (ending_) return quit(end_reason_);
+  const auto first = std::exchange(stop_from_, no_child);
+  if (shutting_down_) return quit(exit_reason_);
   after(restart_delay_, [this, first, generation = group_generation_] {
-    if (!ending_ && generation == group_generation_) start_waiting(first);
+    if (!shutting_down_ && generation == group_generation_) start_waiting(first);
   });
 }
 
-void supervisor::drain(std::size_t at) {
-  auto& which = children_[at];
-  which.state = phase::stopping;
-  send_exit(which.who, caf::exit_reason::user_shutdown);
-  after(which.spec.drain_timeout, [this, at, generation = which.generation] {
-    const auto& late = children_[at];
-    if (late.state != phase::stopping || late.generation != generation) return;
+void supervisor::drain(std::size_t index) {
+  auto& entry = children_[index];
+  entry.state = phase::stopping;
+  send_exit(entry.actor, caf::exit_reason::user_shutdown);
+  after(entry.spec.drain_timeout, [this, index, generation = entry.generation] {
+    const auto& current = children_[index];
+    if (current.state != phase::stopping || current.generation != generation) return;
     node().ports.log->write(severity::warning, "child_killed",
                             {{"supervisor", name_},
-                             {"child", late.spec.name},
+                             {"child", current.spec.name},
                              {"reason", "not down within its drain timeout"}});
-    kill_now(late.who);
+    kill_now(current.actor);
   });
 }
 
-void supervisor::escalate(std::size_t at, const caf::error& reason) {
+void supervisor::escalate(std::size_t index, const caf::error& reason) {
   const auto window_ms = std::chrono::duration_cast<std::chrono::milliseconds>(policy_.window);
   const auto text = "supervisor " + name_ + " of " + node().name + " gives up after " +
                     std::to_string(window_.count()) + " failures in " +
                     std::to_string(window_ms.count()) + " ms, the last one of " +
-                    children_[at].spec.name + ": " + system().render(reason);
+                    children_[index].spec.name + ": " + system().render(reason);
   node().ports.log->write(severity::event, text);
   stop_all(make_error(caf::sec::runtime_error, text));
 }
 
-void supervisor::log_restart(const child& which, const caf::error& reason, std::size_t attempt,
+void supervisor::log_restart(const child& entry, const caf::error& reason, std::size_t attempt,
                              duration delay) {
   const auto delay_ms = std::chrono::duration_cast<std::chrono::milliseconds>(delay);
   node()
       .metrics
       ->make_counter("understudy_restarts_total", "Restarts of supervised actors",
-                     {{"supervisor", name_}, {"child", which.spec.name}})
+                     {{"supervisor", name_}, {"child", entry.spec.name}})
       .add();
   node().ports.log->write(severity::warning, "child_restarts",
                           {{"supervisor", name_},
-                           {"child", which.spec.name},
+                           {"child", entry.spec.name},
                            {"reason", system().render(reason)},
                            {"attempt", attempt},
                            {"delay_ms", delay_ms.count()}});

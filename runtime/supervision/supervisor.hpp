@@ -44,13 +44,13 @@ struct supervisor_spec {
   std::vector<child_spec> children;  ///< started in this order
 };
 
-struct supervised {
+struct supervisor_handle {
   caf::actor root;                              ///< the supervisor
   std::shared_ptr<const child_registry> children;  ///< its living children by name
 };
 
 /// Children are started in the supervisor's first turn, not before this returns.
-supervised spawn_supervisor(caf::actor_system& system, const node_ptr& node, supervisor_spec spec);
+supervisor_handle spawn_supervisor(caf::actor_system& system, const node_ptr& node, supervisor_spec spec);
 
 class supervisor final : public node_actor {
  public:
@@ -66,28 +66,28 @@ class supervisor final : public node_actor {
   struct child {
     child_spec spec;
     phase state = phase::waiting;
-    caf::actor who;
-    time_point started{};
+    caf::actor actor;
+    time_point started_at{};
     std::uint64_t generation = 0;  ///< tells timers of a former incarnation
     supervision::failure_streak streak;
   };
 
   // starting
   void start_waiting(std::size_t first);
-  bool start(std::size_t at);
+  bool start(std::size_t index);
   // a child ended
   void on_down(const caf::down_msg& down);
-  void ended(std::size_t at, const caf::error& reason);
-  void failed(std::size_t at, const caf::error& reason);
-  void restart_one(std::size_t at, duration delay);
+  void on_child_ended(std::size_t index, const caf::error& reason);
+  void on_child_failed(std::size_t index, const caf::error& reason);
+  void restart_one(std::size_t index, duration delay);
   void restart_group(std::size_t first, duration delay);
   // stopping
   void on_exit(const caf::exit_msg& exit);
   void stop_all(caf::error reason);
   void stop_next();
-  void drain(std::size_t at);
-  void escalate(std::size_t at, const caf::error& reason);
-  void log_restart(const child& which, const caf::error& reason, std::size_t attempt,
+  void drain(std::size_t index);
+  void escalate(std::size_t index, const caf::error& reason);
+  void log_restart(const child& entry, const caf::error& reason, std::size_t attempt,
                    duration delay);
 
   std::string name_;
@@ -97,12 +97,12 @@ class supervisor final : public node_actor {
   std::shared_ptr<child_registry> registry_;
   supervision::restart_window window_;
 
-  static constexpr std::size_t nobody = static_cast<std::size_t>(-1);
-  std::size_t stop_from_ = nobody;  ///< children from here on are being stopped
+  static constexpr std::size_t no_child = static_cast<std::size_t>(-1);
+  std::size_t stop_from_ = no_child;  ///< children from here on are being stopped
   duration restart_delay_{};        ///< what follows once they are, unless ending_
   std::uint64_t group_generation_ = 0;
-  bool ending_ = false;
-  caf::error end_reason_;
+  bool shutting_down_ = false;
+  caf::error exit_reason_;
 };
 
 }  // namespace us

@@ -7,7 +7,7 @@ namespace {
 TEST_F(AdminApi, TellsTheStatusAsTheDesignHasIt) {
   auto response = get("/api/v1/status");
   EXPECT_EQ(response.status, 200);
-  EXPECT_EQ(response.type, "application/json");
+  EXPECT_EQ(response.content_type, "application/json");
   auto body = response.body;
   auto uptime = body.find(",\"uptime_ms\":");
   ASSERT_NE(uptime, std::string::npos) << body;
@@ -63,7 +63,7 @@ TEST_F(AdminApi, SaysForWhomAServiceWaits) {
 TEST_F(AdminApi, IsHealthyWhileTheLoopTurns) {
   EXPECT_EQ(get("/healthz").status, 200);
   caf::anon_send_exit(actors.back(), caf::exit_reason::kill);
-  while (node->directory->find(us::admin_key())) std::this_thread::yield();
+  while (node->registry->find(us::admin_key())) std::this_thread::yield();
   EXPECT_EQ(get("/healthz").status, 503);
   EXPECT_EQ(get("/api/v1/status").status, 503);
 }

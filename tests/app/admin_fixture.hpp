@@ -45,7 +45,7 @@ struct script {
   us::message::Reason reason = us::message::Reason::DISK_FULL;  ///< unless done
   bool silent = false;
   us::message::Acknowledge asked = us::message::Acknowledge::SERVICE;  ///< of the newest request
-  us::message::Reads reads = us::message::Reads::LEADER;
+  us::message::ReadMode reads = us::message::ReadMode::LEADER;
   std::uint64_t stale_us = 0, after = 0;
   std::string transfer_refused;
   bool successor_leads = true;  ///< after a transfer
@@ -62,12 +62,12 @@ class fake_replica final : public us::node_actor {
       : node_actor(config, std::move(node)), says_(std::move(says)) {}
 
   caf::behavior make_behavior() override {
-    listen_as(us::replica_key("things"));
+    register_as(us::replica_key("things"));
     us::dispatch_table table{{
         us::on<us::message::StatusRequest>([this](auto, const us::sender& from) { tell(from); }),
         us::on<us::message::OpenSession>(
             [this](us::message::OpenSession::Reader open, const us::sender& from) {
-              send_frame<us::message::SessionOpened>(from.where(), {}, [&](auto opened) {
+              send_frame<us::message::SessionOpened>(from.reply_address(), {}, [&](auto opened) {
                 opened.setNonce(open.getNonce());
                 opened.setSession(7);
               });
@@ -77,7 +77,7 @@ class fake_replica final : public us::node_actor {
         us::on<us::message::WatchLeader>(
             [this](auto, const us::sender& from) { tell_leader(from, us::node_id_of("b")); }),
         us::on<us::message::TransferRequest>([this](auto request, const us::sender& from) {
-          send_frame<us::message::TransferReply>(from.where(), {}, [&](auto answer) {
+          send_frame<us::message::TransferReply>(from.reply_address(), {}, [&](auto answer) {
             answer.setNonce(request.getNonce());
             answer.setStarted(says_->transfer_refused.empty());
             answer.setReason(says_->transfer_refused);
@@ -86,7 +86,7 @@ class fake_replica final : public us::node_actor {
         }),
         us::on<us::message::ConfChangeRequest>(
             [this](us::message::ConfChangeRequest::Reader request, const us::sender& from) {
-              send_frame<us::message::ConfChangeReply>(from.where(), {}, [&](auto answer) {
+              send_frame<us::message::ConfChangeReply>(from.reply_address(), {}, [&](auto answer) {
                 answer.setNonce(request.getNonce());
                 answer.setOutcome(*says_->change);
                 answer.setText(std::string{request.getNode()} + " at " +
@@ -99,13 +99,13 @@ class fake_replica final : public us::node_actor {
 
  private:
   void tell_leader(const us::sender& from, us::node_id leader) {
-    send_frame<us::message::LeaderChanged>(from.where(), us::epoch{4},
+    send_frame<us::message::LeaderChanged>(from.reply_address(), us::epoch{4},
                                            [&](auto changed) { changed.setLeader(leader.value); });
   }
 
   void tell(const us::sender& from) {
     if (says_->silent) return;
-    send_frame<us::message::ServiceStatus>(from.where(), {}, [this](auto status) {
+    send_frame<us::message::ServiceStatus>(from.reply_address(), {}, [this](auto status) {
       status.setName("things");
       status.setRole(says_->role);
       status.setEpoch(3);
@@ -131,19 +131,19 @@ class fake_replica final : public us::node_actor {
     if (says_->mute) return;
     says_->asked = batch.getAcknowledge();
     says_->reads = batch.getReads();
-    says_->stale_us = batch.getStaleMicros();
-    says_->after = batch.getAfter();
+    says_->stale_us = batch.getStalenessMicros();
+    says_->after = batch.getMinIndex();
     auto asked = batch.getRequests()[0];
     capnp::MallocMessageBuilder memory;
     auto made = memory.initRoot<Everything>();
     made.setText(asked.getBody().getAs<Everything>().getText());
     made.setSigned(-1);
     auto bytes = us::to_bytes(memory);
-    send_frame<us::message::ReplyBatch>(from.where(), {}, [&](auto replies) {
+    send_frame<us::message::ReplyBatch>(from.reply_address(), {}, [&](auto replies) {
       replies.setSession(batch.getSession());
       replies.setIndex(42);
-      replies.setAgeKnown(batch.getReads() == us::message::Reads::BOUNDED);
-      replies.setAgeMicros(1500);
+      replies.setStalenessKnown(batch.getReads() == us::message::ReadMode::BOUNDED);
+      replies.setStalenessMicros(1500);
       auto reply = replies.initReplies(1)[0];
       reply.setSequence(asked.getSequence());
       reply.setOutcome(says_->outcome);
@@ -189,7 +189,7 @@ struct AdminApi : testing::Test {
     made->ports.random = std::make_shared<us::live_random>();
     made->ports.log = std::make_shared<silent_log>();
     made->metrics = std::make_shared<us::metrics>();
-    made->directory = std::make_shared<us::directory>();
+    made->registry = std::make_shared<us::actor_registry>();
     return made;
   }
 
@@ -197,7 +197,7 @@ struct AdminApi : testing::Test {
   void SetUp() override {
     serve(api);
     for (auto key : {us::replica_key("things"), us::gateway_key("things"), us::admin_key()})
-      while (!node->directory->find(key)) std::this_thread::yield();
+      while (!node->registry->find(key)) std::this_thread::yield();
   }
 
   void serve(const us::admin_api& with) {

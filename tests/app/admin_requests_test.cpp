@@ -34,15 +34,15 @@ TEST_F(AdminApi, ExecutesAReadOfTheAgeThatItAsksFor) {
   };
   const auto bounded = ask({{"reads", "50ms"}, {"after", "41"}});
   EXPECT_EQ(bounded.status, 200);
-  EXPECT_EQ(says->reads, us::message::Reads::BOUNDED);
+  EXPECT_EQ(says->reads, us::message::ReadMode::BOUNDED);
   EXPECT_EQ(says->stale_us, 50'000u);
   EXPECT_EQ(says->after, 41u);
   EXPECT_EQ(bounded.headers.at("Understudy-Index"), "42");
   EXPECT_EQ(bounded.headers.at("Understudy-Age-Ms"), "2") << "rounded up";
   EXPECT_FALSE(ask({{"reads", "local"}}).headers.contains("Understudy-Age-Ms"));
-  EXPECT_EQ(says->reads, us::message::Reads::LOCAL);
+  EXPECT_EQ(says->reads, us::message::ReadMode::LOCAL);
   EXPECT_EQ(ask({{"reads", "linearizable"}}).status, 200);
-  EXPECT_EQ(says->reads, us::message::Reads::LEADER);
+  EXPECT_EQ(says->reads, us::message::ReadMode::LEADER);
   EXPECT_THAT(ask({{"reads", "soon"}}).body,
               HasSubstr("reads: linearizable, quorum, all, local, or"));
   EXPECT_THAT(ask({{"reads", "1s"}, {"after", "x"}}).body,
@@ -152,7 +152,7 @@ TEST_F(AdminApi, MayBeAskedAgainForAReadThatTimedOut) {
 
 TEST_F(AdminApi, RejectsWhenTheNodeDoesNotServe) {
   caf::anon_send_exit(actors[1], caf::exit_reason::kill);
-  while (node->directory->find(us::gateway_key("things"))) std::this_thread::yield();
+  while (node->registry->find(us::gateway_key("things"))) std::this_thread::yield();
   auto response = post("things/Everything", R"({"text":"x"})");
   EXPECT_EQ(response.status, 503);
   EXPECT_THAT(response.body, HasSubstr("\"outcome\":\"rejected\",\"reason\":\"stopping\""));

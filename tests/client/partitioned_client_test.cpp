@@ -27,10 +27,10 @@ class partition_replica final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(replica_key("things", {partition_, partitions}));
+    register_as(replica_key("things", {partition_, partitions}));
     return serve(dispatch_table{{
         on<message::OpenSession>([this](message::OpenSession::Reader open, const us::sender& from) {
-          send_frame<message::SessionOpened>(from.where(), {}, [&](auto opened) {
+          send_frame<message::SessionOpened>(from.reply_address(), {}, [&](auto opened) {
             opened.setNonce(open.getNonce());
             opened.setSession(70 + partition_);
           });
@@ -65,7 +65,7 @@ class partitioned_host final : public node_actor {
  protected:
   caf::behavior make_behavior() override {
     const auto key = actor_key_of("partitioned_host");
-    listen_as(key);
+    register_as(key);
     *client_ = partitioned_client::make(
         shared_node(), handle(), key, {.service = "things", .pending_max = 10}, partitions,
         [this](request_sequence s, const outcome& o) {
@@ -220,7 +220,7 @@ TEST_F(PartitionedClient, CountsRequestsWithoutOutcomeAcrossPartitions) {
 TEST_F(PartitionedClient, ReadsAfterWhatItHasSeenOfEachPartition) {
   const auto seen = [&](std::uint32_t partition) {
     opened_frame opened{batches_.at(partition).back()};
-    return opened.body<message::SubmitBatch>().getAfter();
+    return opened.body<message::SubmitBatch>().getMinIndex();
   };
   const auto first = submit({{.partition = 1}, {.partition = 2}});
   answer(1, message::Outcome::DONE, "x", 70);

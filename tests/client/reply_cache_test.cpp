@@ -91,7 +91,7 @@ TEST(AnswerTable, SaysWhetherToExecuteOrWhatToAnswer) {
 
 TEST(AnswerTable, NeverGivesOutSessionZero) {
   reply_cache table{0};
-  EXPECT_FALSE(table.open().none());
+  EXPECT_FALSE(table.open().is_none());
 }
 
 }  // namespace

@@ -24,7 +24,7 @@ class recording_replica final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(replica_key("things"));
+    register_as(replica_key("things"));
     return serve({}, {}, [this](const frame& f) { into_->push_back(f); });
   }
 
@@ -43,7 +43,7 @@ class host final : public node_actor {
  protected:
   caf::behavior make_behavior() override {
     const auto key = actor_key_of("host");
-    listen_as(key);
+    register_as(key);
     *client_ = service_client::make(
         shared_node(), handle(), key, {.service = "things"},
         [this](request_sequence s, const outcome& o) { ended_->emplace(s.value, o.kind); });
@@ -107,7 +107,7 @@ class ServiceClient : public testing::Test {
   void lead(const std::string& leader, const std::vector<std::string>& owners = {}) {
     answer<message::LeaderChanged>([&](message::LeaderChanged::Builder changed) {
       changed.setLeader(leader.empty() ? 0 : node_id_of(leader).value);
-      changed.setUnharmed(!owners.empty());  // they only take turns
+      changed.setGraceful(!owners.empty());  // they only take turns
       auto all = changed.initReplicas(static_cast<unsigned>(owners.size()));
       for (unsigned i = 0; i < all.size(); ++i) all.set(i, node_id_of(owners[i]).value);
     });
@@ -117,10 +117,10 @@ class ServiceClient : public testing::Test {
     answer<message::ReplyBatch>(
         [&](message::ReplyBatch::Builder batch) {
           batch.setSession(70);
-          batch.setDisks(2);
+          batch.setAcksRequired(2);
           auto reply = batch.initReplies(1)[0];
           reply.setSequence(sequence);
-          reply.setEntry(entry);
+          reply.setEntryId(entry);
         },
         owner);
   }
@@ -134,8 +134,8 @@ class ServiceClient : public testing::Test {
         const auto batch = opened.body<message::SubmitBatch>();
         text += at_.node()->name_of({batch.getExecutor()}) + " executes";
         for (auto each : batch.getRequests()) text += " " + std::to_string(each.getSequence());
-      } else if (f.type() == capnp::typeId<message::ExecuteCopy>()) {
-        text += "execute " + std::to_string(opened.body<message::ExecuteCopy>().getFirst());
+      } else if (f.type() == capnp::typeId<message::ExecuteStandby>()) {
+        text += "execute " + std::to_string(opened.body<message::ExecuteStandby>().getFirstSequence());
       }
       found.push_back(text);
     }

@@ -39,12 +39,12 @@ TEST(AddressConfig, HasALeaseByDefaultFromThreeNodesOn) {
   EXPECT_EQ(kv.failover, us::failover_pattern::active_passive);
   ASSERT_TRUE(kv.addresses);
   EXPECT_EQ(kv.addresses->addresses.size(), 2u);
-  EXPECT_TRUE(kv.addresses->lease);
+  EXPECT_TRUE(kv.addresses->uses_lease);
   EXPECT_EQ(kv.addresses->heartbeat, milliseconds{100});
-  EXPECT_EQ(kv.addresses->lease_length, milliseconds{500});
+  EXPECT_EQ(kv.addresses->lease_duration, milliseconds{500});
   const auto two = read(with(passive + addresses + interface, 2));
   ASSERT_TRUE(two) << two.error().text;
-  EXPECT_FALSE((*two).find_service("kv")->addresses->lease);
+  EXPECT_FALSE((*two).find_service("kv")->addresses->uses_lease);
 }
 
 TEST(AddressConfig, NodesMayNameAnInterfaceOfTheirOwn) {

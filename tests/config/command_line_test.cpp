@@ -12,7 +12,7 @@ namespace {
 /// Whether the next file that a program opens takes no standard descriptor's number.
 [[noreturn]] void open_a_file_without(std::initializer_list<int> closed) {
   for (const int each : closed) ::close(each);
-  take_standard_descriptors();
+  reserve_standard_descriptors();
   const int file = ::open("/dev/zero", O_RDONLY);
   _exit(file > STDERR_FILENO ? 0 : 1);
 }

@@ -8,7 +8,7 @@
 
 namespace {
 
-const us::config_language refusing_language{{"kv"}, {"redis"}};
+const us::config_schema refusing_language{{"kv"}, {"redis"}};
 
 std::string error_of(std::string_view text) {
   auto config = us::parse_config(text, "demo.toml", refusing_language);
@@ -103,7 +103,7 @@ TEST(ConfigError, SaysWhichPartitionsAServiceCanHave) {
             "demo.toml:5: service.kv.partitions: addresses follow one leader, and each partition "
             "has a leader of its own; leave it out or use failover = \"active-active\"");
   auto undivided = refusing_language;
-  undivided.undivided["kv"] = "Sum";
+  undivided.unpartitionable["kv"] = "Sum";
   const auto config = us::parse_config("[cluster]\nname = \"x\"\n[service.kv]\npartitions = 2\n",
                                        "demo.toml", undivided);
   ASSERT_FALSE(config);

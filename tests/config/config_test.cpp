@@ -6,7 +6,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-const us::config_language kv_language{{"kv"}, {"redis"}};
+const us::config_schema kv_language{{"kv"}, {"redis"}};
 
 const char* const demo = R"([cluster]
 name = "demo"
@@ -56,7 +56,7 @@ TEST(Config, ReadsWhatTheDesignShows) {
   EXPECT_EQ(config->log.retain_for.count(), 60);
   EXPECT_EQ(config->log.snapshot_bytes, 70000u);
   EXPECT_EQ(config->log.snapshot_rate, 80000u);
-  EXPECT_EQ(config->log.snapshots_at_once, 2u);
+  EXPECT_EQ(config->log.snapshot_transfers_max, 2u);
   ASSERT_EQ(config->services.size(), 1u);
   EXPECT_EQ(config->services[0].name, "kv");
   ASSERT_EQ(config->nodes.size(), 2u);
@@ -155,10 +155,10 @@ TEST(Config, ReadsHowManyOwnersAPartitionHas) {
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_EQ(config->services.front().replication, us::replication_pattern::leaderless);
   EXPECT_EQ(config->services.front().replicas, 1u);
-  EXPECT_FALSE(config->services.front().clients_coordinate);
+  EXPECT_FALSE(config->services.front().client_coordinated);
   config = with("1\ncoordinator = \"client\"");
   ASSERT_TRUE(config) << config.error().text;
-  EXPECT_TRUE(config->services.front().clients_coordinate);
+  EXPECT_TRUE(config->services.front().client_coordinated);
   EXPECT_FALSE(with("3")) << "there are two nodes";
 }
 

@@ -20,9 +20,9 @@ TEST(Endpoint, ReadsAddressesAndNames) {
 
 TEST(Endpoint, KnowsLoopback) {
   for (auto text : {"127.0.0.1:1", "127.9.9.9:1", "[::1]:1", "localhost:1"})
-    EXPECT_TRUE(us::parse_endpoint(text)->loopback()) << text;
+    EXPECT_TRUE(us::parse_endpoint(text)->is_loopback()) << text;
   for (auto text : {"10.0.0.1:1", "0.0.0.0:1", "[::]:1", "host.example:1", "128.0.0.1:1"})
-    EXPECT_FALSE(us::parse_endpoint(text)->loopback()) << text;
+    EXPECT_FALSE(us::parse_endpoint(text)->is_loopback()) << text;
 }
 
 TEST(Endpoint, SaysWhatIsWrong) {

@@ -6,8 +6,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
-us::config_language desk_language() {
-  us::config_language language;
+us::config_schema desk_language() {
+  us::config_schema language;
   language.singletons = {"tickets"};
   return language;
 }
@@ -21,7 +21,7 @@ std::string with(unsigned nodes, const std::string& table) {
   return text;
 }
 
-std::string error_of(const std::string& text, const us::config_language& language) {
+std::string error_of(const std::string& text, const us::config_schema& language) {
   const auto read = us::parse_config(text, "desk.toml", language);
   return read ? "no error" : read.error().text;
 }
@@ -31,12 +31,12 @@ TEST(SingletonConfig, HasDefaultsWithoutATable) {
   ASSERT_TRUE(three);
   const auto* how = three->find_singleton("tickets");
   ASSERT_NE(how, nullptr);
-  EXPECT_TRUE(how->lease);
+  EXPECT_TRUE(how->uses_lease);
   EXPECT_EQ(how->heartbeat, milliseconds{100});
-  EXPECT_EQ(how->lease_length, milliseconds{1000});
+  EXPECT_EQ(how->lease_duration, milliseconds{1000});
   auto two = us::parse_config(with(2, ""), "desk.toml", desk_language());
   ASSERT_TRUE(two);
-  EXPECT_FALSE(two->find_singleton("tickets")->lease);
+  EXPECT_FALSE(two->find_singleton("tickets")->uses_lease);
 }
 
 TEST(SingletonConfig, ReadsEveryKey) {
@@ -47,12 +47,12 @@ TEST(SingletonConfig, ReadsEveryKey) {
       "desk.toml", desk_language());
   ASSERT_TRUE(read) << read.error().text;
   const auto& how = *read->find_singleton("tickets");
-  EXPECT_FALSE(how.lease);
+  EXPECT_FALSE(how.uses_lease);
   EXPECT_EQ(how.heartbeat, milliseconds{50});
-  EXPECT_EQ(how.missed_max, 5u);
-  EXPECT_EQ(how.lease_length, milliseconds{400});
+  EXPECT_EQ(how.missed_heartbeats, 5u);
+  EXPECT_EQ(how.lease_duration, milliseconds{400});
   EXPECT_EQ(how.drift_ppm, 20);
-  EXPECT_EQ(how.drain, milliseconds{70});
+  EXPECT_EQ(how.drain_timeout, milliseconds{70});
   EXPECT_EQ(how.requests_max, 9u);
 }
 

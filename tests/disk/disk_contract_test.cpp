@@ -48,8 +48,8 @@ struct Disk : testing::TestWithParam<disk_kind> {
 const std::string missing = to_string(errc::not_found);
 
 TEST_P(Disk, KnowsTheMachinesRun) {
-  EXPECT_NE(port.boot(), 0u);
-  EXPECT_EQ(port.boot(), port.boot());
+  EXPECT_NE(port.boot_id(), 0u);
+  EXPECT_EQ(port.boot_id(), port.boot_id());
 }
 
 TEST_P(Disk, ReadsBackWhatWasWrittenAtAnyOffset) {

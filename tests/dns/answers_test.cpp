@@ -70,7 +70,7 @@ TEST_F(Answers, NameEverybodyWhenAllAreDownAndTheZoneFailsOpen) {
 }
 
 TEST_F(Answers, AreFailuresWhenAllAreDownAndTheZoneSaysSo) {
-  z.all_down = all_down::servfail;
+  z.all_down = all_down_policy::servfail;
   table = table_of(z, {"web1", "web2", "web6"});
   for (auto type : {LDNS_RR_TYPE_A, LDNS_RR_TYPE_AAAA}) {
     const auto got = get("www.example.test.", type);

@@ -17,7 +17,7 @@ struct RateLimit : testing::Test {
 
   int sent(const ipv4& from, int queries) {
     int count = 0;
-    for (int i = 0; i < queries; ++i) count += limiter.judge(from, now) == ruling::send;
+    for (int i = 0; i < queries; ++i) count += limiter.check(from, now) == limit_action::send;
     return count;
   }
 };
@@ -41,23 +41,23 @@ TEST_F(RateLimit, TakesIpv6NetworksOf56Bits) {
   neighbour[7] = 2;
   auto foreign = one;
   foreign[6] = 2;
-  for (int i = 0; i < 100; ++i) EXPECT_EQ(limiter.judge(one, now), ruling::send);
-  EXPECT_NE(limiter.judge(neighbour, now), ruling::send);
-  EXPECT_EQ(limiter.judge(foreign, now), ruling::send);
+  for (int i = 0; i < 100; ++i) EXPECT_EQ(limiter.check(one, now), limit_action::send);
+  EXPECT_NE(limiter.check(neighbour, now), limit_action::send);
+  EXPECT_EQ(limiter.check(foreign, now), limit_action::send);
 }
 
 TEST_F(RateLimit, LetsEverySecondOneTryTcp) {
   sent({10, 0, 0, 1}, 100);
   int truncated = 0;
   for (int i = 0; i < 100; ++i)
-    truncated += limiter.judge(ipv4{10, 0, 0, 1}, now) == ruling::truncate;
+    truncated += limiter.check(ipv4{10, 0, 0, 1}, now) == limit_action::truncate;
   EXPECT_EQ(truncated, 50);
 }
 
 TEST(NoRateLimit, SendsEverything) {
   rate_limiter none{0, 1};
-  EXPECT_FALSE(none.limits());
-  EXPECT_EQ(none.judge(ipv4{10, 0, 0, 1}, {}), ruling::send);
+  EXPECT_FALSE(none.is_enabled());
+  EXPECT_EQ(none.check(ipv4{10, 0, 0, 1}, {}), limit_action::send);
 }
 
 }  // namespace

@@ -18,24 +18,24 @@ std::vector<int> firsts(const std::vector<std::vector<std::size_t>>& orders, std
 }
 
 TEST(Rotation, GivesEachItsTurn) {
-  EXPECT_THAT(rotations({1, 1, 1}, 8),
+  EXPECT_THAT(make_rotations({1, 1, 1}, 8),
               ElementsAre(ElementsAre(0, 1, 2), ElementsAre(1, 2, 0), ElementsAre(2, 0, 1)));
 }
 
 TEST(Rotation, PutsEachFirstAsOftenAsItsWeightSays) {
-  const auto orders = rotations({50, 10, 20}, 8);
+  const auto orders = make_rotations({50, 10, 20}, 8);
   EXPECT_EQ(orders.size(), 8u);
   EXPECT_THAT(firsts(orders, 3), ElementsAre(5, 1, 2));
   for (const auto& order : orders) EXPECT_THAT(order, testing::UnorderedElementsAre(0, 1, 2));
 }
 
 TEST(Rotation, SpreadsTheTurnsOfTheHeavy) {
-  const auto orders = rotations({2, 1}, 1);
+  const auto orders = make_rotations({2, 1}, 1);
   EXPECT_THAT(orders, ElementsAre(ElementsAre(0), ElementsAre(1), ElementsAre(0)));
 }
 
 TEST(Rotation, KeepsToTheLimitAndReachesEverybody) {
-  const auto orders = rotations(std::vector<std::uint16_t>(40, 1), 3);
+  const auto orders = make_rotations(std::vector<std::uint16_t>(40, 1), 3);
   std::set<std::size_t> seen;
   for (const auto& order : orders) {
     EXPECT_EQ(order.size(), 3u);
@@ -46,14 +46,14 @@ TEST(Rotation, KeepsToTheLimitAndReachesEverybody) {
 }
 
 TEST(Rotation, IsBoundedAndNearTheWeightsBeyondThat) {
-  const auto orders = rotations({60000, 20001, 20000}, 1);
+  const auto orders = make_rotations({60000, 20001, 20000}, 1);
   EXPECT_EQ(orders.size(), 256u);
   EXPECT_NEAR(firsts(orders, 3)[0], 256 * 0.6, 2);
-  EXPECT_LE(rotations(std::vector<std::uint16_t>(1000, 7), 1000).size(), 4u);
+  EXPECT_LE(make_rotations(std::vector<std::uint16_t>(1000, 7), 1000).size(), 4u);
 }
 
 TEST(Rotation, OfNobodyIsNothing) {
-  EXPECT_TRUE(rotations({}, 8).empty());
+  EXPECT_TRUE(make_rotations({}, 8).empty());
 }
 
 }  // namespace

@@ -23,7 +23,7 @@ std::vector<capnp::StructSchema> schemas_of() {
 const std::vector<capnp::StructSchema>& known_schemas() {
   using namespace us::message;
   static const auto known =
-      schemas_of<Hello, HelloRejected, Heartbeat, Goodbye, OpenSession, SessionOpened, SubmitBatch,
+      schemas_of<Hello, HelloRejected, Heartbeat, Leave, OpenSession, SessionOpened, SubmitBatch,
                  ReplyBatch, LeaderChanged, WatchLeader, VoteRequest, VoteReply, AppendRequest,
                  AppendReply, TimeoutNow, LogEntry, NodeStatus, ServiceStatus, StatusRequest>();
   return known;

@@ -12,35 +12,35 @@ TEST(CheckHistory, KnowsNothingBeforeTheFirstResult) {
 
 TEST(CheckHistory, IsDecidedByTheFirstResult) {
   check_history good{2, 3};
-  EXPECT_TRUE(good.add(true));
+  EXPECT_TRUE(good.record(true));
   EXPECT_EQ(good.state(), check_state::up);
   check_history bad{2, 3};
-  EXPECT_TRUE(bad.add(false));
+  EXPECT_TRUE(bad.record(false));
   EXPECT_EQ(bad.state(), check_state::down);
 }
 
 TEST(CheckHistory, FallsAfterFallBadResultsInARow) {
   check_history h{2, 3};
-  h.add(true);
-  EXPECT_FALSE(h.add(false));
-  EXPECT_FALSE(h.add(false));
-  EXPECT_FALSE(h.add(true));  // in a row, or not at all
-  EXPECT_FALSE(h.add(false));
-  EXPECT_FALSE(h.add(false));
-  EXPECT_TRUE(h.add(false));
+  h.record(true);
+  EXPECT_FALSE(h.record(false));
+  EXPECT_FALSE(h.record(false));
+  EXPECT_FALSE(h.record(true));  // in a row, or not at all
+  EXPECT_FALSE(h.record(false));
+  EXPECT_FALSE(h.record(false));
+  EXPECT_TRUE(h.record(false));
   EXPECT_EQ(h.state(), check_state::down);
-  EXPECT_FALSE(h.add(false));
+  EXPECT_FALSE(h.record(false));
 }
 
 TEST(CheckHistory, RisesAfterRiseGoodResultsInARow) {
   check_history h{2, 1};
-  h.add(false);
-  EXPECT_FALSE(h.add(true));
-  EXPECT_FALSE(h.add(false));
-  EXPECT_FALSE(h.add(true));
-  EXPECT_TRUE(h.add(true));
+  h.record(false);
+  EXPECT_FALSE(h.record(true));
+  EXPECT_FALSE(h.record(false));
+  EXPECT_FALSE(h.record(true));
+  EXPECT_TRUE(h.record(true));
   EXPECT_EQ(h.state(), check_state::up);
-  EXPECT_TRUE(h.add(false));
+  EXPECT_TRUE(h.record(false));
 }
 
 }  // namespace

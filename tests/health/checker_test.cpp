@@ -20,7 +20,7 @@ struct scripted_prober final : prober {
 
   void run(const probe_request& what, std::chrono::milliseconds timeout, caf::actor receiver,
            std::function<void(const probe_result&)> then) override {
-    asked.emplace_back(what.where, timeout);
+    asked.emplace_back(what.address, timeout);
     if (silent) return;
     caf::anon_send(receiver, task{[then, result = probe_result{well, well ? "" : "refused"}] {
                      then(result);
@@ -42,7 +42,7 @@ struct Checker : testing::Test {
     std::vector<check_target> all;
     for (std::size_t i = 0; i < targets; ++i) {
       check_config check{.probe = {}, .interval = 100ms, .timeout = 40ms, .rise = 2, .fall = 3};
-      check.probe.where = {"127.0.0.1", static_cast<std::uint16_t>(1000 + i)};
+      check.probe.address = {"127.0.0.1", static_cast<std::uint16_t>(1000 + i)};
       all.push_back({"t" + std::to_string(i), check});
     }
     checker = spawn_checker(node.system(), node.node(), prober, all, watcher);

@@ -43,7 +43,7 @@ struct HeartbeatMonitor : testing::Test {
 
   template <class Body>
   void arrives(const std::string& from, std::uint64_t incarnation) {
-    a.node->directory->deliver(
+    a.node->registry->deliver(
         make_frame<Body>({0, {node_id_of(from), monitor_key()}, monitor_key(), {}},
                          [&](typename Body::Builder body) { body.setIncarnation(incarnation); }));
     a.run();
@@ -96,7 +96,7 @@ TEST_F(HeartbeatMonitor, NamesANodeWhoseClockIsOffOnce) {
   const auto heartbeats = [&](std::int64_t ahead_ms) {
     for (int i = 0; i < 300; ++i) {
       for (const std::string from : {"b", "c"})
-        a.node->directory->deliver(make_frame<message::Heartbeat>(
+        a.node->registry->deliver(make_frame<message::Heartbeat>(
             {0, {node_id_of(from), monitor_key()}, monitor_key(), {}},
             [&](message::Heartbeat::Builder heartbeat) {
               heartbeat.setIncarnation(1);
@@ -120,14 +120,14 @@ TEST_F(HeartbeatMonitor, NamesANodeWhoseClockIsOffOnce) {
 TEST_F(HeartbeatMonitor, KnowsNothingOfAMemberThatItNeverHeard) {
   a.pass(seconds{10});
   EXPECT_EQ(state_of("b").state, node_state::unknown);
-  EXPECT_FALSE(state_of("b").last_heard);
+  EXPECT_FALSE(state_of("b").last_contact);
   EXPECT_THAT(a.log->events, IsEmpty());
 }
 
 TEST_F(HeartbeatMonitor, CallsAMemberAliveWhenItIsHeard) {
   heartbeat("b");
   EXPECT_EQ(state_of("b").state, node_state::alive);
-  EXPECT_EQ(state_of("b").last_heard, a.time->now());
+  EXPECT_EQ(state_of("b").last_contact, a.time->now());
   EXPECT_EQ(state_of("c").state, node_state::unknown);
 }
 
@@ -146,7 +146,7 @@ TEST_F(HeartbeatMonitor, TellsThoseEarlyWhoWantItSo) {
         : event_based_actor(config), to_(to) {}
     caf::behavior make_behavior() override {
       return {local_handlers{[this](const node_status_changed& change) {
-        to_.push_back(to_string(change.state) + (change.ended ? ", ended" : ""));
+        to_.push_back(to_string(change.state) + (change.process_ended ? ", ended" : ""));
       }}};
     }
     std::vector<std::string>& to_;
@@ -227,7 +227,7 @@ TEST_F(HeartbeatMonitor, SuspectsAgainOnceItHasListenedForTheMaximum) {
 
 TEST_F(HeartbeatMonitor, SuspectsAtOnceWhoSaysGoodbye) {
   heartbeats_for(seconds{1});
-  arrives<message::Goodbye>("b", 1);
+  arrives<message::Leave>("b", 1);
   EXPECT_EQ(state_of("b").state, node_state::suspected);
   EXPECT_EQ(state_of("b").reason, "said goodbye");
   heartbeat("b");  // overtaken by the goodbye
@@ -238,13 +238,13 @@ TEST_F(HeartbeatMonitor, SuspectsAtOnceWhoSaysGoodbye) {
 
 TEST_F(HeartbeatMonitor, IgnoresTheGoodbyeOfAnEarlierIncarnation) {
   heartbeat("b", 2);
-  arrives<message::Goodbye>("b", 1);
+  arrives<message::Leave>("b", 1);
   EXPECT_EQ(state_of("b").state, node_state::alive);
 }
 
 TEST_F(HeartbeatMonitor, HearsAMemberThatSaidGoodbyeAndStayed) {
   heartbeats_for(seconds{1});
-  arrives<message::Goodbye>("b", 1);
+  arrives<message::Leave>("b", 1);
   a.pass(seconds{1});
   heartbeat("b");
   EXPECT_EQ(state_of("b").state, node_state::alive);
@@ -296,7 +296,7 @@ TEST_F(HeartbeatMonitor, TellsAWatcherTheStatesAtOnceAndThenEveryChange) {
   EXPECT_EQ(changes[2].node, node_id_of("c"));
   EXPECT_GT(changes[2].version, changes[0].version);
   end(watcher);
-  arrives<message::Goodbye>("b", 1);
+  arrives<message::Leave>("b", 1);
   EXPECT_EQ(changes.size(), 3u);
 }
 
@@ -305,12 +305,12 @@ TEST_F(HeartbeatMonitor, SaysGoodbyeWhenItsNodeStops) {
   caf::anon_send_exit(monitor, caf::exit_reason::user_shutdown);
   a.run();
   ASSERT_EQ(a.net->sent.size(), 2u);
-  EXPECT_EQ(a.net->sent[0].second.type(), capnp::typeId<message::Goodbye>());
+  EXPECT_EQ(a.net->sent[0].second.type(), capnp::typeId<message::Leave>());
 }
 
 TEST_F(HeartbeatMonitor, WritesPlainSentences) {
   heartbeats_for(seconds{1});
-  arrives<message::Goodbye>("b", 1);
+  arrives<message::Leave>("b", 1);
   EXPECT_THAT(a.log->events, ElementsAre("b is heard (seen from a)", "c is heard (seen from a)",
                                          "b said goodbye (seen from a)"));
 }

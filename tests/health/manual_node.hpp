@@ -70,7 +70,7 @@ struct manual_node {
     context->ports.network = net;
     context->ports.log = log;
     context->metrics = std::make_shared<us::metrics>();
-    context->directory = std::make_shared<us::directory>();
+    context->registry = std::make_shared<us::actor_registry>();
     node = context;
   }
 

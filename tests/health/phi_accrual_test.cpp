@@ -13,7 +13,7 @@ const time_point start{std::chrono::hours{1}};
 
 phi_accrual regular(int heartbeats, milliseconds interval) {
   phi_accrual rhythm{{milliseconds{20}, milliseconds{10}}};
-  for (int i = 0; i < heartbeats; ++i) rhythm.heard(start + i * interval);
+  for (int i = 0; i < heartbeats; ++i) rhythm.record_heartbeat(start + i * interval);
   return rhythm;
 }
 
@@ -50,7 +50,7 @@ TEST(PhiAccrual, ToleratesMoreWhereIntervalsVaryMore) {
   phi_accrual wild{{milliseconds{20}, milliseconds{10}}};
   auto at = start;
   for (int i = 0; i < 100; ++i) {
-    wild.heard(at);
+    wild.record_heartbeat(at);
     at += milliseconds{i % 2 == 0 ? 5 : 95};
   }
   auto steady = regular(100, milliseconds{20});
@@ -61,8 +61,8 @@ TEST(PhiAccrual, ToleratesMoreWhereIntervalsVaryMore) {
 TEST(PhiAccrual, ForgetsOldIntervals) {
   phi_accrual rhythm{{milliseconds{20}, milliseconds{10}, 10}};
   auto at = start;
-  for (int i = 0; i < 50; ++i) rhythm.heard(at += milliseconds{500});
-  for (int i = 0; i < 10; ++i) rhythm.heard(at += milliseconds{20});
+  for (int i = 0; i < 50; ++i) rhythm.record_heartbeat(at += milliseconds{500});
+  for (int i = 0; i < 10; ++i) rhythm.record_heartbeat(at += milliseconds{20});
   EXPECT_GT(rhythm.phi(at + milliseconds{100}), 8);
 }
 
@@ -75,11 +75,11 @@ TEST(PhiAccrual, IsNotMisledByABurst) {
 TEST(PhiAccrual, CountsSilenceFromWhenListeningBegan) {
   auto rhythm = regular(100, milliseconds{20});
   auto later = start + std::chrono::seconds{60};
-  rhythm.listen_from(later);
+  rhythm.skip_interval(later);
   EXPECT_EQ(rhythm.silence(later + milliseconds{5}), milliseconds{5});
   EXPECT_LT(rhythm.phi(later + milliseconds{5}), 1);
   // And the minute is no sample.
-  rhythm.heard(later + milliseconds{10});
+  rhythm.record_heartbeat(later + milliseconds{10});
   EXPECT_GT(rhythm.phi(later + milliseconds{110}), 8);
 }
 

@@ -10,11 +10,11 @@ using state = request_reader::state;
 /// Reads it in one piece, and byte by byte: both must end in the same.
 request_reader read(const std::string& text, state expected) {
   request_reader whole;
-  EXPECT_EQ(whole.take(text), expected) << text.substr(0, 200);
+  EXPECT_EQ(whole.feed(text), expected) << text.substr(0, 200);
   request_reader slow;
   auto ended = state::reading;
   for (std::size_t i = 0; i < text.size() && ended == state::reading; ++i)
-    ended = slow.take({&text[i], 1});
+    ended = slow.feed({&text[i], 1});
   EXPECT_EQ(ended, expected) << text.substr(0, 200);
   EXPECT_EQ(slow.request().body, whole.request().body);
   EXPECT_EQ(slow.rejection().status, whole.rejection().status);
@@ -27,7 +27,7 @@ int refused(const std::string& text) {
 
 TEST(RequestReader, DecodesPathQueryAndHeaders) {
   auto got = read("GET /a%20b/+?x=1%262&y=a+b&z&x=3 HTTP/1.1\r\nHost: h:1\r\nACCEPT:  */* \r\n\r\n",
-                  state::whole);
+                  state::complete);
   EXPECT_EQ(got.request().method, "GET");
   EXPECT_EQ(got.request().path, "/a b/+");
   const std::multimap<std::string, std::string> query{
@@ -41,20 +41,20 @@ TEST(RequestReader, TakesOptionsFromTheUrlOnly) {
   auto got = read(
       "POST /x?a=1 HTTP/1.1\r\nContent-Type: application/x-www-form-urlencoded\r\n"
       "Content-Length: 7\r\n\r\nx&a=2&y",
-      state::whole);
+      state::complete);
   EXPECT_EQ(got.request().body, "x&a=2&y");
   EXPECT_EQ(got.request().query.size(), 1u);
 }
 
 TEST(RequestReader, TakesAPostWithoutALengthForEmpty) {
-  EXPECT_EQ(read("POST /x HTTP/1.1\r\nHost: h\r\n\r\n", state::whole).request().body, "");
+  EXPECT_EQ(read("POST /x HTTP/1.1\r\nHost: h\r\n\r\n", state::complete).request().body, "");
 }
 
 TEST(RequestReader, ReadsChunks) {
   auto got = read(
       "POST /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
       "3\r\nabc\r\n00A;x=y\r\n0123456789\r\n0\r\nTrailer: t\r\n\r\n",
-      state::whole);
+      state::complete);
   EXPECT_EQ(got.request().body, "abc0123456789");
 }
 
@@ -62,10 +62,10 @@ TEST(RequestReader, TakesBodiesUpToTheLimitInAnyNumberOfChunks) {
   std::string small = "POST /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
   for (std::size_t i = 0; i < http_body_max / 16; ++i) small += "10\r\n0123456789abcdef\r\n";
   request_reader reader;
-  EXPECT_EQ(reader.take(small + "0\r\n\r\n"), state::whole);
+  EXPECT_EQ(reader.feed(small + "0\r\n\r\n"), state::complete);
   EXPECT_EQ(reader.body_size(), http_body_max);
   request_reader beyond;
-  EXPECT_EQ(beyond.take(small + "1\r\nx\r\n"), state::rejected);
+  EXPECT_EQ(beyond.feed(small + "1\r\nx\r\n"), state::rejected);
   EXPECT_EQ(beyond.rejection().status, 413);
 }
 
@@ -105,11 +105,11 @@ TEST(RequestReader, RefusesWhatItDoesNotSpeak) {
 }
 
 TEST(RequestReader, ReadsWhatPeopleAndOldBalancersSend) {
-  EXPECT_EQ(read("\r\nGET / HTTP/1.0\n\n", state::whole).request().path, "/");
-  auto head = read("HEAD /healthz HTTP/1.0\r\n\r\n", state::whole);
-  EXPECT_TRUE(head.head_only());
+  EXPECT_EQ(read("\r\nGET / HTTP/1.0\n\n", state::complete).request().path, "/");
+  auto head = read("HEAD /healthz HTTP/1.0\r\n\r\n", state::complete);
+  EXPECT_TRUE(head.is_head());
   EXPECT_EQ(head.request().method, "GET");
-  auto whole = read("GET http://h:1/a?b=c HTTP/1.1\r\nHost: other\r\n\r\n", state::whole);
+  auto whole = read("GET http://h:1/a?b=c HTTP/1.1\r\nHost: other\r\n\r\n", state::complete);
   EXPECT_EQ(whole.request().path, "/a");
   EXPECT_EQ(whole.request().headers.at("Host"), "h:1");
 }
@@ -117,17 +117,17 @@ TEST(RequestReader, ReadsWhatPeopleAndOldBalancersSend) {
 TEST(RequestReader, InvitesABodyThatIsWaitedFor) {
   const std::string head = "POST / HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n";
   request_reader reader;
-  EXPECT_EQ(reader.take(head), state::reading);
-  EXPECT_TRUE(reader.must_invite());
-  EXPECT_FALSE(reader.must_invite());
+  EXPECT_EQ(reader.feed(head), state::reading);
+  EXPECT_TRUE(reader.should_send_continue());
+  EXPECT_FALSE(reader.should_send_continue());
   request_reader at_once;
-  EXPECT_EQ(at_once.take(head + "a"), state::reading);
-  EXPECT_FALSE(at_once.must_invite()) << "it comes already";
+  EXPECT_EQ(at_once.feed(head + "a"), state::reading);
+  EXPECT_FALSE(at_once.should_send_continue()) << "it comes already";
 }
 
 TEST(HttpMessage, NeverBecomesTwo) {
   const http_response response{200, "x", "text/plain", {{"A", "b\r\nC: d"}}};
-  EXPECT_EQ(http_text(response),
+  EXPECT_EQ(serialize_http(response),
             "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 1\r\n"
             "Connection: close\r\nA: b  C: d\r\n\r\nx");
 }
@@ -135,16 +135,16 @@ TEST(HttpMessage, NeverBecomesTwo) {
 TEST(HttpMessage, ComesBackAsItWasSent) {
   const http_request request{"POST", "/a b?/%", "{}", {{"q", "1&2 +"}}, {{"Idempotency-Key", "k"}}};
   request_reader reader;
-  ASSERT_EQ(reader.take(http_text(request, "h:1")), state::whole) << reader.rejection().body;
+  ASSERT_EQ(reader.feed(serialize_http(request, "h:1")), state::complete) << reader.rejection().body;
   EXPECT_EQ(reader.request().path, request.path);
   EXPECT_EQ(reader.request().query, request.query);
   EXPECT_EQ(reader.request().body, request.body);
   EXPECT_EQ(reader.request().headers.at("idempotency-key"), "k");
-  const auto answer = read_response(http_text({404, "no", "text/plain", {{"X", "y"}}}));
+  const auto answer = read_response(serialize_http({404, "no", "text/plain", {{"X", "y"}}}));
   ASSERT_TRUE(answer);
   EXPECT_EQ(answer->status, 404);
   EXPECT_EQ(answer->body, "no");
-  EXPECT_EQ(answer->type, "text/plain");
+  EXPECT_EQ(answer->content_type, "text/plain");
   EXPECT_EQ(answer->headers.at("x"), "y");
   EXPECT_FALSE(read_response("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nab")) << "cut off";
   EXPECT_FALSE(read_response("garbage"));

@@ -11,14 +11,14 @@ namespace {
 using namespace us;
 
 std::string reads_of(message::SubmitBatch::Reader batch) {
-  const auto after = " after " + std::to_string(batch.getAfter());
+  const auto after = " after " + std::to_string(batch.getMinIndex());
   switch (batch.getReads()) {
-    case message::Reads::LEADER: return "leader";
-    case message::Reads::LOCAL: return "local" + after;
-    case message::Reads::ALL: return "all";
-    case message::Reads::BOUNDED: break;
+    case message::ReadMode::LEADER: return "leader";
+    case message::ReadMode::LOCAL: return "local" + after;
+    case message::ReadMode::ALL: return "all";
+    case message::ReadMode::BOUNDED: break;
   }
-  return "bounded " + std::to_string(batch.getStaleMicros()) + after;
+  return "bounded " + std::to_string(batch.getStalenessMicros()) + after;
 }
 
 void fill_fixed(message::Reply::Builder reply, const replica_script::answer& fixed) {
@@ -73,7 +73,7 @@ fake_replica::fake_replica(caf::actor_config& config, node_ptr node, std::shared
     : node_actor(config, std::move(node)), script_(std::move(script)) {}
 
 caf::behavior fake_replica::make_behavior() {
-  listen_as(replica_key("kv"));
+  register_as(replica_key("kv"));
   {
     std::lock_guard lock{script_->mutex_};
     // Weak: the script outlives the actors.
@@ -84,7 +84,7 @@ caf::behavior fake_replica::make_behavior() {
   }
   return serve(dispatch_table{{
       on<message::OpenSession>([this](message::OpenSession::Reader open, const us::sender& from) {
-        send_frame<message::SessionOpened>(from.where(), {}, [&](auto opened) {
+        send_frame<message::SessionOpened>(from.reply_address(), {}, [&](auto opened) {
           opened.setNonce(open.getNonce());
           opened.setSession(1);
         });
@@ -110,9 +110,9 @@ void fake_replica::take(const frame& batch, const us::sender& from) {
   }
   script_->changed_.notify_all();
   if (held)
-    held_.emplace_back(batch, from.where());
+    held_.emplace_back(batch, from.reply_address());
   else
-    answer(batch, from.where());
+    answer(batch, from.reply_address());
 }
 
 void fake_replica::answer_held() {

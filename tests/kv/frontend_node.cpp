@@ -55,7 +55,7 @@ frontend_node::frontend_node(redis_options options, const std::string& host,
   node->ports.random = std::make_shared<us::live_random>();
   node->ports.log = log_;
   node->metrics = std::make_shared<us::metrics>();
-  node->directory = std::make_shared<us::directory>();
+  node->registry = std::make_shared<us::actor_registry>();
   node->loop = system_.loop();
   node_ = node;
   caf::actor_config config{system_.loop()};
@@ -75,9 +75,9 @@ frontend_node::~frontend_node() {
 void frontend_node::read_disk(bool reads) {
   const auto key = us::loading_key(us::replica_key("kv"));
   if (reads)
-    node_->directory->add(key, replica_);
+    node_->registry->add(key, replica_);
   else
-    node_->directory->remove(key, replica_);
+    node_->registry->remove(key, replica_);
 }
 
 void frontend_node::ask_frontend_to_stop() {

@@ -26,7 +26,7 @@ class Gateway : public testing::Test {
  protected:
   Gateway() {
     for (auto key : {us::replica_key("kv"), us::gateway_key("kv")})
-      while (!node_->directory->find(key)) std::this_thread::yield();
+      while (!node_->registry->find(key)) std::this_thread::yield();
   }
   ~Gateway() override {
     for (auto& actor : {replica_, gateway_}) caf::anon_send_exit(actor, caf::exit_reason::kill);
@@ -59,7 +59,7 @@ class Gateway : public testing::Test {
     made->ports.random = std::make_shared<us::live_random>();
     made->ports.log = std::make_shared<no_lines>();
     made->metrics = std::make_shared<us::metrics>();
-    made->directory = std::make_shared<us::directory>();
+    made->registry = std::make_shared<us::actor_registry>();
     return made;
   }
 

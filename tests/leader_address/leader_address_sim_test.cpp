@@ -99,7 +99,7 @@ TEST_P(LeaderAddress, IsLetGoOfWhenTheLeadersReplicaCrashes) {
   const auto former = cluster.leader();
   auto& node = cluster.nodes().node(former);
   node.call([&] {
-    caf::anon_send_exit(node.context()->directory->find(replica_key("counter")),
+    caf::anon_send_exit(node.context()->registry->find(replica_key("counter")),
                         caf::exit_reason::kill);
   });
   ASSERT_TRUE(cluster.nodes().advance_until(

@@ -13,7 +13,7 @@ node_program program_of(std::size_t nodes, bool lease, vip_tracker& board) {
   auto config = simulated_config();
   service_config how{.name = "counter", .failover = failover_pattern::active_passive};
   how.addresses = address_config{default_group(nodes, {}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
-  how.addresses->lease = lease;
+  how.addresses->uses_lease = lease;
   how.addresses->drift_ppm = 55'000;  // the fault plans let clocks drift by up to 5 %
   config.services.push_back(how);
   return make_program(application, config, [&board](const node_ptr& node, const std::string&) {

@@ -67,8 +67,8 @@ TEST(PreferredLeader, ThoseOfANodeThatIsGoneAreSpreadOverTheOthers) {
 }
 
 TEST(PreferredLeader, IsNobodyWhenNobodyIsFit) {
-  EXPECT_TRUE(preferred_leader(3, nodes(3), [](node_id) { return false; }).none());
-  EXPECT_TRUE(preferred_leader(3, {}, [](node_id) { return true; }).none());
+  EXPECT_TRUE(preferred_leader(3, nodes(3), [](node_id) { return false; }).is_none());
+  EXPECT_TRUE(preferred_leader(3, {}, [](node_id) { return true; }).is_none());
 }
 
 TEST(LeaderOrder, HasThoseOfHigherPriorityFirstAndThoseOfPriorityZeroNever) {

@@ -37,7 +37,7 @@ TEST(Candidate, TakesOverTheNewerEpochForWhichItIsRefused) {
   at.run();
   EXPECT_EQ(kept->next, us::role::follower);
   EXPECT_EQ(log->vote().epoch, epoch{5});
-  EXPECT_TRUE(log->vote().candidate.none()) << "no vote is cast in it yet";
+  EXPECT_TRUE(log->vote().candidate.is_none()) << "no vote is cast in it yet";
   caf::anon_send_exit(replica, caf::exit_reason::kill);
   at.run();
 }

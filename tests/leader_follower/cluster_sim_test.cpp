@@ -118,7 +118,7 @@ TEST(LeaderFollower, ALeaderThatHearsNoMajorityStepsDown) {
   const bool stepped_down = cluster.sim().run_until(
       [&] {
         const auto& replicas = cluster.sim().node(old).replicas();
-        return std::none_of(replicas.begin(), replicas.end(), [](const inspected* replica) {
+        return std::none_of(replicas.begin(), replicas.end(), [](const inspectable* replica) {
           return replica->view().role == "leader";
         });
       },

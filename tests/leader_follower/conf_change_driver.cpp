@@ -12,7 +12,7 @@ member_operator::member_operator(caf::actor_config& config, node_ptr node,
 
 caf::behavior member_operator::make_behavior() {
   const auto key = actor_key_of("member-operator");
-  listen_as(key);
+  register_as(key);
   client_ = members_client::make(shared_node(), handle(), key);
   next();
   return serve(dispatch_table{{client_->handler()}});
@@ -62,7 +62,7 @@ member_request::member_request(caf::actor_config& config, node_ptr node,
 
 caf::behavior member_request::make_behavior() {
   const auto key = actor_key_of("member-request");
-  listen_as(key);
+  register_as(key);
   client_ = members_client::make(shared_node(), handle(), key);
   client_->submit(what_, timeout_, [this](const change_outcome& outcome) {
     *into_ = outcome;

@@ -66,11 +66,11 @@ class Members : public testing::Test {
   }
   bool has_committed(const std::string& name, std::uint64_t at_least) {
     for (const auto* replica : cluster_.sim().node(name).replicas())
-      if (replica->view().commit.value >= at_least) return true;
+      if (replica->view().commit_index.value >= at_least) return true;
     return false;
   }
   std::uint64_t committed() {
-    return cluster_.cluster().world().node(leader()).replicas().front()->view().commit.value;
+    return cluster_.cluster().world().node(leader()).replicas().front()->view().commit_index.value;
   }
   std::uint64_t reached(coverage_point what) { return cluster_.sim().coverage().count(what); }
   bool answers(duration limit = 3s) {

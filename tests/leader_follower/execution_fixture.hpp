@@ -87,12 +87,12 @@ class Execution : public ::testing::Test {
                      Fill fill, batch_limits limits = {}) {
     auto f = make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder b) {
       b.setSession(session.value);
-      b.setFirstOpen(first_open);
+      b.setFirstPending(first_open);
       b.setAcknowledge(when);
-      b.setOnlyReads(only_reads);
+      b.setReadOnly(only_reads);
       auto r = b.initRequests(1)[0];
       r.setSequence(sequence);
-      r.setOnce(once);
+      r.setIdempotencyKey(once);
       r.setType(capnp::typeId<Body>());
       fill(r.getBody().template initAs<Body>());
     });

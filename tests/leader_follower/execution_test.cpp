@@ -115,7 +115,7 @@ TEST_F(Execution, RemembersWhatChangedNothingUnlessItOnlyReads) {
 // Its client is told after a timeout that it may be sent again.
 TEST_F(Execution, RefusesAWriteThatSaysOfItselfThatItOnlyReads) {
   const auto not_a_read =
-      "rejected " + std::to_string(static_cast<int>(message::Reason::NOT_A_READ));
+      "rejected " + std::to_string(static_cast<int>(message::Reason::NOT_READ_ONLY));
   auto session = open();
   write(session, 1, 5);
   only_reads = true;
@@ -130,7 +130,7 @@ TEST_F(Execution, ARejectionByAHandlerWaitsForWhatItSaw) {
   end_turn(false);
   auto gated = submit<test::Fail>(session, 1, 1, [](test::Fail::Builder f) { f.setKey("x"); });
   EXPECT_EQ(gated.index, log_index{1});
-  EXPECT_TRUE(write({12345}, 1, 5).index.none())
+  EXPECT_TRUE(write({12345}, 1, 5).index.is_none())
       << "other refusals saw nothing and wait for nothing";
 }
 

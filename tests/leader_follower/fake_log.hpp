@@ -19,7 +19,7 @@ class fake_log : public change_log {
   log_index last_index() const override { return {epochs_.size()}; }
   us::epoch last_epoch() const override { return {epochs_.empty() ? 0 : epochs_.back()}; }
   std::optional<us::epoch> epoch_at(log_index index) const override {
-    if (index.none()) return us::epoch{};
+    if (index.is_none()) return us::epoch{};
     if (index > last_index()) return std::nullopt;
     return us::epoch{epochs_[index.value - 1]};
   }

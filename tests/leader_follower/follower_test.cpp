@@ -217,9 +217,9 @@ TEST_F(Follower, LeavesToItsSeatWhatIsTheSeatsOwnOnceItEnds) {
         }};
       },
       watched);
-  auto& directory = *at_.node()->directory;
+  auto& directory = *at_.node()->registry;
   directory.add(replica_key_, replica);
-  directory.divert(replica_key_, role_);
+  directory.redirect(replica_key_, role_);
   append("b", {1}, 1, false);
   log_->hangs = true;
   const address from{node_id_of("b"), replica_key_};

@@ -20,8 +20,8 @@ class GroupTime : public ::testing::Test {
     hear_clocks();
   }
   void hear_clocks() {
-    all.heard(b, own.true_time_ms() + b_ahead_ms, own.now());
-    all.heard(c, own.true_time_ms() + c_ahead_ms, own.now());
+    all.record(b, own.true_time_ms() + b_ahead_ms, own.now());
+    all.record(c, own.true_time_ms() + c_ahead_ms, own.now());
     last = now();
   }
   std::int64_t now() { return time.now_ms(own, all); }
@@ -106,7 +106,7 @@ TEST_F(GroupTime, FollowsMostClocksByLessThanOnePartInAHundred) {
 TEST_F(GroupTime, IsNotCorrectedWhereNoMostClocksAgree) {
   time.sync_to_leader(own.true_time_ms(), own.now());
   own.offset_ms = -60'000;
-  all.heard(b, own.true_time_ms(), own.now());
+  all.record(b, own.true_time_ms(), own.now());
   time.become_leader(0, own, all);
   own.uptime += 1h;
   EXPECT_EQ(ahead(), 0);
@@ -128,7 +128,7 @@ TEST_F(GroupTime, AfterAllWereDownTheClocksTell) {
 TEST_F(GroupTime, AClockThatIsBehindTheLogIsNotAsked) {
   group_clock opened;
   own.offset_ms = -7'200'000;
-  all.heard(b, own.true_time_ms(), own.now());
+  all.record(b, own.true_time_ms(), own.now());
   opened.observe_entry(own.true_time_ms() - 60'000);
   opened.become_leader(0, own, all);
   EXPECT_EQ(opened.now_ms(own, all), own.true_time_ms());

@@ -14,7 +14,7 @@ class LargeBatches : public Execution {
   pending_reply writes(session_id session, unsigned count, const batch_limits& limits) {
     const auto f = make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder b) {
       b.setSession(session.value);
-      b.setFirstOpen(1);
+      b.setFirstPending(1);
       b.setAcknowledge(when);
       auto requests = b.initRequests(count);
       for (unsigned i = 0; i < count; ++i) {
@@ -100,7 +100,7 @@ TEST_F(LargeBatches, ARequestWhoseMessageCannotBeCopiedAnyMoreHasChangedNothing)
   const auto session = open();
   end_turn(true);
   const auto built = make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder b) {
-    b.setFirstOpen(1);
+    b.setFirstPending(1);
     b.setSession(session.value);
     b.setAcknowledge(when);
     auto requests = b.initRequests(1);

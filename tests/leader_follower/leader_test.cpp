@@ -100,7 +100,7 @@ class Leader : public testing::Test {
     caf::anon_send(role_, make_frame<message::SubmitBatch>(
                               {0, client_, replica_key_, {}}, [&](message::SubmitBatch::Builder b) {
                                 b.setSession(session.value);
-                                b.setFirstOpen(1);
+                                b.setFirstPending(1);
                                 b.setAcknowledge(when);
                                 auto request = b.initRequests(1)[0];
                                 request.setSequence(sequence);
@@ -133,7 +133,7 @@ class Leader : public testing::Test {
       opened_frame opened{f};
       const auto request = opened.body<message::AppendRequest>();
       if (request.getEntries().size() == 0)
-        heartbeats.emplace_back(request.getPreviousIndex(), f.head().overtakes);
+        heartbeats.emplace_back(request.getPreviousIndex(), f.head().may_overtake);
     }
     return heartbeats;
   }
@@ -193,7 +193,7 @@ TEST_F(Leader, SendsTogetherWhatNobodyWaitsForAndAtOnceWhatAClientDoes) {
   hears("b", {.disk = 1, .match = 1});
   hears("c", {.disk = 1, .match = 1});
   const auto session = open_session();
-  ASSERT_FALSE(session.none());
+  ASSERT_FALSE(session.is_none());
   submit(session, 1, async);
   submit(session, 2, async);
   EXPECT_THAT(entries_sent("b"), IsEmpty());
@@ -223,7 +223,7 @@ TEST_F(Leader, GathersWhatComesUntilWhatIsOnItsWayIsCommitted) {
   hears("b", {.disk = 1, .match = 1});
   hears("c", {.disk = 1, .match = 1});
   const auto session = open_session();
-  ASSERT_FALSE(session.none());
+  ASSERT_FALSE(session.is_none());
   submit(session, 1, quorum);
   EXPECT_THAT(entries_sent("b"), ElementsAre(1u)) << "nothing is on its way";
   submit(session, 2, quorum);
@@ -284,13 +284,13 @@ TEST_F(LeaderOfAWitness, TellsEachWhatItIsPastALargeEntry) {
   hears("b", {.disk = 1, .match = 1});
   hears("c", {.disk = 1, .match = 1});
   const auto session = open_session();
-  ASSERT_FALSE(session.none());
+  ASSERT_FALSE(session.is_none());
   submit(session, 1, message::Acknowledge::QUORUM);
   at_.network().sent.clear();
   heartbeat();
   std::map<node_id, bool> told;
   for (const auto& [to, f] : at_.network().sent) {
-    if (f.type() != capnp::typeId<message::AppendRequest>() || !f.head().overtakes) continue;
+    if (f.type() != capnp::typeId<message::AppendRequest>() || !f.head().may_overtake) continue;
     opened_frame opened{f};
     told[to] = opened.body<message::AppendRequest>().getWitness();
   }
@@ -304,7 +304,7 @@ TEST_F(Leader, AnswersALocalReadOnceItsStateIsExact) {
   at_.network().sent.clear();
   caf::anon_send(role_, make_frame<message::SubmitBatch>({0, client_, replica_key_, {}},
                                                          [](message::SubmitBatch::Builder b) {
-                                                           b.setReads(message::Reads::LOCAL);
+                                                           b.setReads(message::ReadMode::LOCAL);
                                                            b.initRequests(1)[0].setSequence(1);
                                                          }));
   at_.run();

@@ -12,7 +12,7 @@ list_client::list_client(caf::actor_config& config, node_ptr node, std::shared_p
 
 caf::behavior list_client::make_behavior() {
   const auto key = actor_key_of("list-client/" + std::to_string(number_));
-  listen_as(key);
+  register_as(key);
   client_ = partitioned_client::make(
       shared_node(), handle(), key, {.service = "lists"}, work_->partitions,
       [this](request_sequence s, const outcome& o) { on_outcome(s, o); });

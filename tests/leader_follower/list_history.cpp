@@ -80,9 +80,9 @@ std::optional<std::string> list_history::check_index(
   if (read.index < read.reads.min_index)
     return by + " tells index " + to_string(read.index) + ", and " + to_string(read.reads.min_index) +
            " was asked for";
-  if (read.index.none() && !read.seen.empty()) return by + " saw items and tells no index";
+  if (read.index.is_none() && !read.seen.empty()) return by + " saw items and tells no index";
   for (const auto* o : answered) {
-    if (o->seen.size() <= read.seen.size() || o->index.none()) continue;
+    if (o->seen.size() <= read.seen.size() || o->index.is_none()) continue;
     const auto at = " at index " + to_string(o->index);
     if (o->index <= read.reads.min_index) return saw_less(read, *o) + at + ", which was asked for";
     if (o->index < read.index)

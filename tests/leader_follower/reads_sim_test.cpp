@@ -97,7 +97,7 @@ TEST_F(Reads, WhatAnAnswerHasSeenIsSeenElsewhere) {
   auto written = append(other, 1);
   cluster.sim().run_for(500ms);
   ASSERT_TRUE(written.done());
-  ASSERT_FALSE(written.index().none());
+  ASSERT_FALSE(written.index().is_none());
   auto own = within(1h);
   own.min_index = written.index();
   auto read_own = read(one, own);
@@ -119,7 +119,7 @@ TEST_F(Reads, AClientThatMovesToALaggingReplicaSeesNothingOlder) {
   auto seen = read(one, local);
   cluster.sim().run_for(1ms);
   ASSERT_EQ(length(seen), 1u) << seen.error_message();
-  EXPECT_FALSE(seen.index().none()) << "it tells nothing to pass on";
+  EXPECT_FALSE(seen.index().is_none()) << "it tells nothing to pass on";
   auto after = local;
   after.min_index = seen.index();
   auto moved = read(other, after);

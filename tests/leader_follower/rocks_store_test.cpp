@@ -201,7 +201,7 @@ TEST_F(RocksStore, WhoseRecordsAreGoneIsRebuiltFromTheOthers) {
   std::filesystem::remove_all(path_of_database());
   open(rocks_);
   EXPECT_FALSE(store_->recovery.counts_for_quorum());
-  EXPECT_TRUE(store_->applied.none());
+  EXPECT_TRUE(store_->applied.is_none());
   EXPECT_THAT(said_->events, HasSubstr("will be rebuilt from the other replicas"));
   EXPECT_THAT(said_->events, HasSubstr("are gone"));
 }

@@ -154,7 +154,7 @@ std::string sim_cluster::what_replicas_are() {
       const auto now = replica->view();
       auto standing = load_recovery_state(*disk_of(name), "lists/standing");
       text += "\n  " + name + ": " + std::string{now.role} + ", epoch " + to_string(now.epoch) +
-              ", log up to " + to_string(now.last) + ", committed " + to_string(now.commit) +
+              ", log up to " + to_string(now.last_index) + ", committed " + to_string(now.commit_index) +
               (standing && standing->counts_for_quorum() ? "" : ", does not count") + ", voters";
       for (const auto voter : now.members.first(now.voters))
         for (const auto& other : sim().nodes())
@@ -311,7 +311,7 @@ sim_cluster::replica_end sim_cluster::end_of(replica_store& store) {
 
 void sim_cluster::watch_cuts() {
   if (std::exchange(watches_cuts_, true)) return;
-  sim().add_replica_check([this](sim::node& at, const inspected& replica) {
+  sim().add_replica_check([this](sim::node& at, const inspectable& replica) {
     if (const auto* role = dynamic_cast<const role_base*>(&replica))
       cuts_.look(replica_name(at.name(), role->group().partition), role->store());
     return std::optional<std::string>{};

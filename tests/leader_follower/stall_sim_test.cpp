@@ -82,7 +82,7 @@ TEST_F(Work, WhereverItIsChangesNoLeader) {
 // A handler that does not return must not hold the service for ever.
 TEST_F(Work, ThatDoesNotEndIsAFailure) {
   cluster_options how;
-  how.timing.work_max = 3s;
+  how.timing.stall_timeout = 3s;
   start(how);
   cluster->sim().node(leader).stall();
   cluster->sim().run_for(2900ms);

@@ -19,7 +19,7 @@ class status_request final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(actor_key_of("status-request"));
+    register_as(actor_key_of("status-request"));
     (void)send_frame<message::StatusRequest>({node().id, replica_key("lists")}, {}, [](auto) {});
     return serve(dispatch_table{{on_frame<message::ServiceStatus>([this](const frame& f, auto&) {
       *into_ = f;

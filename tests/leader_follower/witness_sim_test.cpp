@@ -49,7 +49,7 @@ class Witness : public testing::Test {
     return cluster.sim().run_until(
         [&] { return cluster.work().history.count(outcome_kind::done) > before + 20; }, limit);
   }
-  const inspected& replica_of(const std::string& node) {
+  const inspectable& replica_of(const std::string& node) {
     return *cluster.sim().node(node).replicas().front();
   }
   std::uint64_t log_bytes(const std::string& node) {
@@ -101,8 +101,8 @@ TEST_F(Witness, HasEveryEntryAndNoRecord) {
   cluster.sim().run_for(1s);
   EXPECT_TRUE(is_marked("c"));
   EXPECT_FALSE(is_marked(other));
-  EXPECT_EQ(replica_of("c").view().commit, replica_of(other).view().commit);
-  EXPECT_GT(replica_of("c").view().commit.value, 20u);
+  EXPECT_EQ(replica_of("c").view().commit_index, replica_of(other).view().commit_index);
+  EXPECT_GT(replica_of("c").view().commit_index.value, 20u);
   EXPECT_EQ(records_of("c"), 0u);
   EXPECT_GT(records_of(other), 0u);
   EXPECT_LT(log_bytes("c"), log_bytes(other) / 2);
@@ -252,7 +252,7 @@ TEST_F(WitnessOfTinyLogs, CatchesUpByASnapshotWithoutRecords) {
       cluster.sim().run_until([&] { return reached(coverage_point::witness_snapshot_sent) > 0; }, 3s));
   cluster.work().stopped = true;
   cluster.sim().run_for(2s);
-  EXPECT_EQ(replica_of("c").view().commit, replica_of(other).view().commit);
+  EXPECT_EQ(replica_of("c").view().commit_index, replica_of(other).view().commit_index);
   EXPECT_EQ(records_of("c"), 0u);
 }
 

@@ -116,11 +116,11 @@ frame hostile_addition(const address& from, std::int64_t now_ms, std::uint64_t s
   const auto sound = make_frame<message::SubmitBatch>(
       {0, from, replica_key("counter"), {}}, [&](message::SubmitBatch::Builder batch) {
         batch.setSession(77);
-        batch.setFirstOpen(1);
-        batch.setBorn(static_cast<std::uint64_t>(now_ms) << 16);
+        batch.setFirstPending(1);
+        batch.setFirstSentAt(static_cast<std::uint64_t>(now_ms) << 16);
         auto request = batch.initRequests(1)[0];
         request.setSequence(sequence);
-        request.setOnce(once);
+        request.setIdempotencyKey(once);
         request.setType(capnp::typeId<counter::Add>());
         auto body = request.getBody().initAsAnyStruct(1, 2);
         body.getDataSection()[0] = 5;
@@ -151,8 +151,8 @@ TEST(LeaderLeaderSessions, ARequestThatCannotBeCopiedIsRefused) {
   auto& node = cluster.node("a");
   for (const std::uint64_t sequence : {1, 2}) {
     node.call([&] {
-      post(node.context()->directory->find(replica_key("counter")),
-           hostile_addition({node_id_of("b"), actor_key{99}}, node.context()->date_ms(), sequence,
+      post(node.context()->registry->find(replica_key("counter")),
+           hostile_addition({node_id_of("b"), actor_key{99}}, node.context()->cluster_time_ms(), sequence,
                             sequence - 1));
     });
     cluster.advance(1s);

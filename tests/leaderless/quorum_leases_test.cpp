@@ -19,13 +19,13 @@ TEST(Leases, OneOwnerHoldsItAtATime) {
   EXPECT_EQ(own.holder(start), quorum_leases::unknown_holder) << "whom a former run granted one";
   EXPECT_FALSE(own.grant(a, start));
   auto now = start + length;
-  EXPECT_TRUE(own.holder(now).none());
+  EXPECT_TRUE(own.holder(now).is_none());
   EXPECT_TRUE(own.grant(a, now));
   EXPECT_TRUE(own.grant(a, now += 1ms));
   EXPECT_EQ(own.holder(now + length - 1ns), a);
   EXPECT_FALSE(own.grant(b, now += 1ms));
   EXPECT_FALSE(own.grant(a, now += length)) << "b executes, too";
-  EXPECT_TRUE(own.holder(now).none());
+  EXPECT_TRUE(own.holder(now).is_none());
   EXPECT_TRUE(own.grant(a, now + 1s));
 }
 

@@ -15,7 +15,7 @@ constexpr time_point start{};
 frame batch(std::uint64_t first, std::uint64_t last, std::uint64_t first_open = 1) {
   return make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder to) {
     to.setSession(session.value);
-    to.setFirstOpen(first_open);
+    to.setFirstPending(first_open);
     auto requests = to.initRequests(static_cast<unsigned>(last - first + 1));
     for (unsigned i = 0; i < requests.size(); ++i) requests[i].setSequence(first + i);
   });

@@ -53,7 +53,7 @@ TEST_F(BusyHeartbeat, TellsTheOthersThatANodeIsAtWork) {
     EXPECT_EQ(heard_of(), time_point{});
     std::promise<void> over;
     caf::anon_send(at_work->works, task{[done = over.get_future().share()] { done.wait(); }});
-    const auto until = now() + 3 * cluster.timing.heartbeat_silence_max;
+    const auto until = now() + 3 * cluster.timing.heartbeat_timeout;
     const auto limit = now() + 30s;
     while (heard_of() < until && now() < limit) std::this_thread::yield();
     EXPECT_GE(heard_of(), until);

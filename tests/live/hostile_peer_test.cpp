@@ -233,7 +233,7 @@ TEST_F(HostilePeer, ThatSendsAWrongChecksumIsClosed) {
 // are not held up, and what it would have got first is still in order when it reads at last.
 TEST_F(HostilePeer, ThatNeverReadsCostsNoMoreThanItsBound) {
   cluster.link.max_inflight = 4u << 20;
-  cluster.timing.heartbeat_silence_max = std::chrono::minutes{5};
+  cluster.timing.heartbeat_timeout = std::chrono::minutes{5};
   start_b();
   auto a = linked();
   auto& out =
@@ -268,7 +268,7 @@ TEST_F(HostilePeer, ThatNeverReadsCostsNoMoreThanItsBound) {
 }
 
 TEST_F(HostilePeer, ThatNeverReadsDoesNotHoldUpTheEnd) {
-  cluster.timing.heartbeat_silence_max = std::chrono::minutes{5};
+  cluster.timing.heartbeat_timeout = std::chrono::minutes{5};
   start_b();
   auto a = linked();
   auto large = make_frame<message::Hello>(

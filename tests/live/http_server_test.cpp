@@ -117,7 +117,7 @@ TEST_F(HttpServer, AnswersGetPostAndHead) {
   ASSERT_TRUE(got) << got.error().text;
   EXPECT_EQ((*got).status, 200);
   EXPECT_EQ((*got).body, "GET /a/b ");
-  EXPECT_EQ((*got).type, "text/plain");
+  EXPECT_EQ((*got).content_type, "text/plain");
   EXPECT_EQ(call("POST", "/x", "{}")->body, "POST /x {}");
   EXPECT_EQ(status("/missing"), 404);
   const raw_http head{where.port};

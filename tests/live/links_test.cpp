@@ -86,8 +86,8 @@ TEST_F(Links, StandWhileThePeerIsAtLongWork) {
   auto a = start("a");
   auto b = test::start_node(other, cluster, "b");
   // What their heartbeats would tell.
-  a.node()->ports.busy_heartbeat->believe(b.node()->id, b.node()->incarnation);
-  b.node()->ports.busy_heartbeat->believe(a.node()->id, a.node()->incarnation);
+  a.node()->ports.busy_heartbeat->set_incarnation(b.node()->id, b.node()->incarnation);
+  b.node()->ports.busy_heartbeat->set_incarnation(a.node()->id, a.node()->incarnation);
   auto listener = test::spawn_listener(other, b.node(), "listener", heard);
   ASSERT_TRUE(a.log->wait_for("link_up peer=b"));
   post(listener, task{[busy_heartbeat = b.node()->ports.busy_heartbeat] {

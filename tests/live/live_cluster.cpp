@@ -15,11 +15,11 @@ class echo_actor final : public node_actor {
  public:
   echo_actor(caf::actor_config& config, node_ptr node, const std::string& key)
       : node_actor(config, std::move(node)) {
-    listen_as(actor_key_of(key));
+    register_as(actor_key_of(key));
   }
   caf::behavior make_behavior() override {
     return serve(dispatch_table{{on<heartbeat>([this](heartbeat::Reader b, const us::sender& from) {
-      (void)send_frame<heartbeat>(from.where(), {}, [&](heartbeat::Builder reply) {
+      (void)send_frame<heartbeat>(from.reply_address(), {}, [&](heartbeat::Builder reply) {
         reply.setIncarnation(b.getIncarnation());
       });
     })}});
@@ -31,7 +31,7 @@ class listener_actor final : public node_actor {
   listener_actor(caf::actor_config& config, node_ptr node, const std::string& key,
                  std::shared_ptr<happenings> to, std::uint64_t every)
       : node_actor(config, std::move(node)), to_(std::move(to)), every_(every) {
-    listen_as(actor_key_of(key));
+    register_as(actor_key_of(key));
   }
   caf::behavior make_behavior() override {
     return serve(dispatch_table{{on<heartbeat>([this](heartbeat::Reader b, const us::sender&) {

@@ -130,7 +130,7 @@ TEST_F(Loop, HandsFramesBetweenNodesOfTheProcess) {
   EXPECT_TRUE(heard->wait_for("heard 1."));
   test::end_actors(system, {listener, echo});
   // It is taken off the directory beside telling that it ended.
-  while (c.node()->directory->find(actor_key_of("echo"))) std::this_thread::yield();
+  while (c.node()->registry->find(actor_key_of("echo"))) std::this_thread::yield();
   EXPECT_EQ(b.node()->send(c.node()->id, heartbeat), errc::none);
   EXPECT_TRUE(c.log->wait_for("frame_dropped reason=no_actor"));
   auto gone = c.node()->id;

@@ -32,7 +32,7 @@ struct MonitorOverLinks : testing::Test {
 
 // Long before any silence could say so: the silence allowed here is a minute.
 TEST_F(MonitorOverLinks, KnowsThatTheAcceptingNodesProcessIsGone) {
-  cluster.timing.heartbeat_silence_max = std::chrono::minutes{1};
+  cluster.timing.heartbeat_timeout = std::chrono::minutes{1};
   cluster.timing.phi_threshold = 1e9;
   auto a = start("a");
   auto b = start("b");
@@ -43,7 +43,7 @@ TEST_F(MonitorOverLinks, KnowsThatTheAcceptingNodesProcessIsGone) {
 }
 
 TEST_F(MonitorOverLinks, KnowsThatTheDiallingNodesProcessIsGone) {
-  cluster.timing.heartbeat_silence_max = std::chrono::minutes{1};
+  cluster.timing.heartbeat_timeout = std::chrono::minutes{1};
   cluster.timing.phi_threshold = 1e9;
   auto a = start("a");
   auto b = start("b");

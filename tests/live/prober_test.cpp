@@ -80,11 +80,11 @@ struct one_answer {
 TEST_F(Prober, TakesAnOpenPortForWell) {
   one_answer server{""};
   probe_request what;
-  what.where = server.where;
-  EXPECT_TRUE(ask(what).well);
+  what.address = server.where;
+  EXPECT_TRUE(ask(what).healthy);
   server.listener = owned_socket{};
   const auto refused = ask(what);
-  EXPECT_FALSE(refused.well);
+  EXPECT_FALSE(refused.healthy);
   EXPECT_EQ(refused.reason, "connection refused");
 }
 
@@ -98,12 +98,12 @@ TEST_F(Prober, GoesByTheHttpStatus) {
     server.serve();
     probe_request what;
     what.kind = probe_kind::http;
-    what.where = server.where;
+    what.address = server.where;
     what.path = "/up";
     what.host = "www.example.test";
     const auto got = ask(what);
     server.thread.join();
-    EXPECT_EQ(got.well, why.empty()) << says;
+    EXPECT_EQ(got.healthy, why.empty()) << says;
     EXPECT_EQ(got.reason, why) << says;
     EXPECT_THAT(server.heard,
                 testing::StartsWith("GET /up HTTP/1.1\r\nHost: www.example.test\r\n"));
@@ -114,14 +114,14 @@ TEST_F(Prober, GivesUpAtTheTimeout) {
   one_answer server{""};  // takes the connection and never answers
   probe_request what;
   what.kind = probe_kind::http;
-  what.where = server.where;
+  what.address = server.where;
   const auto got = ask(what, 30ms);
-  EXPECT_FALSE(got.well);
+  EXPECT_FALSE(got.healthy);
   EXPECT_EQ(got.reason, "no answer in 30 ms");
 }
 
 TEST_F(Prober, GoesByTheExitCodeOfACommand) {
-  EXPECT_TRUE(ask(command("exit 0")).well);
+  EXPECT_TRUE(ask(command("exit 0")).healthy);
   EXPECT_EQ(ask(command("exit 3")).reason, "exit code 3");
   EXPECT_EQ(ask(command("kill -9 $$")).reason, "signal 9");
   probe_request missing = command("");
@@ -151,7 +151,7 @@ TEST_F(Prober, RunsManyAtOnce) {
   std::atomic<int> ended{0};
   std::promise<void> all;
   probe_request what;
-  what.where = server.where;
+  what.address = server.where;
   for (int i = 0; i < 200; ++i)
     prober->run(what, 20s, receiver, [&](const probe_result&) {
       if (++ended == 200) all.set_value();

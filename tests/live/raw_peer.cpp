@@ -102,7 +102,7 @@ frame make_hello(const hello_words& words) {
                                       hello.setVersion(words.version);
                                       hello.setCluster(words.cluster);
                                       hello.setNode(words.node);
-                                      hello.setExpects(words.expects);
+                                      hello.setExpectedNode(words.expects);
                                       hello.setIncarnation(words.incarnation);
                                       hello.setClusterId(words.cluster_id);
                                       hello.setAddress(words.address);

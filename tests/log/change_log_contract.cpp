@@ -66,7 +66,7 @@ TEST_P(ChangeLog, IsEmptyWhenNew) {
   EXPECT_EQ(log->epoch_at({0}), epoch{0});
   EXPECT_EQ(log->epoch_at({1}), std::nullopt);
   EXPECT_EQ(log->durable_index().value, 0u);
-  EXPECT_TRUE(log->vote().epoch.none());
+  EXPECT_TRUE(log->vote().epoch.is_none());
   EXPECT_TRUE(log->is_idle());
   EXPECT_FALSE(log->is_full());
 }
@@ -155,7 +155,7 @@ TEST_P(ChangeLog, KeepsTheNewestVote) {
   run();
   crash_and_open();
   EXPECT_EQ(log->vote().epoch.value, 5u);
-  EXPECT_TRUE(log->vote().candidate.none());
+  EXPECT_TRUE(log->vote().candidate.is_none());
 }
 
 TEST_P(ChangeLog, RefusesAVoteThatGoesBack) {

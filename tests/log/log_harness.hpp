@@ -70,7 +70,7 @@ class manual_executor final : public executor {
     caf::actor receiver;
     task then;
   };
-  std::array<std::deque<queued>, count_of_lanes> lanes_;
+  std::array<std::deque<queued>, lane_count> lanes_;
   std::deque<queued> answers_;
   std::set<caf::actor_id> dead_;
   std::size_t jobs_done_ = 0;

@@ -14,7 +14,7 @@ TEST(DispatchTable, CallsTheHandlerOfTheType) {
       on<message::Heartbeat>([&](message::Heartbeat::Reader, const sender&) { heard += "beat"; }),
       on<message::Hello>([&](message::Hello::Reader hello, const sender& from) {
         heard += std::string{hello.getNode().cStr()};
-        EXPECT_EQ(from.where(), (address{node_id{11}, actor_key{12}}));
+        EXPECT_EQ(from.reply_address(), (address{node_id{11}, actor_key{12}}));
         EXPECT_EQ(from.epoch, epoch{14});
       }),
   }};
@@ -29,7 +29,7 @@ TEST(DispatchTable, CallsAllHandlersThatShare) {
   for (const char* each : {"a", "b"})
     table.add(on<message::Hello>([&heard, each](auto, const sender&) { heard += each; }));
   auto shared = on<message::Heartbeat>([&](auto, const sender&) { heard += "x"; });
-  shared.shares = true;
+  shared.is_shared = true;
   table.add(shared);
   table.add(shared);
   EXPECT_EQ(table.dispatch(hello_frame("a")), dispatch_result::handled);

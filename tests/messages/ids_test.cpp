@@ -21,10 +21,10 @@ TEST(Ids, AreNeverNone) {
   std::unordered_set<node_id> seen;
   for (int i = 0; i < 10'000; ++i) {
     const auto id = node_id_of(std::to_string(i));
-    EXPECT_FALSE(id.none());
+    EXPECT_FALSE(id.is_none());
     EXPECT_TRUE(seen.insert(id).second) << i;
   }
-  EXPECT_FALSE(node_id_of("").none());
+  EXPECT_FALSE(node_id_of("").is_none());
 }
 
 TEST(Ids, OfDifferentKindsDoNotMix) {

@@ -13,7 +13,7 @@ TEST(KeptMemory, IsGivenToOneAtATime) {
   for (int round = 0; round < 3; ++round) {
     std::vector<char*> taken;
     for (const auto bytes : sizes) {
-      auto* memory = static_cast<char*>(take_memory(bytes));
+      auto* memory = static_cast<char*>(pool_allocate(bytes));
       const auto mark = static_cast<char>(taken.size() + 1);
       memory[0] = memory[bytes - 1] = mark;
       taken.push_back(memory);
@@ -22,7 +22,7 @@ TEST(KeptMemory, IsGivenToOneAtATime) {
       EXPECT_EQ(taken[i][0], static_cast<char>(i + 1));
       EXPECT_EQ(taken[i][sizes[i] - 1], static_cast<char>(i + 1));
     }
-    for (auto* memory : taken) give_memory(memory);
+    for (auto* memory : taken) pool_free(memory);
   }
 }
 

@@ -35,7 +35,7 @@ class load_actor final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(actor_key_of("load"));
+    register_as(actor_key_of("load"));
     router::options how{.service = "echo"};
     for (const auto& name : names) how.targets.push_back({node_id_of(name), name});
     how.idempotent_types = idempotent_types(echo_service("", nullptr));

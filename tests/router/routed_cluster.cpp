@@ -29,7 +29,7 @@ class routed_client final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(actor_key_of("client"));
+    register_as(actor_key_of("client"));
     router_ = router::make(shared_node(), handle(), key(), how_,
                            [this](request_sequence id, const outcome& o) { ended(id, o); });
     router_->watch_nodes();

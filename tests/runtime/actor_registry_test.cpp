@@ -1,4 +1,4 @@
-#include "runtime/node/directory.hpp"
+#include "runtime/node/actor_registry.hpp"
 #include "tests/support/manual_node.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -42,7 +42,7 @@ class Directory : public testing::Test {
   }
 
   manual_node world;
-  directory tested;
+  actor_registry tested;
   std::vector<caf::actor> made;
 };
 

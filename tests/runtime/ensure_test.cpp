@@ -36,7 +36,7 @@ TEST(TimingProfiles, KeepTheirTimesInProportion) {
   for (const auto* name : {"fast", "local", "lan", "wan"}) {
     const auto timing = timing::profile(name);
     ASSERT_TRUE(timing) << name;
-    EXPECT_GE(timing->heartbeat_silence_max, 5 * timing->heartbeat) << name;
+    EXPECT_GE(timing->heartbeat_timeout, 5 * timing->heartbeat) << name;
     EXPECT_GE(timing->election_timeout_min, 5 * timing->leader_heartbeat) << name;
     EXPECT_GT(timing->request_timeout, 4 * timing->election_timeout_min) << name;
   }

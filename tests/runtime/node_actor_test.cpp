@@ -25,18 +25,18 @@ class listener final : public node_actor {
       : node_actor(config, std::move(node)), story_(story) {}
 
   caf::behavior make_behavior() override {
-    listen_as(us::test::node_key);
+    register_as(us::test::node_key);
     return serve(dispatch_table{{
         on<message::Hello>([this](message::Hello::Reader hello, const us::sender&) {
           story_ += std::string{hello.getCluster().cStr()} + hello.getNode().cStr();
           defer([this] { story_ += "."; });
         }),
         on<message::Heartbeat>([this](auto, const us::sender& from) {
-          after(std::chrono::milliseconds{10}, [this, to = from.where()] {
+          after(std::chrono::milliseconds{10}, [this, to = from.reply_address()] {
             send_frame<message::Heartbeat>(to, epoch{3}, [](auto reply) { reply.setSequence(1); });
           });
         }),
-        on<message::Goodbye>([](auto, const us::sender&) { throw std::runtime_error{"bye"}; }),
+        on<message::Leave>([](auto, const us::sender&) { throw std::runtime_error{"bye"}; }),
     }});
   }
 
@@ -51,7 +51,7 @@ class hears_once final : public node_actor {
       : node_actor(config, std::move(node)), handler_lives_(handler_lives) {}
 
   caf::behavior make_behavior() override {
-    listen_as(us::test::node_key);
+    register_as(us::test::node_key);
     return serve(dispatch_table{{on<message::Hello>(
         [this, part = std::make_shared<int>()](auto, const us::sender&) {
           auto& lives = handler_lives_;
@@ -78,7 +78,7 @@ class NodeActor : public testing::Test {
   }
   template <class Body, class Fill>
   bool deliver(Fill fill, node_id from = node_id_of("b")) {
-    return world.node()->directory->deliver(
+    return world.node()->registry->deliver(
         make_frame<Body>({0, {from, actor_key{5}}, node_key, epoch{2}}, fill));
   }
   double dropped(const std::string& reason) {
@@ -137,19 +137,19 @@ TEST_F(NodeActor, CountsAndLogsWhatItDoesNotKnowAndGoesOn) {
 TEST_F(NodeActor, CountsAndLogsAMalformedBodyAndGoesOn) {
   frame_builder builder{{capnp::typeId<message::Hello>(), {node_id_of("c"), {}}, node_key, {}}};
   builder.body<message::SubmitBatch>().initRequests(1);  // a list where Hello has text
-  world.node()->directory->deliver(builder.finish());
+  world.node()->registry->deliver(builder.finish());
   world.run();
   EXPECT_EQ(dropped("malformed"), 1);
   EXPECT_FALSE(ended);
 }
 
 TEST_F(NodeActor, EndsWithTheTextOfAnExceptionAndLeavesTheDirectory) {
-  deliver<message::Goodbye>([](auto) {});
+  deliver<message::Leave>([](auto) {});
   world.run();
   ASSERT_TRUE(ended);
   EXPECT_THAT(world.system().render(*ended), testing::HasSubstr("bye"));
   EXPECT_EQ(world.log().matching("actor_failed").size(), 1u);
-  EXPECT_FALSE(world.node()->directory->find(node_key));
+  EXPECT_FALSE(world.node()->registry->find(node_key));
   EXPECT_FALSE(deliver<message::Hello>([](auto) {}));
 }
 
@@ -158,15 +158,15 @@ TEST_F(NodeActor, LeavesItsSuccessorInTheDirectory) {
   world.run();
   caf::anon_send_exit(tested, caf::exit_reason::kill);
   world.run();
-  EXPECT_EQ(world.node()->directory->find(node_key), successor);
+  EXPECT_EQ(world.node()->registry->find(node_key), successor);
   caf::anon_send_exit(successor, caf::exit_reason::kill);
   world.run();
-  EXPECT_FALSE(world.node()->directory->find(node_key));
+  EXPECT_FALSE(world.node()->registry->find(node_key));
 }
 
 // A replica's seat diverts its frames to its role actor in this way.
 TEST_F(NodeActor, GetsNoFramesWhileTheyAreDivertedToAnother) {
-  auto& directory = *world.node()->directory;
+  auto& directory = *world.node()->registry;
   std::string others;
   auto other = world.system().spawn<listener>(world.node(), others);
   world.run();
@@ -175,16 +175,16 @@ TEST_F(NodeActor, GetsNoFramesWhileTheyAreDivertedToAnother) {
     EXPECT_TRUE(deliver<message::Hello>([&](auto hello) { hello.setNode(what); }));
     world.run();
   };
-  directory.divert(node_key, other);
+  directory.redirect(node_key, other);
   EXPECT_EQ(directory.find(node_key), tested) << "it is listed still";
-  directory.restore(node_key, tested);  // not the one they are diverted to
+  directory.cancel_redirect(node_key, tested);  // not the one they are diverted to
   say("a");
-  directory.restore(node_key, other);
+  directory.cancel_redirect(node_key, other);
   say("b");
   EXPECT_EQ(others.front(), 'a');
   EXPECT_EQ(story.front(), 'b');
   EXPECT_EQ(others.find('b'), std::string::npos);
-  directory.divert(actor_key{77}, other);
+  directory.redirect(actor_key{77}, other);
   EXPECT_FALSE(directory.find(actor_key{77})) << "nobody is listed there";
   caf::anon_send_exit(other, caf::exit_reason::kill);
   world.run();

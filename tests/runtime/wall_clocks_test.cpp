@@ -18,9 +18,9 @@ constexpr node_id c{3};
 class WallClocks : public ::testing::Test {
  protected:
   void hear(node_id node, std::int64_t ahead_ms) {
-    all.heard(node, own.true_time_ms() + ahead_ms, own.now());
+    all.record(node, own.true_time_ms() + ahead_ms, own.now());
   }
-  std::int64_t ahead(node_id node) const { return all.ahead_ms(node, own); }
+  std::int64_t ahead(node_id node) const { return all.offset_ms(node, own); }
 
   test::fake_clock own;
   wall_clocks all;
@@ -46,7 +46,7 @@ TEST_F(WallClocks, OfTwoThatDisagreeBothAreOff) {
 TEST_F(WallClocks, GoOnWhileNothingIsHeard) {
   hear(b, 7);
   own.uptime += 1h;
-  EXPECT_THAT(all.shown(own), UnorderedElementsAre(own.true_time_ms(), own.true_time_ms() + 7));
+  EXPECT_THAT(all.readings(own), UnorderedElementsAre(own.true_time_ms(), own.true_time_ms() + 7));
 }
 
 TEST_F(WallClocks, AMessageThatCameLateIsNotAClockThatIsBehind) {
@@ -62,8 +62,8 @@ TEST_F(WallClocks, AMessageThatCameLateIsNotAClockThatIsBehind) {
 
 TEST_F(WallClocks, IgnoreWhatNoClockShows) {
   for (const std::int64_t shown : {INT64_MIN, std::int64_t{0}, INT64_MAX})
-    all.heard(b, shown, own.now());
-  EXPECT_EQ(all.shown(own).size(), 1u);
+    all.record(b, shown, own.now());
+  EXPECT_EQ(all.readings(own).size(), 1u);
 }
 
 }  // namespace

@@ -12,7 +12,7 @@ namespace {
 using testing::HasSubstr;
 using namespace std::chrono_literals;
 
-struct fake_replica final : inspected {
+struct fake_replica final : inspectable {
   replica_view now{"s", "follower", {1}, {}, {0}, {0}, {0}};
   std::uint64_t digest = 7;
   std::map<std::uint64_t, std::int64_t> made = {};
@@ -45,11 +45,11 @@ TEST(ClusterChecks, SeeTimeGoBackFromOneEntryToTheNext) {
   cluster_invariants checks{600ms};
   fake_replica replica;
   replica.made = {{1, 1'000}, {2, 1'000}, {4, 999}};
-  replica.now.commit = {0};
+  replica.now.commit_index = {0};
   EXPECT_EQ(checks.check_replica("a", 1, replica, 0ms), std::nullopt);
-  replica.now.commit = {3};
+  replica.now.commit_index = {3};
   EXPECT_EQ(checks.check_replica("a", 1, replica, 0ms), std::nullopt);
-  replica.now.commit = {4};
+  replica.now.commit_index = {4};
   EXPECT_THAT(checks.check_replica("a", 1, replica, 0ms).value_or(""), HasSubstr("entry 4 was made before"));
 }
 
@@ -57,9 +57,9 @@ TEST(ClusterChecks, SeeTheEpochOrTheCommitGoBack) {
   cluster_invariants checks{600ms};
   fake_replica replica;
   replica.now.epoch = {3};
-  replica.now.commit = {5};
+  replica.now.commit_index = {5};
   EXPECT_EQ(checks.check_replica("a", 1, replica, 0ms), std::nullopt);
-  replica.now.commit = {4};
+  replica.now.commit_index = {4};
   EXPECT_THAT(checks.check_replica("a", 1, replica, 0ms).value_or(""),
               HasSubstr("commit went back from 5 to 4"));
   replica.now.epoch = {2};
@@ -67,7 +67,7 @@ TEST(ClusterChecks, SeeTheEpochOrTheCommitGoBack) {
               HasSubstr("epoch went back from 3 to 2"));
   EXPECT_EQ(checks.check_replica("a", 2, replica, 0ms), std::nullopt) << "its node was started again";
   replica.now.epoch = {1};
-  replica.now.opened = time_point{std::chrono::seconds{1}};
+  replica.now.opened_at = time_point{std::chrono::seconds{1}};
   EXPECT_EQ(checks.check_replica("a", 2, replica, 0ms), std::nullopt) << "the replica was";
 }
 
@@ -76,10 +76,10 @@ TEST(ClusterChecks, SeeTwoReplicasCommitDifferentEntries) {
   fake_replica one, other;
   ASSERT_EQ(checks.check_replica("a", 1, one, 0ms), std::nullopt);
   ASSERT_EQ(checks.check_replica("b", 1, other, 0ms), std::nullopt);
-  one.now.commit = {2};
+  one.now.commit_index = {2};
   ASSERT_EQ(checks.check_replica("a", 1, one, 0ms), std::nullopt);
   EXPECT_EQ(checks.commit_index("s"), log_index{2});
-  other.now.commit = {2};
+  other.now.commit_index = {2};
   other.digest = 8;
   EXPECT_THAT(checks.check_replica("b", 1, other, 0ms).value_or(""),
               HasSubstr("entry 1 is not what another"));
@@ -106,11 +106,11 @@ TEST(ClusterChecks, ForgetOnlyWhatNobodyHasOnceALeaderSaysThatItMayBeLost) {
   fake_replica a, b;
   ASSERT_EQ(checks.check_replica("a", 1, a, 0ms), std::nullopt);
   ASSERT_EQ(checks.check_replica("b", 1, b, 0ms), std::nullopt);
-  a.now.commit = {1};
+  a.now.commit_index = {1};
   ASSERT_EQ(checks.check_replica("a", 1, a, 0ms), std::nullopt);
-  b.now.commit = {3};
+  b.now.commit_index = {3};
   ASSERT_EQ(checks.check_replica("b", 1, b, 0ms), std::nullopt);
-  b.now.commit = {0};
+  b.now.commit_index = {0};
   ASSERT_EQ(checks.check_replica("b", 2, b, 0ms), std::nullopt);
   b.now.role = "leader";
   b.now.epoch = {2};
@@ -118,10 +118,10 @@ TEST(ClusterChecks, ForgetOnlyWhatNobodyHasOnceALeaderSaysThatItMayBeLost) {
   ASSERT_EQ(checks.check_replica("b", 2, b, 0ms), std::nullopt);
   EXPECT_EQ(checks.commit_index("s"), log_index{1});
   b.digest = 9;
-  b.now.commit = {1};
+  b.now.commit_index = {1};
   EXPECT_THAT(checks.check_replica("b", 2, b, 0ms).value_or(""), HasSubstr("entry 1 is not what another"))
       << "a has it";
-  b.now.commit = {2};
+  b.now.commit_index = {2};
   EXPECT_EQ(checks.check_replica("b", 2, b, 0ms), std::nullopt);
 }
 

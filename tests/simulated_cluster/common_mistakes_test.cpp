@@ -108,7 +108,7 @@ class asker final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(actor_key_of("asker"));
+    register_as(actor_key_of("asker"));
     dispatch_table table;
     for (const char* of : {"seats", "seats", "till"}) {
       clients_.push_back(service_client::make(

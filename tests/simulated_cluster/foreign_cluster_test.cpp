@@ -27,7 +27,7 @@ std::set<cluster_id> ids_of(simulated_cluster& cluster) {
 
 bool agree_on_an_id(simulated_cluster& cluster) {
   const auto ids = ids_of(cluster);
-  return ids.size() == 1 && !ids.begin()->none();
+  return ids.size() == 1 && !ids.begin()->is_none();
 }
 
 void one_visitor(Add::Builder add) {

@@ -125,7 +125,7 @@ TEST_F(QuietGroups, GoOnWhenOnlyTheLeadersSeatHasEnded) {
   settle();
   auto& node = cluster_.node(cluster_.leader(2));
   node.call([&] {
-    caf::anon_send_exit(node.context()->directory->find(replica_key("counter", {2, quiet_partitions})),
+    caf::anon_send_exit(node.context()->registry->find(replica_key("counter", {2, quiet_partitions})),
                         caf::exit_reason::kill);
   });
   cluster_.advance(50ms);
@@ -143,7 +143,7 @@ TEST_F(QuietGroups, FollowALeaderWhoseSeatHasEndedWhenItStandsAnew) {
   const auto before = cluster_.latest_leadership(2)->epoch;
   auto& node = cluster_.node(cluster_.leader(2));
   node.call([&] {
-    caf::anon_send_exit(node.context()->directory->find(replica_key("counter", {2, quiet_partitions})),
+    caf::anon_send_exit(node.context()->registry->find(replica_key("counter", {2, quiet_partitions})),
                         caf::exit_reason::kill);
   });
   EXPECT_TRUE(cluster_.advance_until(

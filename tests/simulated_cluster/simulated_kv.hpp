@@ -15,7 +15,7 @@ namespace us {
 inline simulated_client::request_builder command_of(std::vector<std::string> words, bool remember = false) {
   return [words = std::move(words), remember](message::Request::Builder to) {
     to.setType(capnp::typeId<kv::Command>());
-    to.setRemember(remember);
+    to.setCacheReply(remember);
     auto list =
         to.getBody().initAs<kv::Command>().initArguments(static_cast<unsigned>(words.size()));
     for (unsigned i = 0; i < list.size(); ++i)

@@ -1,6 +1,6 @@
 // The cluster's id: everybody finds the same one, whatever fails meanwhile, and strangers never
 // learn it. Nodes that do nothing else.
-#include "runtime/node/id_keeper.hpp"
+#include "runtime/node/cluster_id_actor.hpp"
 #include "runtime/simulation/ports/sim_network.hpp"
 #include "runtime/simulation/sim_node.hpp"
 #include "runtime/simulation/simulation.hpp"
@@ -23,14 +23,14 @@ struct ClusterId : testing::Test {
     how.nodes = {"a", "b", "c"};
     how.seed = seed;
     how.restart_delay = 100ms;
-    return std::make_unique<simulation>(how, spawn_id_keeper);
+    return std::make_unique<simulation>(how, spawn_cluster_id_actor);
   }
   cluster_id id_of(std::string_view node) {
     const auto context = sim->node(node).context();
     return context ? context->identity->id() : cluster_id{};
   }
   std::set<cluster_id> ids() { return {id_of("a"), id_of("b"), id_of("c")}; }
-  bool agree() { return ids().size() == 1 && !ids().begin()->none(); }
+  bool agree() { return ids().size() == 1 && !ids().begin()->is_none(); }
 };
 
 TEST_F(ClusterId, IsOneForAllNodesWhateverFailsWhenTheyFirstStart) {
@@ -41,7 +41,7 @@ TEST_F(ClusterId, IsOneForAllNodesWhateverFailsWhenTheyFirstStart) {
     const auto before = ids();
     sim->heal_all();
     ASSERT_TRUE(sim->run_until([&] { return agree(); }, 20s));
-    for (const auto id : before) EXPECT_TRUE(id.none() || ids().contains(id));
+    for (const auto id : before) EXPECT_TRUE(id.is_none() || ids().contains(id));
   }
 }
 
@@ -49,7 +49,7 @@ TEST_F(ClusterId, IsOneForAllNodesWhateverFailsWhenTheyFirstStart) {
 TEST_F(ClusterId, IsNotMadeWhileANodeIsMissing) {
   sim->node("c").pause();
   sim->run_for(5s);
-  EXPECT_TRUE(id_of("a").none());
+  EXPECT_TRUE(id_of("a").is_none());
   sim->node("c").resume();
   EXPECT_TRUE(sim->run_until([&] { return agree(); }, 5s));
 }
@@ -71,7 +71,7 @@ TEST_F(ClusterId, IsNotLearntByStrangers) {
   const auto first = ids();
   sim->play({{{0s, 5s, fault_kind::foreign_cluster, {"c"}}}, 5s});
   sim->run_for(4s);
-  EXPECT_TRUE(id_of("strange-a-to-c").none());
+  EXPECT_TRUE(id_of("strange-a-to-c").is_none());
   EXPECT_EQ(sim->network().stats("strange-a-to-c", "c").delivered, 0u);
   sim->node("a").restart_empty();
   EXPECT_TRUE(sim->run_until([&] { return agree(); }, 5s)) << "the members go on";

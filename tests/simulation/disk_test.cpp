@@ -48,9 +48,9 @@ struct SimulatedDisk : testing::Test {
 };
 
 TEST_F(SimulatedDisk, IsInAnotherRunAfterAPowerLoss) {
-  const auto before = port->boot();
+  const auto before = port->boot_id();
   crash();
-  EXPECT_NE(port->boot(), before);
+  EXPECT_NE(port->boot_id(), before);
 }
 
 TEST_F(SimulatedDisk, NeverLosesWhatWasSynced) {

@@ -44,7 +44,7 @@ class beater final : public node_actor {
 
  private:
   caf::behavior make_behavior() override {
-    listen_as(beater_key());
+    register_as(beater_key());
     if (stores_) log_ = open_log();
     tick();
     return serve(dispatch_table{{on<message::Heartbeat>(
@@ -117,7 +117,7 @@ class scripted final : public node_actor {
 
  private:
   caf::behavior make_behavior() override {
-    listen_as(beater_key());
+    register_as(beater_key());
     if (script_) script_(*this);
     return serve({});
   }

@@ -32,7 +32,7 @@ void enter(desk_actor* self, const std::shared_ptr<desk_log>& log) {
   auto& state = self->state;
   state.life = log->lives.size();
   log->lives.push_back({how.node->name, log->sim->node(how.node->name).start_count(), how.epoch, how.reason,
-                        how.previous_node.none() ? "" : how.node->name_of(how.previous_node), log->sim->now(),
+                        how.previous_node.is_none() ? "" : how.node->name_of(how.previous_node), log->sim->now(),
                         how.lease});
   self->attach_functor([log, life = state.life] { log->lives[life].ended = true; });
 }
@@ -81,7 +81,7 @@ caf::behavior serve_desk(desk_actor* self, const std::shared_ptr<desk_log>& log)
 
 singleton_config settings_of(const ticket_options& how) {
   auto made = default_singleton("tickets", how.nodes.size(), timing{});
-  made.lease = how.lease;
+  made.uses_lease = how.lease;
   made.drift_ppm = how.drift_ppm;
   made.requests_max = how.requests_max;
   return made;
@@ -169,7 +169,7 @@ bool ticket_cluster::settles(const std::string& node, duration limit) {
 void ticket_cluster::hand_over() {
   auto& at = sim_.node(lives_on());
   at.call([&] {
-    post(at.context()->directory->find(replica_key("tickets")), active_passive::handover_command{});
+    post(at.context()->registry->find(replica_key("tickets")), active_passive::handover_command{});
   });
 }
 

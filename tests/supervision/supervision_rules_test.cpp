@@ -18,18 +18,18 @@ restart_policy policy() {
 }
 
 TEST(RestartRules, PermanentChildrenAlwaysComeBack) {
-  EXPECT_TRUE(restarts(restart::permanent, true));
-  EXPECT_TRUE(restarts(restart::permanent, false));
+  EXPECT_TRUE(should_restart(restart::permanent, true));
+  EXPECT_TRUE(should_restart(restart::permanent, false));
 }
 
 TEST(RestartRules, TransientChildrenComeBackAfterAnError) {
-  EXPECT_FALSE(restarts(restart::transient, true));
-  EXPECT_TRUE(restarts(restart::transient, false));
+  EXPECT_FALSE(should_restart(restart::transient, true));
+  EXPECT_TRUE(should_restart(restart::transient, false));
 }
 
 TEST(RestartRules, TemporaryChildrenNeverComeBack) {
-  EXPECT_FALSE(restarts(restart::temporary, true));
-  EXPECT_FALSE(restarts(restart::temporary, false));
+  EXPECT_FALSE(should_restart(restart::temporary, true));
+  EXPECT_FALSE(should_restart(restart::temporary, false));
 }
 
 TEST(StrategyRules, NameTheFirstThatEndsToo) {
@@ -68,16 +68,16 @@ TEST(BackoffRules, HoldForExtremeAttemptsAndPolicies) {
 TEST(RestartWindow, ToleratesTheMaximumWithinItsWindow) {
   restart_window window{policy()};
   const time_point start{seconds{100}};
-  EXPECT_TRUE(window.allows(start));
-  EXPECT_TRUE(window.allows(start + seconds{1}));
-  EXPECT_TRUE(window.allows(start + seconds{2}));
-  EXPECT_FALSE(window.allows(start + seconds{9}));
+  EXPECT_TRUE(window.record_restart(start));
+  EXPECT_TRUE(window.record_restart(start + seconds{1}));
+  EXPECT_TRUE(window.record_restart(start + seconds{2}));
+  EXPECT_FALSE(window.record_restart(start + seconds{9}));
 }
 
 TEST(RestartWindow, ForgetsRestartsOlderThanTheWindow) {
   restart_window window{policy()};
   const time_point start{seconds{100}};
-  for (int i = 0; i < 100; ++i) EXPECT_TRUE(window.allows(start + i * seconds{4})) << i;
+  for (int i = 0; i < 100; ++i) EXPECT_TRUE(window.record_restart(start + i * seconds{4})) << i;
   EXPECT_LE(window.count(), 3u);
 }
 
@@ -85,22 +85,22 @@ TEST(RestartWindow, OfZeroRestartsToleratesNone) {
   auto none = policy();
   none.restarts_max = 0;
   restart_window window{none};
-  EXPECT_FALSE(window.allows(time_point{seconds{1}}));
+  EXPECT_FALSE(window.record_restart(time_point{seconds{1}}));
 }
 
 TEST(FailureStreak, CountsFailuresInARow) {
   failure_streak streak;
   const time_point start{seconds{100}};
-  EXPECT_EQ(streak.failed(policy(), start, start), 1u);
-  EXPECT_EQ(streak.failed(policy(), start, start + seconds{9}), 2u);
-  EXPECT_EQ(streak.failed(policy(), start + seconds{10}, start + seconds{11}), 3u);
+  EXPECT_EQ(streak.record_failure(policy(), start, start), 1u);
+  EXPECT_EQ(streak.record_failure(policy(), start, start + seconds{9}), 2u);
+  EXPECT_EQ(streak.record_failure(policy(), start + seconds{10}, start + seconds{11}), 3u);
 }
 
 TEST(FailureStreak, EndsWithAChildThatRanForAWindow) {
   failure_streak streak;
   const time_point start{seconds{100}};
-  EXPECT_EQ(streak.failed(policy(), start, start), 1u);
-  EXPECT_EQ(streak.failed(policy(), start, start + seconds{10}), 1u);
+  EXPECT_EQ(streak.record_failure(policy(), start, start), 1u);
+  EXPECT_EQ(streak.record_failure(policy(), start, start + seconds{10}), 1u);
 }
 
 }  // namespace

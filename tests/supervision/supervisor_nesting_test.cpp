@@ -37,8 +37,8 @@ class NestedSupervisors : public testing::Test {
 
   manual_node world;
   stage_ptr on = std::make_shared<stage>();
-  supervised outer;
-  supervised inner;
+  supervisor_handle outer;
+  supervisor_handle inner;
 };
 
 TEST_F(NestedSupervisors, StopInReverseOrderAcrossLevels) {
@@ -53,7 +53,7 @@ TEST_F(NestedSupervisors, HandleAFailureAtTheLowestLevel) {
   crash(inner.children->find("a"));
   world.advance(seconds{1});
   EXPECT_EQ(story(), "-a+a");
-  EXPECT_EQ(outer.children->starts("inner"), 1u);
+  EXPECT_EQ(outer.children->start_count("inner"), 1u);
 }
 
 TEST_F(NestedSupervisors, EscalateToTheParentWhichStartsAnew) {
@@ -63,8 +63,8 @@ TEST_F(NestedSupervisors, EscalateToTheParentWhichStartsAnew) {
     world.advance(seconds{1});
   }
   EXPECT_EQ(story(), "-a~b-b+a+b");
-  EXPECT_EQ(outer.children->starts("inner"), 2u);
-  EXPECT_EQ(outer.children->starts("x"), 1u);
+  EXPECT_EQ(outer.children->start_count("inner"), 2u);
+  EXPECT_EQ(outer.children->start_count("x"), 1u);
 }
 
 TEST_F(NestedSupervisors, AllEndWhenTheOutermostIsKilled) {

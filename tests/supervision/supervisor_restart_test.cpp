@@ -32,7 +32,7 @@ class SupervisorRestart : public testing::Test {
 
   manual_node world;
   stage_ptr on = std::make_shared<stage>();
-  supervised running;
+  supervisor_handle running;
 };
 
 TEST_F(SupervisorRestart, StartsChildrenInOrder) {
@@ -56,8 +56,8 @@ TEST_F(SupervisorRestart, ReplacesACrashedChildAfterItsBackoff) {
   EXPECT_EQ(story(), "+a");
   EXPECT_TRUE(child("a"));
   EXPECT_NE(child("a"), former);
-  EXPECT_EQ(running.children->starts("a"), 2u);
-  EXPECT_EQ(running.children->starts("b"), 1u);
+  EXPECT_EQ(running.children->start_count("a"), 2u);
+  EXPECT_EQ(running.children->start_count("b"), 1u);
 }
 
 TEST_F(SupervisorRestart, LogsOneLinePerRestartWithItsReason) {

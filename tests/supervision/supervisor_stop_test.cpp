@@ -41,7 +41,7 @@ class SupervisorStop : public testing::Test {
 
   manual_node world;
   stage_ptr on = std::make_shared<stage>();
-  supervised running;
+  supervisor_handle running;
   std::optional<caf::error> ended;
 };
 

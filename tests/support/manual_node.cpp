@@ -64,7 +64,7 @@ manual_node::manual_node(const std::string& name) {
   context->ports.network = network_;
   context->ports.executor = executor_;
   context->metrics = std::make_shared<us::metrics>();
-  context->directory = std::make_shared<us::directory>();
+  context->registry = std::make_shared<us::actor_registry>();
   node_ = std::move(context);
 }
 

@@ -54,10 +54,10 @@ TEST(ActivePassiveNews, ALinkThatIsSoonBackLeavesNobodyAside) {
   at_each_step(two(), [](sim_group& group, int step) {
     for (const std::string node : {"a", "b"}) {
       group.at_step(node, step, [&group, node] {
-        group.board().inject_event(node, {address_event_kind::link_up, "e0 is up"});
+        group.board().inject_event(node, {vip_event_kind::link_up, "e0 is up"});
       });
       group.sim().node(node).call([&] {
-        group.board().inject_event(node, {address_event_kind::link_down, "e0 is down"});
+        group.board().inject_event(node, {vip_event_kind::link_down, "e0 is down"});
       });
       EXPECT_TRUE(group.settles());
     }

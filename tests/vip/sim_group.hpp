@@ -63,7 +63,7 @@ void sim_group::tell(const std::string& node, Message message) {
 template <class Message>
 void sim_group::tell_now(const std::string& node, Message message) {
   const auto running = sim_.node(node).context();
-  if (const auto replica = running ? running->directory->find(replica_key("vip")) : nullptr)
+  if (const auto replica = running ? running->registry->find(replica_key("vip")) : nullptr)
     post(replica, std::move(message));
 }
 

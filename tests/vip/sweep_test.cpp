@@ -53,12 +53,12 @@ void disturb(sim_group& group) {
         if (ill.contains(node)) {
           if (!over && !one_of(10)) return;
           ill.erase(node);
-          group.board().inject_event(node, {address_event_kind::link_up, "e0 is up"});
+          group.board().inject_event(node, {vip_event_kind::link_up, "e0 is up"});
           group.tell_now(node, active_passive::health_changed{});
         } else if (!over && one_of(200)) {
           ill.insert(node);
           if (one_of(2)) return group.tell_now(node, active_passive::health_changed{"no answer"});
-          group.board().inject_event(node, {address_event_kind::link_down, "e0 is down"});
+          group.board().inject_event(node, {vip_event_kind::link_down, "e0 is down"});
         }
       });
 }

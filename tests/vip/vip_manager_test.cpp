@@ -64,7 +64,7 @@ class AddressOwner : public ::testing::Test {
     left_.clear();
     auto made = vip_worker::open({"e0", {v4_, v6_}, lifetime_s}, left_);
     EXPECT_TRUE(made) << made.error().text;
-    (*made)->watch([this](const address_event& event) { events_.add(event); });
+    (*made)->watch([this](const vip_event& event) { events_.add(event); });
     release(**made);  // commands run in order: only from here on no event is missed
     return std::move(*made);
   }
@@ -78,8 +78,8 @@ class AddressOwner : public ::testing::Test {
     owner.release([&](const status& s) { answer.add(static_cast<bool>(s)); });
     EXPECT_TRUE(answer.wait_for([](bool well) { return well; }));
   }
-  std::optional<address_event> event(address_event_kind kind) {
-    return events_.wait_for([kind](const address_event& e) { return e.kind == kind; });
+  std::optional<vip_event> event(vip_event_kind kind) {
+    return events_.wait_for([kind](const vip_event& e) { return e.kind == kind; });
   }
   bool both_at(const std::string& host) {
     return net_->has_address(host, "10.77.0.100") && net_->has_address(host, "fd77::100");
@@ -116,7 +116,7 @@ class AddressOwner : public ::testing::Test {
   ip_prefix v6_ = *parse_ip_prefix("fd77::100/64");
   std::optional<network_namespaces> net_;
   std::vector<ip_prefix> left_;
-  told<address_event> events_;
+  told<vip_event> events_;
 };
 
 TEST_F(AddressOwner, AddsAndRemovesBothFamilies) {
@@ -149,7 +149,7 @@ TEST_F(AddressOwner, AnnouncesWhatItAssumes) {
 TEST_F(AddressOwner, LetsGoWhenItsTimeIsOverThoughNobodyTellsIt) {
   auto owner = open_at("a");
   ASSERT_TRUE(assume(*owner, 50ms));
-  ASSERT_TRUE(event(address_event_kind::expired));
+  ASSERT_TRUE(event(vip_event_kind::expired));
   EXPECT_TRUE(none_at("a"));
 }
 
@@ -200,7 +200,7 @@ TEST_F(AddressOwner, TheMachinesOwnAddressesMayBeSetAnewMeanwhile) {
   auto owner = open_at("a");
   ASSERT_TRUE(assume(*owner));
   net_->ip("a", {"addr", "flush", "dev", "e0", "scope", "global"});
-  ASSERT_TRUE(event(address_event_kind::taken));
+  ASSERT_TRUE(event(vip_event_kind::removed));
   ASSERT_TRUE(assume(*owner));
   net_->ip("a", {"addr", "add", "10.77.0.1/24", "dev", "e0"});
   net_->ip("a", {"addr", "add", "fd77::1/64", "dev", "e0", "nodad"});
@@ -251,7 +251,7 @@ TEST_F(AddressOwner, AnnouncesTheHardwareAddressThatTheInterfaceHasNow) {
     listening = std::move(*packet_socket::open(index, packet_socket::family::arp));
   }
   net_->ip("a", {"link", "set", "e0", "address", "02:00:00:00:00:0a"});
-  ASSERT_TRUE(event(address_event_kind::moved));
+  ASSERT_TRUE(event(vip_event_kind::mac_changed));
   ASSERT_TRUE(assume(*owner));
   const auto claim = hear(*listening, v4_);
   ASSERT_TRUE(claim);
@@ -262,11 +262,11 @@ TEST_F(AddressOwner, GoesOnWithAnInterfaceThatWasTakenAwayAndCameBack) {
   auto owner = open_at("a");
   ASSERT_TRUE(assume(*owner));
   net_->ip("a", {"link", "del", "e0"});
-  ASSERT_TRUE(event(address_event_kind::link_down));
+  ASSERT_TRUE(event(vip_event_kind::link_down));
   EXPECT_FALSE(assume(*owner));
   net_->add_interface("a");
   net_->ip("a", {"link", "set", "e0", "up"});
-  ASSERT_TRUE(event(address_event_kind::link_up));
+  ASSERT_TRUE(event(vip_event_kind::link_up));
   ASSERT_TRUE(assume(*owner));
   EXPECT_TRUE(both_at("a"));
   EXPECT_TRUE(reaches("c", "10.77.0.100"));
@@ -277,12 +277,12 @@ TEST_F(AddressOwner, KnowsItsInterfaceByName) {
   net_->ip("a", {"link", "set", "e0", "down"});
   net_->ip("a", {"link", "set", "e0", "name", "e9"});
   net_->ip("a", {"link", "set", "e9", "up"});
-  ASSERT_TRUE(event(address_event_kind::link_down));
+  ASSERT_TRUE(event(vip_event_kind::link_down));
   EXPECT_FALSE(assume(*owner));
   net_->ip("a", {"link", "set", "e9", "down"});
   net_->ip("a", {"link", "set", "e9", "name", "e0"});
   net_->ip("a", {"link", "set", "e0", "up"});
-  ASSERT_TRUE(event(address_event_kind::link_up));
+  ASSERT_TRUE(event(vip_event_kind::link_up));
   EXPECT_TRUE(assume(*owner));
 }
 
@@ -321,8 +321,8 @@ TEST_F(AddressOwner, ReportsAnotherThatSaysItHasThem) {
   auto rival = open_at("b");
   ASSERT_TRUE(assume(*owner));
   ASSERT_TRUE(assume(*rival));
-  const auto duplicate = events_.wait_for([&](const address_event& e) {
-    return e.kind == address_event_kind::duplicate && e.who == rival->interface().hardware;
+  const auto duplicate = events_.wait_for([&](const vip_event& e) {
+    return e.kind == vip_event_kind::duplicate && e.claimed_by == rival->interface().hardware;
   });
   ASSERT_TRUE(duplicate);
   EXPECT_NE(duplicate->reason.find(to_string(rival->interface().hardware)), std::string::npos);
@@ -332,16 +332,16 @@ TEST_F(AddressOwner, ReportsThatAnotherProgramRemovedOne) {
   auto owner = open_at("a");
   ASSERT_TRUE(assume(*owner));
   net_->ip("a", {"addr", "del", "10.77.0.100/32", "dev", "e0"});
-  EXPECT_TRUE(event(address_event_kind::taken));
+  EXPECT_TRUE(event(vip_event_kind::removed));
 }
 
 TEST_F(AddressOwner, SeesItsLinkGoDownAndUp) {
   auto owner = open_at("a");
   EXPECT_TRUE(owner->interface().up);
   net_->set_link_up("a", false);
-  EXPECT_TRUE(event(address_event_kind::link_down));
+  EXPECT_TRUE(event(vip_event_kind::link_down));
   net_->set_link_up("a", true);
-  EXPECT_TRUE(event(address_event_kind::link_up));
+  EXPECT_TRUE(event(vip_event_kind::link_up));
 }
 
 TEST_F(AddressOwner, SaysThatAnInterfaceIsMissing) {

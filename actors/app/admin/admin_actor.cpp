@@ -30,7 +30,7 @@ class admin_actor final : public node_actor {
   const char* name() const override { return "admin"; }
 
   caf::behavior make_behavior() override {
-    listen_as(admin_key());
+    register_as(admin_key());
     members_client_ = members_client::make(shared_node(), handle(), admin_key());
     dispatch_table table{
         {on_frame<message::ServiceStatus>(std::bind_front(&admin_actor::handle_service_status, this)),
@@ -127,7 +127,7 @@ class admin_actor final : public node_actor {
       const auto& s = it->second;
       finish_transfer(it, change_outcome::kind::unknown,
              s.command.target.name + " did not take over: " +
-                 (s.leader.none() ? "nobody leads " : name_of(s.leader) + " leads ") +
+                 (s.leader.is_none() ? "nobody leads " : name_of(s.leader) + " leads ") +
                  group_name(s.command.service, s.command.partition));
     });
   }

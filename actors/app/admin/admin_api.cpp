@@ -191,14 +191,14 @@ void admin_api::handle_health(const http_reply& reply) const {
   reply.set_fallback(event_loop_grace,
                   is_busy ? http_response{200, "{\"status\":\"at work\"}"}
                         : error_response(503, "the node's loop did not answer within 1 s"));
-  if (auto admin = node_->directory->find(admin_key()))
+  if (auto admin = node_->registry->find(admin_key()))
     us::post(admin, task{[reply] { reply.send({200, "{\"status\":\"ok\"}"}); }});
 }
 
 void admin_api::with_node_view(const http_reply& reply,
                           std::function<void(const node_view&)> callback) const {
   reply.set_fallback(status_timeout, error_response(503, "the node does not answer"));
-  if (auto admin = node_->directory->find(admin_key()))
+  if (auto admin = node_->registry->find(admin_key()))
     us::post(admin, node_view_query{[reply, callback = std::move(callback)](const view_ptr& view) {
                reply.run_on_worker([view, callback] { callback(*view); });
              }});
@@ -278,7 +278,7 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
   if (!parsed) return reply.send(error_response(400, parsed.error().text));
   const auto missing = find_missing_key_field(body, type, request->getRoot<capnp::AnyPointer>().asReader());
   if (!missing.empty()) return reply.send(error_response(400, missing));
-  auto gateway = node_->directory->find(gateway_key(name));
+  auto gateway = node_->registry->find(gateway_key(name));
   if (!gateway) return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
   reply.set_fallback(
       node_->timing.request_timeout + event_loop_grace,
@@ -328,11 +328,11 @@ http_response admin_api::handle_singleton_handover(std::string_view target) cons
   const auto name = target.substr(0, slash);
   if (slash == std::string_view::npos || target.substr(slash + 1) != "handover")
     return error_response(404, "the path is " + std::string{singletons_path} + "NAME/handover");
-  if (!node_->directory->find(singletons::manager_key(name)))
+  if (!node_->registry->find(singletons::manager_key(name)))
     return error_response(404, "there is no singleton " + std::string{name});
-  if (!node_->directory->find(singletons::instance_key(name)))
+  if (!node_->registry->find(singletons::instance_key(name)))
     return error_response(409, std::string{name} + " does not live on this node");
-  auto group_supervisor = node_->directory->find(replica_key(name));
+  auto group_supervisor = node_->registry->find(replica_key(name));
   if (!group_supervisor) return error_response(503, "the node is not serving");
   us::post(group_supervisor, active_passive::handover_command{});
   return {202, "{\"status\":\"asked\"}"};

@@ -16,8 +16,8 @@ int http_status_of(message::Reason reason) {
   switch (reason) {
     case message::Reason::FAILED: return 422;
     case message::Reason::MALFORMED:
-    case message::Reason::NOT_A_READ: return 400;
-    case message::Reason::CHANGED: return 409;
+    case message::Reason::NOT_READ_ONLY: return 400;
+    case message::Reason::PRECONDITION_FAILED: return 409;
     default: return 503;
   }
 }

@@ -25,7 +25,7 @@ class gateway final : public node_actor {
   const char* name() const override { return "gateway"; }
 
   caf::behavior make_behavior() override {
-    listen_as(gateway_key(options_.service));
+    register_as(gateway_key(options_.service));
     client_ = partitioned_client::make(
         shared_node(), handle(), key(), options_, partitions_.count,
         [this](request_sequence sequence, const outcome& o) { on_outcome(sequence, o); });
@@ -74,7 +74,7 @@ class gateway final : public node_actor {
   /// records, so that is no answer to a write.
   void try_as_read(const execute_request& call, reads level) {
     submit(call.type, *call.body, read_options_for(call, level), [this, call, level](call_outcome o) {
-      if (o.reason == message::Reason::NOT_A_READ || o.reason == message::Reason::FAILED)
+      if (o.reason == message::Reason::NOT_READ_ONLY || o.reason == message::Reason::FAILED)
         return submit_unchanged(call);
       if (o.kind == outcome_kind::done && level != call.default_reads.mode)
         return try_as_read(call, call.default_reads.mode);

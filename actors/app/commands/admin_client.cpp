@@ -51,7 +51,7 @@ result<http_response> call_node(const cluster_config& config, const node_config&
     return failure{errc::unreachable,
                    "another node answers at " + to_string(address) + ": " + response->body};
   // A node answers in JSON, whatever it answers.
-  if (response && !response->type.starts_with("application/json"))
+  if (response && !response->content_type.starts_with("application/json"))
     return failure{errc::unreachable, "another program answers at " + to_string(address)};
   return response;
 }

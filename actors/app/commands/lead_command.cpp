@@ -68,9 +68,9 @@ int transfer_leadership(const cluster_config& config, lead_options options) {
     options.service = config.services.front().name;
   }
   if (config.find_service(options.service) == nullptr)
-    return usage_error(no_such_service(config, options.service));
-  if (const auto& vocabulary = vocabulary_of(config, options.service); !vocabulary.not_chosen.empty())
-    return report_failure(options.service + " " + std::string{vocabulary.not_chosen});
+    return usage_error(unknown_service_message(config, options.service));
+  if (const auto& vocabulary = vocabulary_of(config, options.service); !vocabulary.lead_unsupported.empty())
+    return report_failure(options.service + " " + std::string{vocabulary.lead_unsupported});
   const auto count = partitions_of(config, options.service);
   if (options.partition && *options.partition >= count)
     return usage_error(options.service + " has the partitions 0 to " + std::to_string(count - 1));

@@ -45,9 +45,9 @@ std::optional<service_reader> any_group_status(message::ClusterStatus::Reader cl
 using member_reader = message::ServiceStatus::Member::Reader;
 
 /// To lead. A witness never does, whatever its file says; and some patterns choose nobody.
-std::string priority_of(const pattern_words& vocabulary, member_reader member) {
+std::string priority_of(const pattern_labels& vocabulary, member_reader member) {
   const std::string_view kind = member.getKind().cStr();
-  const bool never_leads = kind.find("witness") != kind.npos || !vocabulary.not_chosen.empty();
+  const bool never_leads = kind.find("witness") != kind.npos || !vocabulary.lead_unsupported.empty();
   return never_leads ? "-" : std::to_string(member.getPriority());
 }
 
@@ -65,13 +65,13 @@ std::vector<std::string> member_row(const cluster_config& config, service_reader
   std::string state = has_leader ? "?" : "";
   std::string lag = "?";
   if (has_leader && status.getLeader() == member.getName()) {
-    state = vocabulary.leads;
+    state = vocabulary.leader_verb;
     lag = "-";
   }
   for (auto replica : status.getReplicas()) {
     if (replica.getNode() != member.getName()) continue;
-    const bool unreachable = !vocabulary.not_chosen.empty() && !replica.getInSync();
-    state = replica.getRecovering() ? "catches up" : unreachable ? "is not heard" : vocabulary.follows;
+    const bool unreachable = !vocabulary.lead_unsupported.empty() && !replica.getInSync();
+    state = replica.getRecovering() ? "catches up" : unreachable ? "is not heard" : vocabulary.follower_verb;
     if (replica.getSnapshotPercent() > 0)
       state = "is sent a snapshot, " + std::to_string(replica.getSnapshotPercent()) + " %";
     lag = std::to_string(replica.getLagEntries()) + " entries, " +
@@ -99,7 +99,7 @@ bool print_group(const cluster_config& config, message::ClusterStatus::Reader cl
   if (!status->getMembersCommitted()) std::puts("a change is under way");
   if (!has_leader)
     std::printf("nobody %s it: this may be out of date\n",
-                std::string{vocabulary_of(config, service).leads}.c_str());
+                std::string{vocabulary_of(config, service).leader_verb}.c_str());
   if (has_leader && status->getLeader().size() > 0 && !was_queried(cluster, status->getLeader()))
     std::printf("%s leads, but is not in this configuration file: lags are not known\n",
                 status->getLeader().cStr());
@@ -129,7 +129,7 @@ std::string format_kinds(const member_summary& member, std::size_t partitions) {
 bool print_summary(const cluster_config& config, message::ClusterStatus::Reader cluster,
               const std::string& service, std::uint32_t partitions) {
   const auto& vocabulary = vocabulary_of(config, service);
-  const std::string verb{vocabulary.leads};
+  const std::string verb{vocabulary.leader_verb};
   std::map<std::string, member_summary> members;
   std::size_t led = 0;
   std::size_t unqueried = 0;  // partitions whose leader the configuration file lacks
@@ -203,7 +203,7 @@ int run_members_command(const cluster_config& config, const members_options& opt
   const auto service = select_service(config, options);
   if (service.empty()) return usage_error("name the service: --service NAME");
   const auto* settings = config.find_service(service);
-  if (settings == nullptr) return usage_error(no_such_service(config, service));
+  if (settings == nullptr) return usage_error(unknown_service_message(config, service));
   const auto partitions = settings->partitions;
   if (options.partition && *options.partition >= partitions)
     return usage_error(service + " has the partitions 0 to " + std::to_string(partitions - 1));

@@ -113,7 +113,7 @@ int node_runner::run() {
 bool node_runner::all_up() {
   bool all = true;
   for (auto& n : nodes_) {
-    if (!n.up && n.node().directory->find(admin_key())) {
+    if (!n.up && n.node().registry->find(admin_key())) {
       n.up = true;
       n.node().ports.log->write(severity::event,
                                 n.node().name + " is up, process " + std::to_string(getpid()));
@@ -131,7 +131,7 @@ bool node_runner::all_up() {
 
 int run_nodes(const app_factory& make_app, const cluster_config& config, const run_options& options) {
   if (!options.node.empty() && config.find_node(options.node) == nullptr)
-    return usage_error(no_such_node(config, options.node));
+    return usage_error(unknown_node_message(config, options.node));
   if (options.node.empty())
     if (auto valid = validate_single_host(config); !valid) return usage_error(valid.error().text);
   node_runner runner{make_app, config, options};

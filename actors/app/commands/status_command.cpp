@@ -67,12 +67,12 @@ void add_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::
 void add_summary_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::Reader node,
              message::ServiceStatus::Reader summary, std::string_view verb) {
   std::uint64_t lag = 0;
-  for (auto status : summary.getEach())
+  for (auto status : summary.getPerPartition())
     if (auto leader = leader_of(cluster, summary.getName().cStr(), status.getPartition()))
       for (auto replica : leader->getReplicas())
         if (replica.getNode() == node.getNode()) lag = std::max(lag, replica.getLagEntries());
   rows.push_back({node.getNode(), "up", summary.getName(),
-                  fmt::format("{} {} of {}", verb, summary.getLed(), summary.getPartitions()),
+                  fmt::format("{} {} of {}", verb, summary.getLeaderPartitions(), summary.getPartitions()),
                   epoch_of(summary), "-", std::to_string(summary.getCommitIndex()),
                   std::to_string(summary.getAppliedIndex()), std::to_string(summary.getRecords()),
                   std::to_string(lag)});
@@ -89,9 +89,9 @@ void add_rows(table& rows, const cluster_config& config, cluster_status::Reader 
     if (service.getPartitions() <= 1)
       add_row(rows, cluster, node, service);
     else if (!partitions)
-      add_summary_row(rows, cluster, node, service, vocabulary_of(config, service.getName().cStr()).leads);
+      add_summary_row(rows, cluster, node, service, vocabulary_of(config, service.getName().cStr()).leader_verb);
     else
-      for (auto status : service.getEach()) add_row(rows, cluster, node, status);
+      for (auto status : service.getPerPartition()) add_row(rows, cluster, node, status);
   }
 }
 
@@ -106,7 +106,7 @@ void print_leaderless_partitions(const cluster_config& config, cluster_status::R
         names += (names.empty() ? "" : ", ") + std::to_string(i);
     if (count > 0)
       fmt::print("{}: nobody {} {} of {} partitions: {}{}\n", service.name,
-                 vocabulary_of(config, service.name).leads, count, service.partitions, names,
+                 vocabulary_of(config, service.name).leader_verb, count, service.partitions, names,
                  count > listed_max ? ", ..." : "");
   }
 }
@@ -140,7 +140,7 @@ void print_backends(cluster_status::Reader cluster) {
   table rows{{"NODE", "BACKEND", "STATE", "CHECKED", "UP", "DOWN", "WHY"}};
   for (auto node : cluster.getNodes())
     for (auto status : node.getStatus().getBackends())
-      rows.push_back({node.getNode(), status.getName(), status.getState(), status.getOwn(),
+      rows.push_back({node.getNode(), status.getName(), status.getState(), status.getLocal(),
                       std::to_string(status.getVotesUp()), std::to_string(status.getVotesDown()),
                       status.getReason()});
   if (rows.size() == 1) return;
@@ -151,12 +151,12 @@ void print_backends(cluster_status::Reader cluster) {
 void print_losses(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     for (auto status : node.getStatus().getServices())
-      if (status.getLosses() + status.getLossesUnacknowledged() > 0)
+      if (status.getLostWrites() + status.getLostWritesUnacknowledged() > 0)
         fmt::print(
             "the loss journal of {} for {}: {} acknowledged, {} unacknowledged; list it with "
             "losses --data\n",
-            node.getNode().cStr(), status.getName().cStr(), status.getLosses(),
-            status.getLossesUnacknowledged());
+            node.getNode().cStr(), status.getName().cStr(), status.getLostWrites(),
+            status.getLostWritesUnacknowledged());
 }
 
 /// Nodes of other clusters that have, or are reached at, the address of one of this.
@@ -172,8 +172,8 @@ void print_foreign_nodes(cluster_status::Reader cluster) {
 void print_clock_offsets(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     for (auto status : node.getStatus().getNodes()) {
-      const auto offset_ms = status.getClockAheadMillis();
-      if (status.getName() != node.getNode() || std::abs(offset_ms) <= clock_off_max_ms) continue;
+      const auto offset_ms = status.getClockOffsetMillis();
+      if (status.getName() != node.getNode() || std::abs(offset_ms) <= clock_skew_max_ms) continue;
       fmt::print("the clock of {} is {:.1f} s {} the other nodes' clocks\n", node.getNode().cStr(),
                  static_cast<double>(std::abs(offset_ms)) / 1000, offset_ms > 0 ? "ahead of" : "behind");
     }
@@ -197,7 +197,7 @@ void print_addresses(cluster_status::Reader cluster) {
 std::string leader_column_title(const cluster_config& config) {
   std::set<std::string_view> titles;
   for (const auto& service : config.services)
-    titles.insert(traits_of(service.replication).words.column);
+    titles.insert(traits_of(service.replication).labels.leader_column);
   std::string text;
   for (const auto title : titles) text.append(text.empty() ? "" : "/").append(title);
   return text.empty() ? "LEADER" : text;

@@ -91,7 +91,7 @@ std::vector<message::ServiceStatus::Reader> groups_of(cluster_status::Node::Read
   std::vector<message::ServiceStatus::Reader> groups;
   for (auto service : node.getStatus().getServices()) {
     if (service.getPartitions() <= 1) groups.push_back(service);
-    for (auto each : service.getEach()) groups.push_back(each);
+    for (auto each : service.getPerPartition()) groups.push_back(each);
   }
   return groups;
 }
@@ -108,9 +108,9 @@ std::optional<message::ServiceStatus::Reader> leader_of(cluster_status::Reader c
   return newest;
 }
 
-const pattern_words& vocabulary_of(const cluster_config& config, std::string_view service) {
+const pattern_labels& vocabulary_of(const cluster_config& config, std::string_view service) {
   const auto* settings = config.find_service(service);
-  return traits_of(settings == nullptr ? replication_pattern::leader_follower : settings->replication).words;
+  return traits_of(settings == nullptr ? replication_pattern::leader_follower : settings->replication).labels;
 }
 
 std::string validate_node_name(const cluster_config& config, cluster_status::Reader cluster,

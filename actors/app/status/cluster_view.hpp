@@ -41,7 +41,7 @@ bool has_member(message::ClusterStatus::Reader cluster, std::string_view service
                 std::string_view name);
 
 /// How people speak of the service's replicas.
-const pattern_words& vocabulary_of(const cluster_config& config, std::string_view service);
+const pattern_labels& vocabulary_of(const cluster_config& config, std::string_view service);
 
 /// Why a command about a member is a mistake: neither the configuration file nor anybody who was
 /// reached knows the node. Empty: one does.

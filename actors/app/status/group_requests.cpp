@@ -76,7 +76,7 @@ http_response stopping_response() {
 
 void change_group_members(const node_context& node, const members_client::change_request& change,
                        const std::vector<partition_id>& groups, const http_reply& reply) {
-  const auto admin = node.directory->find(admin_key());
+  const auto admin = node.registry->find(admin_key());
   if (!admin) return reply.send(stopping_response());
   request_all(node, change.service, groups, reply, [&](const partition_id& group, auto callback) {
     auto group_change = change;
@@ -87,7 +87,7 @@ void change_group_members(const node_context& node, const members_client::change
 
 void transfer_group_leaders(const node_context& node, const std::string& service, const peer& target,
                        const std::vector<partition_id>& groups, const http_reply& reply) {
-  const auto admin = node.directory->find(admin_key());
+  const auto admin = node.registry->find(admin_key());
   if (!admin) return reply.send(stopping_response());
   request_all(node, service, groups, reply, [&](const partition_id& group, auto callback) {
     post(admin, leader_transfer_command{service, group, target, node.timing.request_timeout, std::move(callback)});

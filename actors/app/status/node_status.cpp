@@ -20,15 +20,15 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, co
   const bool self = subject.id == context.id;
   out.setName(subject.name);
   out.setState(self ? "alive" : "unknown");
-  out.setLastHeardMillis(self ? 0 : -1);
+  out.setLastContactMillis(self ? 0 : -1);
   if (const auto reason = context.identity->foreign_reason(subject.id, view.now); !reason.empty())
     out.setForeign(reason);
   for (const auto& peer_status : view.peers) {
     if (peer_status.node != subject.id) continue;
     out.setState(to_string(peer_status.state));
-    if (!peer_status.last_heard) continue;
-    auto age = std::chrono::duration_cast<milliseconds>(view.now - *peer_status.last_heard);
-    out.setLastHeardMillis(age.count());
+    if (!peer_status.last_contact) continue;
+    auto age = std::chrono::duration_cast<milliseconds>(view.now - *peer_status.last_contact);
+    out.setLastContactMillis(age.count());
   }
 }
 
@@ -78,7 +78,7 @@ std::string node_status_json(const node_context& node, const node_view& view,
   status.setNode(node.name);
   status.setCluster(node.cluster);
   status.setVersion(std::string{version()});
-  if (const auto id = node.identity->id(); !id.none()) status.setClusterId(shown(id));
+  if (const auto id = node.identity->id(); !id.is_none()) status.setClusterId(format_cluster_id(id));
   status.setUptimeMillis(
       static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(view.uptime).count()));
   auto peers = node.nodes;
@@ -87,7 +87,7 @@ std::string node_status_json(const node_context& node, const node_view& view,
   auto nodes = status.initNodes(static_cast<unsigned>(peers.size()));
   for (unsigned i = 0; i < nodes.size(); ++i) {
     fill_peer(nodes[i], view, peers[i], node);
-    nodes[i].setClockAheadMillis(node.clock_ahead_ms(peers[i].id));
+    nodes[i].setClockOffsetMillis(node.clock_offset_ms(peers[i].id));
   }
   fill_services(status, view, services, node.name, per_partition);
   if (extension) extension(node, status);
@@ -107,7 +107,7 @@ std::string services_with_full_disk(const node_view& view) {
     const bool full = std::ranges::any_of(statuses, [](const auto& each) {
       opened_frame opened{each.second};
       const auto status = opened.body<message::ServiceStatus>();
-      return status.getDiskFull() || status.getOthersFull();
+      return status.getDiskFull() || status.getPeerDisksFull();
     });
     if (full) names += (names.empty() ? "" : ", ") + service;
   }

@@ -36,14 +36,14 @@ void add_to_summary(service_status::Builder summary, service_status::Reader stat
   summary.setLastIndex(summary.getLastIndex() + status.getLastIndex());
   summary.setRecords(summary.getRecords() + status.getRecords());
   summary.setLogBytes(summary.getLogBytes() + status.getLogBytes());
-  summary.setLosses(summary.getLosses() + status.getLosses());
-  summary.setLossesUnacknowledged(summary.getLossesUnacknowledged() + status.getLossesUnacknowledged());
-  summary.setLossesDropped(summary.getLossesDropped() + status.getLossesDropped());
+  summary.setLostWrites(summary.getLostWrites() + status.getLostWrites());
+  summary.setLostWritesUnacknowledged(summary.getLostWritesUnacknowledged() + status.getLostWritesUnacknowledged());
+  summary.setLostWritesDropped(summary.getLostWritesDropped() + status.getLostWritesDropped());
   summary.setMembersCommitted(summary.getMembersCommitted() && status.getMembersCommitted());
   summary.setDiskFull(summary.getDiskFull() || status.getDiskFull());
-  summary.setOthersFull(summary.getOthersFull() || status.getOthersFull());
-  if (is_led_by(status, node)) summary.setLed(summary.getLed() + 1);
-  if (status.getLeader().size() > 0) summary.setLeaderless(summary.getLeaderless() - 1);
+  summary.setPeerDisksFull(summary.getPeerDisksFull() || status.getPeerDisksFull());
+  if (is_led_by(status, node)) summary.setLeaderPartitions(summary.getLeaderPartitions() + 1);
+  if (status.getLeader().size() > 0) summary.setLeaderlessPartitions(summary.getLeaderlessPartitions() - 1);
   if (!summary.hasReason() && status.getReason().size() > 0) summary.setReason(status.getReason());
 }
 
@@ -81,10 +81,10 @@ void fill_partitioned(service_status::Builder out, const reported_service& servi
   out.setName(service.name);
   out.setRole("partitioned");
   out.setPartitions(service.partitions);
-  out.setLeaderless(service.partitions);
+  out.setLeaderlessPartitions(service.partitions);
   out.setMembersCommitted(true);
   std::map<std::string, follower_summary> followers;
-  auto list = per_partition ? out.initEach(static_cast<unsigned>(view.size()))
+  auto list = per_partition ? out.initPerPartition(static_cast<unsigned>(view.size()))
                   : capnp::List<service_status>::Builder{};
   unsigned index = 0;
   for (const auto& [partition, status_frame] : view) {

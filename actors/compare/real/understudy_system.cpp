@@ -103,7 +103,7 @@ http_request understudy_system::to_http_request(const tracked_request& request) 
 
 tcp_request understudy_system::encode_request(std::size_t node, const tracked_request& request) const {
   const auto& address = combo_.uses_vip() ? vip_ : nodes_[node].client_address;
-  return {address, http_text(to_http_request(request), to_string(address))};
+  return {address, serialize_http(to_http_request(request), to_string(address))};
 }
 
 node_reply understudy_system::decode_reply(const tcp_client::tcp_response& raw) const {
@@ -132,7 +132,7 @@ node_reply understudy_system::decode_reply(const tcp_client::tcp_response& raw) 
 
 tcp_request understudy_system::get_request(std::size_t node, const std::string& path) const {
   const auto& address = nodes_[node].client_address;
-  return {address, http_text(http_request{"GET", path, ""}, to_string(address))};
+  return {address, serialize_http(http_request{"GET", path, ""}, to_string(address))};
 }
 
 std::optional<std::size_t> understudy_system::index_of(std::string_view name) const {

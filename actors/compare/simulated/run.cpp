@@ -26,7 +26,7 @@ node_program program_of(const std::function<us::service()>& factory, const combi
                          .failover = combo.failover,
                          .replication = combo.replication,
                          .acknowledge = combo.acknowledge,
-                         .clients_coordinate = combo.clients_coordinate};
+                         .client_coordinated = combo.clients_coordinate};
   if (combo.uses_vip())
     service.addresses =
         address_config{default_group(nodes, {}, 5), {*parse_ip_prefix("10.0.0.100/24")}};

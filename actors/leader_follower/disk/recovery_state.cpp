@@ -54,7 +54,7 @@ result<recovery_state> decode_recovery_state(std::string_view bytes, std::uint32
   if (bytes.size() < fixed_bytes + 8 || get_u64(bytes.data()) != recovery_magic) return corrupted;
   const auto version = get_u32(bytes.data() + 8);
   if (version > recovery_format_version)
-    return newer_format(path, "written in format", version, recovery_format_version);
+    return newer_format_error(path, "written in format", version, recovery_format_version);
   const std::size_t count = get_u32(bytes.data() + 24);
   const auto kind = get_u32(bytes.data() + 12);
   const auto founders_end = fixed_bytes + count * initial_member_bytes;

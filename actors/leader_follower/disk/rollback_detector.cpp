@@ -26,7 +26,7 @@ const durable_mark* durable_marks::find(node_id node) const {
 namespace rules {
 
 bool is_rolled_back(const change_log& log, const log_position& durable) {
-  if (durable.index.none() || durable.index < log.first_index()) return false;
+  if (durable.index.is_none() || durable.index < log.first_index()) return false;
   if (log.last_epoch() > durable.epoch) return false;
   return log.epoch_at(durable.index) != durable.epoch;
 }
@@ -84,7 +84,7 @@ std::vector<durable_position> positions_from_log(const role_base& self) {
   std::vector<durable_position> positions;
   for (const auto node : self.configuration().voters()) {
     const auto* mark = self.store().marks.find(node);
-    if (mark != nullptr && !mark->durable.index.none()) positions.push_back({node, mark->durable});
+    if (mark != nullptr && !mark->durable.index.is_none()) positions.push_back({node, mark->durable});
   }
   return positions;
 }
@@ -96,7 +96,7 @@ std::vector<durable_position> positions_from_progress(const leader_actor& self) 
     auto durable = position_at(self, f.match);
     if (const auto* mark = self.store().marks.find(f.node))
       if (mark->durable.index > durable.index) durable = mark->durable;
-    if (!durable.index.none()) positions.push_back({f.node, durable});
+    if (!durable.index.is_none()) positions.push_back({f.node, durable});
   }
   return positions;
 }
@@ -118,7 +118,7 @@ bool check_local_disk(follower_actor* self, capnp::List<message::DurablePosition
   if (s.rollback_pending) return false;
   if (!self->store().recovery.counts_for_quorum() || mutant(bug::rolled_back_disk_trusted)) return true;
   const auto missing = find_missing_entry(*self, positions);
-  if (missing.none()) return true;
+  if (missing.is_none()) return true;
   coverage_mark(coverage_point::disk_rolled_back);
   s.rollback_pending = true;
   self->node().ports.log->write(

@@ -88,7 +88,7 @@ loss_state loss_state_from_snapshot(const loss_key& key, session_id session, req
   const auto committed = covered ? history.epoch_at(key.index) : std::nullopt;
   if (committed == key.epoch) return loss_state::SURVIVED;
   const bool epoch_unknown = covered && !committed;
-  if (session.none()) return epoch_unknown ? loss_state::UNCERTAIN : loss_state::LOST;
+  if (session.is_none()) return epoch_unknown ? loss_state::UNCERTAIN : loss_state::LOST;
   const bool executed = sessions.find(session, sequence) != nullptr;
   const bool evicted = !sessions.contains(session) || sessions.first_open(session) > sequence;
   return epoch_unknown || executed || evicted ? loss_state::UNCERTAIN : loss_state::LOST;

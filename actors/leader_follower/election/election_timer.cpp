@@ -55,7 +55,7 @@ void on_timer(follower_actor* self, time_point due) {
     s.election_deadline = now + self->election_timeout();
     return arm_timer(self);
   }
-  auto reason = self->leader().none() ? std::string{"no leader was known"}
+  auto reason = self->leader().is_none() ? std::string{"no leader was known"}
                                    : self->name_of(self->leader()) + " was not heard for " +
                                          std::to_string((now - s.last_contact) / 1ms) + " ms";
   if (s.leader_suspected && !s.suspicion_reason.empty()) reason = s.suspicion_reason;
@@ -92,7 +92,7 @@ void on_leader_contact(follower_actor* self) {
 
 bool is_leader_alive(follower_actor* self, node_id requester) {
   const auto& s = self->state;
-  if (self->leader().none() || s.leader_suspected) return false;
+  if (self->leader().is_none() || s.leader_suspected) return false;
   if (s.quiescent && !mutant(bug::quiescent_grants_pre_vote))
     return requester != self->leader() || mutant(bug::quiescent_rejects_former_leader);
   return self->now() - last_sign_of_life(self) < leader_timeout(self);
@@ -118,7 +118,7 @@ void on_node_status(follower_actor* self, const node_status_changed& change) {
     s.alive_nodes.insert(change.node);
   else
     s.alive_nodes.erase(change.node);
-  if (change.node != self->leader() || self->leader().none()) return;
+  if (change.node != self->leader() || self->leader().is_none()) return;
   unquiesce(self);  // suspected, or restarted and no leader any more
   s.leader_suspected = change.state == node_state::suspected;
   if (!s.leader_suspected) return;

@@ -103,7 +103,7 @@ void tick(leader_actor* self) {
     preferred = local_node;
   auto& balancer = s.balance;
   if (balancer.preferred != preferred) balancer = {preferred, self->now(), backoff_timeouts_min * election_timeout_min(*self)};
-  if (preferred.none() || preferred == local_node) return;
+  if (preferred.is_none() || preferred == local_node) return;
   if (self->now() - balancer.eligible_since < transfer_delay(self, balancer)) return;
   balancer.eligible_since = self->now();
   balancer.backoff = std::min(2 * balancer.backoff, backoff_timeouts_max * election_timeout_min(*self));
@@ -116,7 +116,7 @@ void pin_leader(leader_actor* self) {
 
 duration initial_campaign_delay(const role_base& self) {
   const auto& partition = self.group().partition;
-  if (partition.is_sole() || !self.epoch().none()) return duration{0};
+  if (partition.is_sole() || !self.epoch().is_none()) return duration{0};
   const auto first = rules::preferred_leader(
       partition.index, self.configuration().voters(),
       [&](node_id node) { return !self.configuration().is_witness(node); },

@@ -34,15 +34,15 @@ void send_timeout_now(leader_actor* self, const transfer_attempt& attempt) {
 /// would take each other's votes.
 void pick_successor(leader_actor* self) {
   auto& attempt = *self->state.transfer;
-  if (!self->state.batch->empty() || !attempt.successor.none()) return;
+  if (!self->state.batch->empty() || !attempt.successor.is_none()) return;
   const auto next = rules::preferred_leader(
       self->group().partition.index, self->configuration().voters(),
       [&](node_id node) {
         const auto* f = self->state.find(node);
-        return f != nullptr && can_lead(self, *f) && (attempt.target.none() || node == attempt.target);
+        return f != nullptr && can_lead(self, *f) && (attempt.target.is_none() || node == attempt.target);
       },
       self->group().priorities);
-  if (next.none()) return;
+  if (next.is_none()) return;
   attempt.successor = next;
   self->state.rounds.lease_revoked = true;  // for good: what is sent now may come late
   coverage_mark(coverage_point::timeout_now_sent);
@@ -100,7 +100,7 @@ void report_disk_stall(leader_actor* self) {
 void start_to_any(leader_actor* self) {
   auto& s = self->state;
   if (self->configuration().voter_count() < 2) return self->transition_to(role::follower, "the node stops");
-  if (s.transfer && s.transfer->target.none()) return;
+  if (s.transfer && s.transfer->target.is_none()) return;
   start(self, {}, 2 * duration{self->node().timing.election_timeout_min});
 }
 
@@ -138,7 +138,7 @@ bool tick(leader_actor* self) {
   auto& s = self->state;
   if (s.transfer && self->now() > s.transfer->deadline) {
     const auto target = s.transfer->target;
-    if (target.none()) {
+    if (target.is_none()) {
       self->transition_to(role::follower, "nobody took over in time");
       return false;
     }
@@ -163,7 +163,7 @@ namespace us {
 
 void send_transfer_reply(role_base* self, std::uint64_t nonce, const std::string& reason,
                      const sender& to) {
-  (void)self->send_frame<message::TransferReply>(to.where(), self->epoch(),
+  (void)self->send_frame<message::TransferReply>(to.reply_address(), self->epoch(),
                                                   [&](message::TransferReply::Builder reply) {
                                                     reply.setNonce(nonce);
                                                     reply.setStarted(reason.empty());

@@ -10,7 +10,7 @@ namespace us::rules {
 bool should_grant_vote(const vote& current_vote, const log_position& last_log, const ballot& request) {
   if (request.epoch < current_vote.epoch) return false;
   const bool can_vote =
-      request.epoch > current_vote.epoch || current_vote.candidate.none() || mutant(bug::vote_granted_twice);
+      request.epoch > current_vote.epoch || current_vote.candidate.is_none() || mutant(bug::vote_granted_twice);
   if (mutant(bug::vote_for_any_log)) return can_vote;
   if (!can_vote && current_vote.candidate != request.candidate) coverage_mark(coverage_point::vote_rejected_already_cast);
   if (request.last_log < last_log) coverage_mark(coverage_point::vote_rejected_log_behind);

@@ -107,7 +107,7 @@ void handle_recovery_state_reply(bootstrap_actor* self, message::RecoveryStateRe
 
 void bootstrap_state::check_invariants(const replica_store& store) const {
   if (!decided) ensure(!store.recovery.can_vote());
-  ensure(store.commit.none(), store.commit.value);
+  ensure(store.commit.is_none(), store.commit.value);
 }
 
 caf::behavior bootstrap(bootstrap_actor* self) {

@@ -60,7 +60,7 @@ void mark_coverage(conf_change_verdict verdict, conf_change_action action) {
 conf_change_request read_request(const frame& msg, const sender& from) {
   opened_frame opened{msg};
   const auto body = opened.body<message::ConfChangeRequest>();
-  conf_change_request parsed{{}, body.getNonce(), from.where(), 0, {}};
+  conf_change_request parsed{{}, body.getNonce(), from.reply_address(), 0, {}};
   conf_change_spec change{conf_change_action::add, body.getNode(), body.getAddress(),
                      body.getWitness()};
   if (body.getAction() == message::ConfChangeAction::PROMOTE) change.action = conf_change_action::promote;
@@ -135,7 +135,7 @@ void apply_configuration(leader_actor* self) {
     follower.sync = lag_tracker{s.started_at};
     follower.tracked_since = self->now();
     // Of those that are there when it begins, some had what it has: they are sent more at once.
-    follower.probing = !s.epoch_start_index.none();
+    follower.probing = !s.epoch_start_index.is_none();
     s.followers.push_back(std::move(follower));
   }
   for (auto& f : s.followers) {

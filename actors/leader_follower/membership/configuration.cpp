@@ -133,7 +133,7 @@ std::string to_string(const group_configuration& config) {
 }
 
 void configuration_history::set_initial(group_configuration initial) {
-  if (history_.front().index().none()) history_.front() = std::move(initial);
+  if (history_.front().index().is_none()) history_.front() = std::move(initial);
 }
 
 const group_configuration& configuration_history::at(log_index index) const {
@@ -167,7 +167,7 @@ void configuration_history::compact(log_index index) {
 }
 
 void configuration_history::restore(group_configuration from_snapshot) {
-  if (from_snapshot.index().none()) {  // no log entry names members: use the initial members
+  if (from_snapshot.index().is_none()) {  // no log entry names members: use the initial members
     (void)truncate_after({});
     return;
   }
@@ -186,7 +186,7 @@ bool configuration_history::can_campaign(node_id node, log_index commit) const {
 
 bool configuration_history::is_removed(node_id node, log_index commit) const {
   const auto& committed = at(commit);
-  return !committed.index().none() && committed.find(node) == nullptr && latest().find(node) == nullptr;
+  return !committed.index().is_none() && committed.find(node) == nullptr && latest().find(node) == nullptr;
 }
 
 namespace rules {

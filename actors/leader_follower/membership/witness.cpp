@@ -43,7 +43,7 @@ void report_mismatch(follower_actor* self) {
 bool check_directory_kind(follower_actor* self, bool for_witness) {
   const auto& store = self->store();
   if (store.recovery.witness == for_witness || mutant(bug::witness_used_as_replica)) return true;
-  const bool empty = store.log->last_index().none() && store.commit.none();
+  const bool empty = store.log->last_index().is_none() && store.commit.is_none();
   if (for_witness || empty)
     persist_witness_flag(self, for_witness);
   else

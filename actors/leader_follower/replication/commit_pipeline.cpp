@@ -154,7 +154,7 @@ void flush_batch(leader_actor* self) {
 void enqueue_reply(leader_actor* self, pending_reply reply) {
   auto& s = self->state;
   if (reply.frames.empty()) return;
-  if (reply.index.none()) {
+  if (reply.index.is_none()) {
     send_reply(self, reply);
     return;
   }

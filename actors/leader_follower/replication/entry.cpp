@@ -177,7 +177,7 @@ class entry_builder final : public capnp::MessageBuilder {
 
  private:
   static std::shared_ptr<capnp::word> allocate_words(std::size_t count) {
-    return {static_cast<capnp::word*>(take_memory(count * sizeof(capnp::word))), give_memory};
+    return {static_cast<capnp::word*>(pool_allocate(count * sizeof(capnp::word))), pool_free};
   }
   kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override {
     const auto count = std::max<std::size_t>(first_segment_ ? 2 * words_hint_ : words_hint_, words_min);

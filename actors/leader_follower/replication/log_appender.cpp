@@ -35,7 +35,7 @@ bool prepare_truncation(follower_actor* self, log_index first_new) {
                    to_string(self->epoch()) + " does not have it";
   return truncation_journal::ensure_journaled_after(self, first_new.previous(), reason, [self, first_new](bool journaled) {
     auto& s = self->state;
-    if (self->leader().none()) return;
+    if (self->leader().is_none()) return;
     const auto from = std::min(first_new, self->log().last_index().next());
     send_rejection(self, self->leader(), from, s.round, !journaled);
   });

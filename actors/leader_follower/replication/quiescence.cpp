@@ -34,7 +34,7 @@ bool is_idle(leader_actor* self) {
   const bool nothing_pending = s.batch->empty() && s.pending_replies.empty() && s.snapshot_transfers.empty() && !s.transfer &&
                      !s.conf_changes.pending && !s.conf_changes.self_removed && !s.rounds.requested;
   const auto& preferred = s.balance.preferred;
-  const bool rebalancing = !preferred.none() && preferred != self->node().id && store.pinned_epoch != self->epoch();
+  const bool rebalancing = !preferred.is_none() && preferred != self->node().id && store.pinned_epoch != self->epoch();
   const bool committed = store.commit == self->log().last_index();
   return nothing_pending && !rebalancing && !self->log().is_full() && self->log().is_idle() &&
          (committed || mutant(bug::quiesces_with_uncommitted)) && store.applied == store.commit &&

@@ -39,14 +39,14 @@ class read_view final : public request_view_base {
 /// As a batch asks for that the leader need not answer.
 read_policy policy_of(message::SubmitBatch::Reader batch) {
   constexpr std::uint64_t micros_max = 3'600'000'000;
-  if (batch.getReads() == message::Reads::LOCAL)
-    return {.mode = read_policy::kind::local, .min_index = {batch.getAfter()}};
+  if (batch.getReads() == message::ReadMode::LOCAL)
+    return {.mode = read_policy::kind::local, .min_index = {batch.getMinIndex()}};
   // What a newer program may ask for is at least as strict as no age at all.
-  const bool is_bounded = batch.getReads() == message::Reads::BOUNDED;
-  const std::uint64_t micros = is_bounded ? std::min(batch.getStaleMicros(), micros_max) : 0;
+  const bool is_bounded = batch.getReads() == message::ReadMode::BOUNDED;
+  const std::uint64_t micros = is_bounded ? std::min(batch.getStalenessMicros(), micros_max) : 0;
   return {.mode = read_policy::kind::bounded,
           .staleness = std::chrono::microseconds{micros},
-          .min_index = {batch.getAfter()}};
+          .min_index = {batch.getMinIndex()}};
 }
 
 request_reply rejected_read(request_sequence sequence, message::Reason reason, std::string text) {
@@ -66,7 +66,7 @@ request_reply execute_read(role_base* self, const Base& base, message::Request::
   auto outcome = us::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
                            group.limits.request_changes_bytes());
   if (outcome.error) return rejected_read(sequence, std::move(*outcome.error));
-  if (!view.is_pure_read()) return rejected_read(sequence, message::Reason::NOT_A_READ, not_a_read_text);
+  if (!view.is_pure_read()) return rejected_read(sequence, message::Reason::NOT_READ_ONLY, not_a_read_text);
   return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(outcome.reply)};
 }
 
@@ -151,7 +151,7 @@ void maybe_request_read_index(role_base* self, pending_reads& reads) {
   const duration timeout = 2 * self->node().timing.leader_heartbeat;
   if (reads.read_index_nonce != 0 && self->now() - reads.read_index_sent_at > timeout) reads.read_index_nonce = 0;
   const auto leader = self->leader();
-  if (leader.none() || leader == self->node().id || reads.read_index_nonce != 0) return;
+  if (leader.is_none() || leader == self->node().id || reads.read_index_nonce != 0) return;
   const auto newest = self->store().staleness.latest_sample_time();
   const bool needed = std::ranges::any_of(reads.batches, [&](const auto& read) {
     const auto required = required_as_of(read.policy, read.arrived_at);
@@ -183,7 +183,7 @@ void redirect(role_base& self, const frame& msg, const sender& from, node_id lea
   auto batch = opened.body<message::SubmitBatch>();
   auto requests = batch.getRequests();
   (void)self.send_frame<message::ReplyBatch>(
-      from.where(), self.epoch(),
+      from.reply_address(), self.epoch(),
       [&](message::ReplyBatch::Builder body) {
         body.setSession(batch.getSession());
         auto replies = body.initReplies(requests.size());
@@ -219,7 +219,7 @@ void reject(role_base* self, const frame& batch, const sender& from, message::Re
 bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const sender& from) {
   opened_frame opened{f};
   auto batch = opened.body<message::SubmitBatch>();
-  if (from.node != self->node().id || batch.getReads() == message::Reads::LEADER) return false;
+  if (from.node != self->node().id || batch.getReads() == message::ReadMode::LEADER) return false;
   const auto now = self->now();
   pending_reads::pending_read read{f, from, policy_of(batch), now,
                               now + std::chrono::milliseconds{batch.getTimeoutMillis()}};

@@ -51,17 +51,17 @@ void group_clock::become_leader(std::int64_t newest_ms, const clock& local_clock
   ms_since_slew_ = 0;
   is_leader_ = true;
   if (std::exchange(synced_, true)) return;
-  auto readings = peer_clocks.shown(local_clock);
+  auto readings = peer_clocks.readings(local_clock);
   std::erase_if(readings, [this](std::int64_t each) { return each < ms_; });  // certainly wrong
-  if (!readings.empty()) ms_ = middle_of(std::move(readings)).low_ms;
+  if (!readings.empty()) ms_ = median_of(std::move(readings)).low_ms;
 }
 
 std::int64_t group_clock::now_ms(const clock& local_clock, const wall_clocks& peer_clocks) {
   tick(local_clock.now());
   // A follower that has not heard from a leader since its start uses the median wall clock.
-  if (!synced_ && !is_leader_) return std::max(ms_, middle_of(peer_clocks.shown(local_clock)).low_ms);
+  if (!synced_ && !is_leader_) return std::max(ms_, median_of(peer_clocks.readings(local_clock)).low_ms);
   if (!is_leader_ || ms_since_slew_ < slew_divisor) return ms_;
-  const auto median = middle_of(peer_clocks.shown(local_clock));
+  const auto median = median_of(peer_clocks.readings(local_clock));
   const auto offset = std::clamp(ms_, median.low_ms, median.high_ms) - ms_;
   const auto slew_max = take_slew_budget();
   ms_ += offset > step_threshold_ms ? offset : std::clamp(offset, -slew_max, slew_max);

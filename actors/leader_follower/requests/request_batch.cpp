@@ -32,13 +32,13 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
                           log_index next_index, batch_limits limits,
                           const std::function<log_index()>& flush_entry) {
   const session_id session{submitted.getSession()};
-  const request_sequence first_open{submitted.getFirstOpen()};
+  const request_sequence first_open{submitted.getFirstPending()};
   auto requests = submitted.getRequests();
   std::vector<reply_type> replies;
   replies.reserve(requests.size());
   const auto outcomes_before = outcomes_added_;
   const auto mode = acknowledgement_of(submitted, group_.acknowledge.mode);
-  limits.read_only = submitted.getOnlyReads();
+  limits.read_only = submitted.getReadOnly();
   const bool session_known = uncommitted_.has_session(session);
   const auto replied_below = uncommitted_.first_open(session);
   for (auto request : requests) {
@@ -69,7 +69,7 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
       std::any_of(replies.begin(), replies.end(), [](auto& a) { return a.body_ref != nullptr; });
   // What is only read is there for every follower already, or waits for its own write's answer.
   const auto reply_mode = mode == acknowledgement::all && !writes ? acknowledgement::quorum : mode;
-  return {required_commit, 0, from.where(),
+  return {required_commit, 0, from.reply_address(),
           encode_replies({node_.id, group_.replica}, from, epoch, {session, required_commit, {}}, replies,
                          group_.limits.entry_bytes),
           reply_mode};
@@ -99,7 +99,7 @@ request_batch::reply_type request_batch::execute_one(session_id session, message
       mutant(bug::rejected_duplicate_executed) ? nullptr : uncommitted_.rejected().find(session, sequence);
   if (rejected != nullptr)
     return {sequence, message::Outcome::REJECTED, rejected->reason, rejected->text, {}};
-  if (request.getOnce() != 0)
+  if (request.getIdempotencyKey() != 0)
     if (auto cached = find_idempotent_reply(session, request)) return *cached;
   if (limits.stopping)
     return {sequence, message::Outcome::REDIRECTED, message::Reason::STOPPING, {}, {}};
@@ -114,7 +114,7 @@ request_batch::reply_type request_batch::execute_one(session_id session, message
 
 std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(session_id session,
                                                   message::Request::Reader request) {
-  const auto key_session = idempotency_session(request.getOnce());
+  const auto key_session = idempotency_session(request.getIdempotencyKey());
   const auto* reply = uncommitted_.find_reply(key_session, idempotent_reply_sequence);
   if (reply == nullptr) return std::nullopt;
   const request_sequence sequence{request.getSequence()};
@@ -125,7 +125,7 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(se
 
 /// As the only outcome of its name's session, which begins with it.
 void request_batch::record_idempotent_reply(message::Request::Reader request, const std::string& reply, log_index next_index) {
-  const auto key_session = idempotency_session(request.getOnce());
+  const auto key_session = idempotency_session(request.getIdempotencyKey());
   uncommitted_.add(session_update{key_session, idempotent_reply_sequence}, next_index);
   uncommitted_.add(request_outcome{key_session, idempotent_reply_sequence, reply}, next_index);
   uncommitted_.add(request_outcome{key_session, fingerprint_sequence(request), {}}, next_index);
@@ -144,12 +144,12 @@ request_batch::reply_type request_batch::run_handler(session_id session, message
   auto outcome = us::execute(group_.service, request, view, *node_.ports.busy_heartbeat, limits.request_bytes);
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
   if (limits.read_only && (view.has_changes() || !view.is_read_only()))
-    return reject(session, sequence, {message::Reason::NOT_A_READ, not_a_read_text});
-  const bool conditional = request.getRecordsWere() != 0 && view.has_changes();
+    return reject(session, sequence, {message::Reason::NOT_READ_ONLY, not_a_read_text});
+  const bool conditional = request.getIfMatch() != 0 && view.has_changes();
   const auto etags = conditional ? view.changed_record_digests() : request_view::digests{};
-  if (conditional && etags.before != request.getRecordsWere())
+  if (conditional && etags.before != request.getIfMatch())
     return reject(session, sequence,
-                  {message::Reason::CHANGED, "a record that it changes was written since"});
+                  {message::Reason::PRECONDITION_FAILED, "a record that it changes was written since"});
   auto& bytes = outcome.reply;
   std::optional<small_message_builder> body;  // for the loss journal
   if (mode == acknowledgement::async && view.has_changes()) try {
@@ -165,7 +165,7 @@ request_batch::reply_type request_batch::run_handler(session_id session, message
                   {message::Reason::FAILED, too_large_message(total_bytes, limits.request_bytes)});
   // What changed nothing this time might if it is executed once more, by a retry that is under way
   // while its client takes this answer. So its outcome is kept too, unless it only reads.
-  const bool must_log = request.getRemember() && !limits.disk_full;
+  const bool must_log = request.getCacheReply() && !limits.disk_full;
   const bool repeatable =
       !view.has_changes() && !must_log && (view.is_read_only() || mutant(bug::no_op_outcome_not_logged));
   if (repeatable)
@@ -189,7 +189,7 @@ request_batch::reply_type request_batch::run_handler(session_id session, message
   bytes_ += bytes.size();
   const auto* stored_reply = uncommitted_.add(request_outcome{session, sequence, std::move(bytes)}, next_index);
   ++outcomes_added_;
-  if (request.getOnce() != 0) record_idempotent_reply(request, *stored_reply, next_index);
+  if (request.getIdempotencyKey() != 0) record_idempotent_reply(request, *stored_reply, next_index);
   return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, stored_reply, {}, etags.after};
 }
 
@@ -215,7 +215,7 @@ pending_reply request_batch::open_session(message::OpenSession::Reader request, 
   uncommitted_.add(session_update{session, {1}}, next_index);
   auto reply_frame = make_session_opened({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
   // Whatever the mode: a session that were lost would take its requests' identities along.
-  return {next_index, 0, from.where(), {std::move(reply_frame)}, acknowledgement::quorum};
+  return {next_index, 0, from.reply_address(), {std::move(reply_frame)}, acknowledgement::quorum};
 }
 
 periodic_task_result request_batch::run_periodic_task(const service::periodic_task& periodic, log_index next_index,

@@ -24,12 +24,12 @@ uncommitted_state::lookup_result uncommitted_state::lookup(std::string_view key)
     if (!w->value) return {std::nullopt, w->index};
     return {*w->value, w->index};
   }
-  if (!cleared_index_.none()) return {std::nullopt, cleared_index_};
+  if (!cleared_index_.is_none()) return {std::nullopt, cleared_index_};
   return {store_.state->get(key), {}};
 }
 
 std::uint64_t uncommitted_state::size() const {
-  const bool base_visible = cleared_index_.none();
+  const bool base_visible = cleared_index_.is_none();
   auto count = base_visible ? store_.state->size() : 0;
   for (const auto& shard : writes_)
     for (const auto& [key, w] : shard) {
@@ -40,7 +40,7 @@ std::uint64_t uncommitted_state::size() const {
 }
 
 bool uncommitted_state::empty() const {
-  if (cleared_index_.none() && store_.state->size() > write_count()) return false;
+  if (cleared_index_.is_none() && store_.state->size() > write_count()) return false;
   return size() == 0;
 }
 
@@ -62,7 +62,7 @@ std::uint32_t uncommitted_state::scan(std::uint32_t from, scan_budget& budget,
   constexpr auto shard_slots = state::slot_count / shard_count;
   if (from >= state::slot_count) return 0;
   auto next = (from / shard_slots + 1) * shard_slots % state::slot_count;
-  if (cleared_index_.none())
+  if (cleared_index_.is_none())
     next = store_.state->scan(from, budget, [&](std::string_view key, std::string_view value) {
       if (find_write(key) == nullptr) visit(key, value);
     });

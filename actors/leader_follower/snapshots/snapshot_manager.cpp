@@ -158,7 +158,7 @@ bool snapshot_manager::is_due() const {
   if (last != nullptr && is_redundant(*last)) return true;
   // A disk that was full may have space again: found out by trying.
   if (auto* on_disk = stored(); on_disk != nullptr && !on_disk->flushed_index()) return true;
-  if (store_->applied.none() || (last != nullptr && last->id.index >= store_->applied))
+  if (store_->applied.is_none() || (last != nullptr && last->id.index >= store_->applied))
     return false;
   if (would_free_space()) return true;
   const auto bytes_min = last != nullptr && stored() == nullptr ? last->bytes : 0;

@@ -192,7 +192,7 @@ std::optional<log_index> first_diverged_index(const replica_store& store, const 
     return local_epoch && group_epoch && *local_epoch != *group_epoch;
   };
   auto index = store.commit;
-  if (index.none() || !differs(index)) return std::nullopt;
+  if (index.is_none() || !differs(index)) return std::nullopt;
   while (index > store.log->first_index() && differs(index.previous())) index = index.previous();
   return index;
 }
@@ -270,7 +270,7 @@ void resume(follower_actor* self, node_id leader) {
         return us::done{};
       },
       [self, leader](job_result& job) {
-        if (!job.snapshot.info.id.index.none()) return install(self, leader, job.snapshot);
+        if (!job.snapshot.info.id.index.is_none()) return install(self, leader, job.snapshot);
         auto& current = *self->state.incoming_snapshot;
         current.written_bytes = 0;
         send_reply(self, leader, current.id, 0, false, true);

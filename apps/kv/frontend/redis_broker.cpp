@@ -97,10 +97,10 @@ void redis_broker::connect_to_service() {
       });
   frame_handlers_ = us::dispatch_table{service->handlers()};
   batcher_.set_service(std::move(service));
-  local_node()->directory->add(key, self);
+  local_node()->registry->add(key, self);
   attach_functor([node = local_node(), key, address = self.address()] {
-    const auto registered = node->directory->find(key);
-    if (registered && registered.address() == address) node->directory->remove(key, registered);
+    const auto registered = node->registry->find(key);
+    if (registered && registered.address() == address) node->registry->remove(key, registered);
   });
 }
 

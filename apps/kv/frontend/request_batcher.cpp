@@ -147,7 +147,7 @@ void request_batcher::flush() {
       count,
       [this, overwritten = find_overwritten()](std::size_t i, auto request) {
         fill_request(i, request);
-        request.setRemember(i < overwritten.size() && overwritten[i]);
+        request.setCacheReply(i < overwritten.size() && overwritten[i]);
       },
       [&](std::size_t i) { return std::move(open_.routes[i]); }, open_.words + 32, open_.options);
   submitting_ = false;

@@ -26,7 +26,7 @@ result<std::shared_ptr<live_vip_manager>> live_vip_manager::open(vip_options opt
   return std::shared_ptr<live_vip_manager>{new live_vip_manager{std::move(*worker)}};
 }
 
-void live_vip_manager::watch(caf::actor watcher, watch_function f) {
+void live_vip_manager::watch(caf::actor watcher, event_callback f) {
   if (!watcher) return worker_->watch({});
   worker_->watch(bind_to_actor(std::move(watcher), std::move(f)));
 }

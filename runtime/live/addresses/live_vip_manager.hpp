@@ -14,7 +14,7 @@ class live_vip_manager final : public vip_manager {
   static result<std::shared_ptr<live_vip_manager>> open(vip_options options,
                                                           std::vector<ip_prefix>& stale_addresses);
 
-  void watch(caf::actor watcher, watch_function f) override;
+  void watch(caf::actor watcher, event_callback f) override;
   void acquire(time_point until, caf::actor receiver, status_callback on_done) override;
   void hold_until(time_point until) override;
   void release(caf::actor receiver, status_callback on_done) override;

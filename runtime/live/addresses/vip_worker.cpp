@@ -188,11 +188,11 @@ void vip_worker::check_deadlines() {
   if (held_ && monotonic_now() >= hold_deadline()) {
     const auto late = std::chrono::duration_cast<milliseconds>(monotonic_now() - hold_deadline());
     (void)remove_all();
-    notify(address_event_kind::expired,
+    notify(vip_event_kind::expired,
          "not renewed in time; released " + std::to_string(late.count()) + " ms after its end");
   }
   if (held_ && monotonic_now() >= renew_at_)
-    if (auto renewed = add_all(); !renewed) notify(address_event_kind::taken, renewed.error().text);
+    if (auto renewed = add_all(); !renewed) notify(vip_event_kind::removed, renewed.error().text);
   for (auto it = probes_.begin(); it != probes_.end();) {
     if (it->deadline > monotonic_now()) {
       ++it;
@@ -261,14 +261,14 @@ void vip_worker::on_claim(const neighbour::claim& claim) {
   auto [it, added] = reported_duplicates_.try_emplace(claim.mac, monotonic_now());
   if (!added && monotonic_now() - it->second < duplicate_report_interval) return;
   it->second = monotonic_now();
-  notify(address_event_kind::duplicate,
+  notify(vip_event_kind::duplicate,
        to_string(claim.mac) + " says that it has " + address_text(*address), claim.mac);
   if (reported_duplicates_.size() > reported_duplicates_max) reported_duplicates_.clear();
 }
 
 void vip_worker::on_removed(int interface, const ip_prefix& address) {
   if (held_ && interface == interface_.index && find_managed(address) != nullptr)
-    notify(address_event_kind::taken, to_string(address) + " was removed by another program");
+    notify(vip_event_kind::removed, to_string(address) + " was removed by another program");
 }
 
 void vip_worker::on_link(const interface_state& current) {
@@ -280,21 +280,21 @@ void vip_worker::on_link(const interface_state& current) {
   const bool replaced = current.index != previous.index;
   if (current.index != 0 && (replaced || sockets_.empty())) (void)open_packet_sockets(current.index);
   if (previous.up && (replaced || !current.up))
-    notify(address_event_kind::link_down,
+    notify(vip_event_kind::link_down,
          options_.interface + (current.index == 0 ? " is gone" : " is down"));
   if (current.up && (replaced || !previous.up))
-    notify(address_event_kind::link_up, options_.interface + " is up");
+    notify(vip_event_kind::link_up, options_.interface + " is up");
   if (current.up && current.hardware != previous.hardware)
-    notify(address_event_kind::moved, options_.interface + " is " + to_string(current.hardware) + " now");
+    notify(vip_event_kind::mac_changed, options_.interface + " is " + to_string(current.hardware) + " now");
 }
 
-void vip_worker::notify(address_event_kind kind, std::string reason, const hardware_address& claimed_by) {
+void vip_worker::notify(vip_event_kind kind, std::string reason, const hardware_address& claimed_by) {
   if (watcher_) watcher_({kind, std::move(reason), claimed_by});
 }
 
 const ip_prefix* vip_worker::find_managed(const ip_prefix& address) const {
   for (const auto& each : options_.addresses)
-    if (same_address(each, address)) return &each;
+    if (is_same_address(each, address)) return &each;
   return nullptr;
 }
 

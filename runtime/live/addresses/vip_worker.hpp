@@ -35,7 +35,7 @@ struct vip_options {
 class vip_worker {
  public:
   using status_callback = std::function<void(status)>;
-  using event_callback = std::function<void(const address_event&)>;
+  using event_callback = std::function<void(const vip_event&)>;
   using probe_callback = std::function<void(std::vector<hardware_address>)>;
 
   /// Removes what a former process left, then starts the thread. `left` gets what that was.
@@ -79,7 +79,7 @@ class vip_worker {
   void on_removed(int interface, const ip_prefix& address);
   void on_link(const interface_state& current);
   void check_link();
-  void notify(address_event_kind kind, std::string reason, const hardware_address& claimed_by = {});
+  void notify(vip_event_kind kind, std::string reason, const hardware_address& claimed_by = {});
   time_point hold_deadline() const { return time_point{duration{hold_deadline_.load()}}; }
   /// The one of ours that has the same address, whatever the length; null: none.
   const ip_prefix* find_managed(const ip_prefix& address) const;

@@ -195,8 +195,8 @@ void datagram_network::deliver(path& from, std::span<const std::byte> datagram,
   const auto parsed = read_datagram(datagram);
   if (!parsed) return drop("malformed");
   const auto& f = *parsed;
-  const bool is_hello = f.type() == capnp::typeId<message::Hello>() && f.head().to.none();
-  if (sender.none()) {
+  const bool is_hello = f.type() == capnp::typeId<message::Hello>() && f.head().to.is_none();
+  if (sender.is_none()) {
     if (is_hello) on_hello_from_unknown_address(f, from, source);
     return drop("unknown_sender");
   }
@@ -204,7 +204,7 @@ void datagram_network::deliver(path& from, std::span<const std::byte> datagram,
   auto& origin = from.peers.at(sender);
   if (is_hello) return on_hello(f, sender, origin);
   if (origin.is_foreign) return drop("stranger");
-  if (!node_->directory->deliver(f)) report_dropped(*node_, f, "no_actor");
+  if (!node_->registry->deliver(f)) report_dropped(*node_, f, "no_actor");
 }
 
 void datagram_network::on_hello(const frame& hello, node_id source, target& from) {
@@ -264,7 +264,7 @@ void datagram_network::read_errors(const path& from) {
       // it, its silence tells enough.
       if (extended_error.ee_errno != ECONNREFUSED || extended_error.ee_origin == SO_EE_ORIGIN_LOCAL) continue;
       const auto node = sender_of(from, to);
-      if (!node.none() && on_refused_) on_refused_(node);
+      if (!node.is_none() && on_refused_) on_refused_(node);
     }
   }
 }

@@ -123,17 +123,17 @@ struct udp_responder {
   std::uint32_t rotation;
   datagram_batch datagrams;
 
-  dns::ruling check_rate(unsigned i, std::chrono::steady_clock::time_point now) {
-    if (!limiter.limits() || is_loopback(datagrams.from(i))) return dns::ruling::send;
-    return limiter.judge(bytes_of(datagrams.from(i)), now);
+  dns::limit_action check_rate(unsigned i, std::chrono::steady_clock::time_point now) {
+    if (!limiter.is_enabled() || is_loopback(datagrams.from(i))) return dns::limit_action::send;
+    return limiter.check(bytes_of(datagrams.from(i)), now);
   }
 
-  void answer(unsigned i, const dns::answer_table* table, dns::ruling action) {
+  void answer(unsigned i, const dns::answer_table* table, dns::limit_action action) {
     counters.count_query();
-    if (action != dns::ruling::send) counters.count_rate_limited();
-    if (action == dns::ruling::drop) return;
+    if (action != dns::limit_action::send) counters.count_rate_limited();
+    if (action == dns::limit_action::drop) return;
     const auto summary =
-        action == dns::ruling::truncate
+        action == dns::limit_action::truncate
             ? dns::respond_truncated(datagrams.query(i), datagrams.response_buffer(i))
             : dns::respond(table, datagrams.query(i), dns::transport::udp, rotation, datagrams.response_buffer(i));
     if (summary.size == 0) return;
@@ -146,7 +146,7 @@ struct udp_responder {
       const auto count = datagrams.receive(socket);
       if (count == 0) continue;
       const auto table = answers->get();
-      const auto now = limiter.limits() ? std::chrono::steady_clock::now()
+      const auto now = limiter.is_enabled() ? std::chrono::steady_clock::now()
                                         : std::chrono::steady_clock::time_point{};
       for (unsigned i = 0; i < count; ++i) answer(i, table.get(), check_rate(i, now));
       datagrams.send(socket);

@@ -13,7 +13,7 @@ http_response http_error(int code, const std::string& text) {
 
 void http_connection::respond(const http_response& response) {
   if (state != phase::reading && state != phase::waiting) return;
-  out = http_text(response, !reader.head_only());
+  out = serialize_http(response, !reader.is_head());
   body_size = 0;
   state = phase::responding;
   deadline = steady_clock::now() + progress_timeout;

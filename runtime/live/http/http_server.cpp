@@ -1,6 +1,6 @@
 #include "runtime/live/http/http_server.hpp"
 
-#include "runtime/http/foreign_page.hpp"
+#include "runtime/http/origin_check.hpp"
 #include "runtime/live/http/http_mailbox.hpp"
 
 #include <algorithm>
@@ -119,10 +119,10 @@ class http_loop {
   void read(std::uint64_t id, http_connection& c) {
     const auto bytes = receive(c);
     if (bytes.empty()) return;
-    const auto state = c.reader.take(bytes);
+    const auto state = c.reader.feed(bytes);
     if (state == request_reader::state::rejected) return c.respond(c.reader.rejection());
-    if (state == request_reader::state::whole) return ask(id, c);
-    if (c.reader.must_invite()) {
+    if (state == request_reader::state::complete) return ask(id, c);
+    if (c.reader.should_send_continue()) {
       constexpr std::string_view invitation = "HTTP/1.1 100 Continue\r\n\r\n";
       (void)::send(c.socket.get(), invitation.data(), invitation.size(), MSG_NOSIGNAL);
     }
@@ -180,7 +180,7 @@ class http_loop {
   void expire(http_connection& c) {
     if (c.state == phase::waiting)
       c.respond(c.fallback);
-    else if (c.state == phase::reading && c.reader.begun())
+    else if (c.state == phase::reading && c.reader.has_started())
       c.respond(http_error(408, "the request did not come in time"));
     else
       c.state = phase::closed;

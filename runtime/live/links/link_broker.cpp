@@ -53,7 +53,7 @@ caf::behavior link_broker::make_behavior() {
     after(std::chrono::milliseconds{1}, [this, reason = message.reason] { quit(reason); });
   });
   setup_->network->attach(caf::actor_cast<caf::actor>(this));
-  node_->directory->add(links_key(), caf::actor_cast<caf::actor>(this));
+  node_->registry->add(links_key(), caf::actor_cast<caf::actor>(this));
   add_doorman(setup_->listener.release());
   for (auto& other : peers_) dial(*other);
   poll_busy_peers();
@@ -62,7 +62,7 @@ caf::behavior link_broker::make_behavior() {
                                if (auto* other = find_peer(m.peer))
                                  on_dial_ended(*other, *m.outcome);
                              },
-                             [this](const node_learnt& m) { on_node_learnt(m); },
+                             [this](const node_discovered& m) { on_node_learnt(m); },
                              [this](cluster_id_known) { disconnect_foreign_peers(); }};
   return {[this](const caf::io::new_data_msg& m) { on_data(m); },
           local,
@@ -79,7 +79,7 @@ caf::behavior link_broker::make_behavior() {
 /// Sends the queued frames, such as the node's leave message, as far as the sockets accept them.
 /// Then closes all connections.
 void link_broker::on_exit() {
-  if (node_) node_->directory->remove(links_key(), caf::actor_cast<caf::actor>(this));
+  if (node_) node_->registry->remove(links_key(), caf::actor_cast<caf::actor>(this));
   flush_all();
   for (auto& other : peers_) other->writer().close();
   while (!connections_.empty()) {
@@ -97,7 +97,7 @@ void link_broker::on_exit() {
 
 template <class Message>
 void link_broker::notify_monitor(Message message) {
-  if (auto monitor = node_->directory->find(monitor_key())) post(monitor, std::move(message));
+  if (auto monitor = node_->registry->find(monitor_key())) post(monitor, std::move(message));
 }
 
 // -- Connections
@@ -148,7 +148,7 @@ void link_broker::on_frame(const link_connection_ptr& connection, const frame& r
   if (connection->peer == nullptr) return on_handshake_frame(connection, received);
   if (received.head().from.node != connection->peer->id())
     return report_dropped(*node_, received, "forged_sender");
-  if (!node_->directory->deliver(received)) report_dropped(*node_, received, "no_actor");
+  if (!node_->registry->deliver(received)) report_dropped(*node_, received, "no_actor");
 }
 
 /// Skips a single malformed frame from a peer. Closes the connection if the framing is lost, or
@@ -210,7 +210,7 @@ void link_broker::start_handshake_timer(const link_connection& connection) {
 void link_broker::on_handshake_frame(const link_connection_ptr& connection, const frame& received) {
   auto* dialed = connection->dialed;
   if (const auto rejection = read_rejection(received); rejection && dialed != nullptr) {
-    const auto foreign_node = rejection->foreign_node.none() ? node_id{} : dialed->id();
+    const auto foreign_node = rejection->foreign_node.is_none() ? node_id{} : dialed->id();
     admission_->report_rejection(dialed->name(), dialed->name(),
                                  {"it says: " + rejection->reason, foreign_node});
     dialed->reconnect().maximize_backoff();
@@ -293,7 +293,7 @@ link_peer& link_broker::add_peer(const peer& identity) {
 
 /// Adds a peer or changes the address of a peer. The sender has validated the address, so a parse
 /// error is only logged.
-void link_broker::on_node_learnt(const node_learnt& message) {
+void link_broker::on_node_learnt(const node_discovered& message) {
   if (message.node == node_->id) return;
   if (std::exchange(announced_addresses_[message.node], message.address) == message.address) return;
   const auto address = parse_endpoint(message.address);

@@ -15,13 +15,13 @@
 /// Bounds: unauthenticated connections (without a valid Hello) are limited in number, bytes and
 /// time. Invalid input from a peer is counted and logged, and at worst closes the connection.
 
-#include "runtime/health/node_learnt.hpp"
+#include "runtime/health/node_discovered.hpp"
 #include "runtime/live/links/dialer.hpp"
 #include "runtime/live/links/link_network.hpp"
 #include "runtime/live/links/link_peer.hpp"
 #include "runtime/live/links/peer_admission.hpp"
 #include "runtime/live/live_busy_heartbeat.hpp"
-#include "runtime/node/id_keeper.hpp"
+#include "runtime/node/cluster_id_actor.hpp"
 
 #include <caf/io/broker.hpp>
 
@@ -87,7 +87,7 @@ class link_broker final : public caf::io::broker {
   // Peers.
   link_peer* find_peer(node_id node);
   link_peer& add_peer(const peer& identity);
-  void on_node_learnt(const node_learnt& message);
+  void on_node_learnt(const node_discovered& message);
   void on_link_lost(link_peer& other);
   void poll_busy_peers();
   void dial(link_peer& other);

@@ -21,7 +21,7 @@ frame make_hello(const node_context& self, const endpoint& address, std::string_
     hello.setVersion(link_version);
     hello.setCluster(self.cluster);
     hello.setNode(self.name);
-    hello.setExpects(std::string{expected_node});
+    hello.setExpectedNode(std::string{expected_node});
     hello.setIncarnation(self.incarnation);
     hello.setClusterId(self.identity->id().value);
     hello.setAddress(to_string(address));
@@ -32,7 +32,7 @@ frame make_rejection(const node_context& self, const link_rejection& rejection) 
   return make_frame<message::HelloRejected>({0, {self.id, {}}, {}, {}},
                                       [&](message::HelloRejected::Builder body) {
                                         body.setReason(rejection.reason);
-                                        body.setForeignCluster(!rejection.foreign_node.none());
+                                        body.setForeignCluster(!rejection.foreign_node.is_none());
                                       });
 }
 
@@ -45,7 +45,7 @@ std::optional<hello> read_hello(const frame& f) {
     return hello{.version = body.getVersion(),
                  .cluster = truncated_text(body.getCluster()),
                  .node = truncated_text(body.getNode()),
-                 .expected_node = truncated_text(body.getExpects()),
+                 .expected_node = truncated_text(body.getExpectedNode()),
                  .incarnation = body.getIncarnation(),
                  .id = {body.getClusterId()},
                  .address = truncated_text(body.getAddress())};

@@ -24,7 +24,7 @@ errc local_network::send(node_id to, const frame& f) {
     if (it != nodes_.end()) receiver = it->second.lock();
   }
   if (!receiver) return errc::unreachable;
-  if (!receiver->directory->deliver(f)) report_dropped(*receiver, f, "no_actor");
+  if (!receiver->registry->deliver(f)) report_dropped(*receiver, f, "no_actor");
   return errc::none;
 }
 

@@ -15,7 +15,7 @@ constexpr std::size_t urgent_max = 16;
 
 bool is_urgent(const frame& f) {
   return f.type() == capnp::typeId<message::Heartbeat>() ||
-         f.type() == capnp::typeId<message::Goodbye>();
+         f.type() == capnp::typeId<message::Leave>();
 }
 
 }  // namespace

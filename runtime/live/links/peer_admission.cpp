@@ -13,7 +13,7 @@ std::string host_of(const std::string& address) {
 
 bool announces_address(const hello& received, const endpoint& expected) {
   const auto announced = parse_endpoint(received.address);
-  return announced && may_be_same(*announced, expected);
+  return announced && may_be_same_endpoint(*announced, expected);
 }
 
 }  // namespace
@@ -60,7 +60,7 @@ bool peer_admission::is_clone(const peer_history& linked, const hello& received,
 /// configured address.
 bool peer_admission::tolerates_address(peer_history& history, const hello& received) {
   if (received.address == history.last_hello.address) return true;
-  if (!received.id.none() || !node_->identity->id().none() || !history.last_hello.node.empty())
+  if (!received.id.is_none() || !node_->identity->id().is_none() || !history.last_hello.node.empty())
     return false;
   // Behind NAT, every node announces an unexpected address. The delay lets a node with the expected
   // address connect first.
@@ -78,7 +78,7 @@ void peer_admission::on_link_up(node_id peer, const hello& accepted,
 
 bool peer_admission::revoke_if_foreign(node_id peer) {
   auto& last_hello = peers_.at(peer).last_hello;
-  if (last_hello.id.none() || last_hello.id == node_->identity->id()) return false;
+  if (last_hello.id.is_none() || last_hello.id == node_->identity->id()) return false;
   last_hello = {};
   return true;
 }
@@ -86,7 +86,7 @@ bool peer_admission::revoke_if_foreign(node_id peer) {
 void peer_admission::report_rejection(const std::string& remote, std::string_view dialed,
                                       const link_rejection& reason) {
   count_rejection();
-  const bool foreign = !reason.foreign_node.none();
+  const bool foreign = !reason.foreign_node.is_none();
   if (foreign)
     node_->identity->record_foreign_node(reason.foreign_node, reason.reason, node_->ports.clock->now());
   if (!should_log(std::string{dialed} + reason.reason)) return;

@@ -80,7 +80,7 @@ result<http_response> http_call(const endpoint& address, const http_request& req
   const auto started_at = steady_clock::now();
   const auto s = connect_within(address, started_at + std::min(timeout, connect_timeout));
   if (!s) return failure{errc::unreachable, "nothing listens at " + to_string(address)};
-  send_within(s, http_text(request, to_string(address)), started_at + timeout);
+  send_within(s, serialize_http(request, to_string(address)), started_at + timeout);
   auto response = read_response(receive_within(s, started_at + timeout));
   if (!response) return failure{errc::io_failed, "no answer from " + to_string(address) + " in time"};
   return std::move(*response);

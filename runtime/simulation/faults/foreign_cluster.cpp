@@ -19,7 +19,7 @@ bool accepts_handshake(const node& acceptor, const node& dialer) {
   if (!acceptor_context || !dialer_context) return true;
   const auto acceptor_cluster = acceptor_context->identity->id();
   const auto dialer_cluster = dialer_context->identity->id();
-  const bool both_ids_known = !acceptor_cluster.none() && !dialer_cluster.none();
+  const bool both_ids_known = !acceptor_cluster.is_none() && !dialer_cluster.is_none();
   if (both_ids_known ? acceptor_cluster == dialer_cluster : !dialer.foreign()) return true;
   const auto reason = rules::check_same_cluster(acceptor_context->cluster, {acceptor_context->name, acceptor_cluster, {}},
                                    {dialer_context->name, dialer_cluster, to_string(address_of(dialer.name()))},

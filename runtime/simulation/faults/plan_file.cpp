@@ -15,7 +15,7 @@ namespace {
 // -- reading
 
 duration read_duration(const toml_reader& reader, const char* key) {
-  const auto text = reader.text(key);
+  const auto text = reader.string(key);
   if (const auto parsed = parse_duration(text)) return *parsed;
   reader.fail(key,
             "must be a duration of at most 10000h, as \"1.25s\" or \"300ms\", is \"" + text + "\"");
@@ -29,10 +29,10 @@ const fault_traits& read_kind(const toml_reader& reader, const char* key, const 
   if (const auto* found = find_fault_kind(name)) return *found;
   std::vector<std::string> known;
   for (const auto& each : all_fault_kinds()) known.emplace_back(each.name);
-  const auto suggestion = nearest(name, known);
+  const auto suggestion = closest_match(name, known);
   reader.fail(key,
             "\"" + name + "\" is no kind of fault; " +
-                (suggestion.empty() ? "known are " + listed(known) : "did you mean " + suggestion + "?"));
+                (suggestion.empty() ? "known are " + join_with_or(known) : "did you mean " + suggestion + "?"));
 }
 
 std::string format_node_count(std::size_t nodes) {
@@ -63,9 +63,9 @@ double read_amount(const toml_reader& reader, const fault_traits& kind) {
 }
 
 fault read_fault(const toml_reader& reader) {
-  reader.allow({"at", "lasts", "kind", "nodes", "amount"});
-  const auto& kind = read_kind(reader, "kind", reader.text("kind"));
-  fault f{read_duration(reader, "at"), duration{0}, kind.kind, reader.texts_or("nodes", {}), 0};
+  reader.allow_only({"at", "lasts", "kind", "nodes", "amount"});
+  const auto& kind = read_kind(reader, "kind", reader.string("kind"));
+  fault f{read_duration(reader, "at"), duration{0}, kind.kind, reader.strings_or("nodes", {}), 0};
   if (reader.has("lasts")) f.lasts = read_duration(reader, "lasts");
   check_nodes(reader, kind, f.nodes);
   f.amount = read_amount(reader, kind);
@@ -73,7 +73,7 @@ fault read_fault(const toml_reader& reader) {
 }
 
 generator_options read_generator(const toml_reader& reader) {
-  reader.allow({"intensity", "length", "gap_min", "gap_max", "lasts_min", "lasts_max", "weights"});
+  reader.allow_only({"intensity", "length", "gap_min", "gap_max", "lasts_min", "lasts_max", "weights"});
   const auto level = reader.choice_or("intensity", {"calm", "rough", "brutal"}, "rough");
   generator_options generator{.level = level == "calm"    ? intensity::calm
                             : level == "rough" ? intensity::rough
@@ -153,7 +153,7 @@ std::string format_toml(const generator_options& generator) {
 }
 
 fault_plan read_plan_file(const toml_reader& reader) {
-  reader.allow({"length", "fault", "generate"});
+  reader.allow_only({"length", "fault", "generate"});
   return read_plan(reader);
 }
 

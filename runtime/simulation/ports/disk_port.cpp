@@ -133,7 +133,7 @@ class disk_port final : public us::disk {
     disk->sync_directory(name);
     return done{};
   }
-  std::uint64_t boot() override {
+  std::uint64_t boot_id() override {
     auto* disk = access_->begin_operation();
     return disk == nullptr ? 0 : disk->boot_id();
   }

@@ -13,7 +13,7 @@ class busy_heartbeat_port final : public us::busy_heartbeat {
  public:
   explicit busy_heartbeat_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
 
-  void believe(node_id node, std::uint64_t incarnation) override { known_incarnations_[node] = incarnation; }
+  void set_incarnation(node_id node, std::uint64_t incarnation) override { known_incarnations_[node] = incarnation; }
 
   time_point last_busy_at(node_id id) const override {
     const auto known = known_incarnations_.find(id);

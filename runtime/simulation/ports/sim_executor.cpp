@@ -17,7 +17,7 @@ struct service_time {
   duration max;
 };
 // A synced append of the measured disk takes 150 to 200 us, one in fifty far longer.
-constexpr service_time service_times[count_of_lanes] = {{microseconds{120}, microseconds{280}},
+constexpr service_time service_times[lane_count] = {{microseconds{120}, microseconds{280}},
                                                 {microseconds{120}, microseconds{280}},
                                                 {microseconds{100}, microseconds{1500}},
                                                 {microseconds{100}, microseconds{3000}}};

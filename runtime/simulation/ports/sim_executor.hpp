@@ -53,7 +53,7 @@ class executor_port final : public us::executor {
   std::shared_ptr<incarnation> incarnation_;
   random_stream& random_;
   disk_image& image_;
-  std::array<queue, count_of_lanes> lanes_;
+  std::array<queue, lane_count> lanes_;
 };
 
 }  // namespace us::sim

@@ -375,7 +375,7 @@ void sim_network::deliver_frame(link& l, node& receiver, frame f) {
   ++l.stats.delivered;
   const auto deliver = [&] {
     const auto& process = *receiver.current_incarnation();
-    if (const auto to = process.context->directory->receiver(f.head().to))
+    if (const auto to = process.context->registry->receiver(f.head().to))
       return world_.deliver(process, to, std::move(f));
     ++l.stats.no_receiver;
     report_dropped(*process.context, f, "no_receiver");

@@ -25,12 +25,12 @@ class sim_vip_manager final : public vip_manager {
   sim_vip_manager(vip_tracker& tracker, const node_ptr& node)
       : tracker_(tracker), node_(node->name), incarnation_(node->incarnation), ports_(node->ports) {}
 
-  void watch(caf::actor watcher, watch_function f) override {
+  void watch(caf::actor watcher, event_callback f) override {
     watcher_ = std::move(watcher);
     on_event_ = std::move(f);
   }
 
-  void inject_event(const address_event& event) {
+  void inject_event(const vip_event& event) {
     if (watcher_) post(watcher_, task{[f = on_event_, event] { f(event); }});
   }
 
@@ -109,7 +109,7 @@ class sim_vip_manager final : public vip_manager {
   std::uint64_t incarnation_;
   ports ports_;
   caf::actor watcher_;
-  watch_function on_event_;
+  event_callback on_event_;
 };
 
 std::shared_ptr<vip_manager> vip_tracker::make_manager(const node_ptr& node) {
@@ -122,7 +122,7 @@ std::shared_ptr<vip_manager> vip_tracker::make_manager(const node_ptr& node) {
   return manager;
 }
 
-void vip_tracker::inject_event(const std::string& node, const address_event& event) {
+void vip_tracker::inject_event(const std::string& node, const vip_event& event) {
   if (const auto manager = managers_[node].lock()) manager->inject_event(event);
 }
 

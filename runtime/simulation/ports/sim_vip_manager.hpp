@@ -41,7 +41,7 @@ class vip_tracker {
   /// The owner for a node's incarnation; what a former one held is released by that.
   std::shared_ptr<vip_manager> make_manager(const node_ptr& node);
   /// Something happens at a node's interface: its watcher is told.
-  void inject_event(const std::string& node, const address_event& event);
+  void inject_event(const std::string& node, const vip_event& event);
 
   /// Nodes that hold them now, sorted.
   std::vector<std::string> holders() const;

@@ -15,12 +15,12 @@ constexpr std::size_t words_of_payload = payload_bytes / 8 + 2;
 class echo_actor final : public node_actor {
  public:
   echo_actor(caf::actor_config& config, node_ptr node) : node_actor(config, std::move(node)) {
-    listen_as(echo_key());
+    register_as(echo_key());
   }
   caf::behavior make_behavior() override {
     return serve(dispatch_table{{on<Payload>([this](Payload::Reader p, const us::sender& from) {
       (void)send_frame<Payload>(
-          from.where(), from.epoch, [&](Payload::Builder reply) { reply.setData(p.getData()); },
+          from.reply_address(), from.epoch, [&](Payload::Builder reply) { reply.setData(p.getData()); },
           words_of_payload);
     })}});
   }
@@ -31,7 +31,7 @@ class driver_actor final : public node_actor {
   driver_actor(caf::actor_config& config, node_ptr with, const run& what,
                std::function<void()> done)
       : node_actor(config, std::move(with)), run_(what), done_(std::move(done)) {
-    listen_as(actor_key_of("driver"));
+    register_as(actor_key_of("driver"));
   }
   caf::behavior make_behavior() override {
     std::memset(bytes_, 'x', sizeof bytes_);

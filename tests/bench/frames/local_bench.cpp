@@ -80,7 +80,7 @@ node_ptr make_node(live_system& system, actor_loop* loop) {
   node->ports.clock = std::make_shared<live_clock>(system.actors());
   node->ports.log = std::make_shared<live_log_sink>(log_style{});
   node->metrics = std::make_shared<us::metrics>();
-  node->directory = std::make_shared<us::directory>();
+  node->registry = std::make_shared<us::actor_registry>();
   node->loop = loop;
   return node;
 }

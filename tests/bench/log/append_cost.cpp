@@ -33,7 +33,7 @@ class null_disk final : public disk {
   status rename(const std::string&, const std::string&) override { return done{}; }
   status remove(const std::string&) override { return done{}; }
   status sync_directory(const std::string&) override { return done{}; }
-  std::uint64_t boot() override { return 0; }
+  std::uint64_t boot_id() override { return 0; }
 };
 
 double cpu_ns() {

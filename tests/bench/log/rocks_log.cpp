@@ -196,7 +196,7 @@ class rocks_log final : public change_log {
   }
   void store_vote(us::vote v, std::function<void()> then) override {
     ensure(v.epoch >= vote_.epoch, v.epoch.value);
-    ensure(v.epoch > vote_.epoch || vote_.candidate.none() || v.candidate == vote_.candidate);
+    ensure(v.epoch > vote_.epoch || vote_.candidate.is_none() || v.candidate == vote_.candidate);
     vote_ = v;
     auto value = pair_of(v.epoch.value, v.candidate.value);
     pending_.Put(key_of(vote_key), {value.data(), value.size()});

@@ -69,7 +69,7 @@ class direct_driver final : public driver {
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(actor_key_of("direct"));
+    register_as(actor_key_of("direct"));
     (void)send_frame<message::OpenSession>(to(), {}, [](auto open) { open.setNonce(1); });
     return serve(dispatch_table{{on<message::SessionOpened>([this](auto opened, const us::sender&) {
                                    session_ = opened.getSession();
@@ -85,7 +85,7 @@ class direct_driver final : public driver {
         to(), {},
         [&](message::SubmitBatch::Builder batch) {
           batch.setSession(session_);
-          batch.setFirstOpen(1);
+          batch.setFirstPending(1);
           auto request = batch.initRequests(1)[0];
           fill(request, number);
           request.setSequence(number);
@@ -108,7 +108,7 @@ class routed_driver final : public driver {
 
  protected:
   caf::behavior make_behavior() override {
-    listen_as(actor_key_of("routed"));
+    register_as(actor_key_of("routed"));
     router_ = router::make(shared_node(), handle(), key(),
                            {.service = "echo", .idempotent_types = {capnp::typeId<test::Echo>()}},
                            [this](request_sequence, const outcome& o) {
@@ -139,7 +139,7 @@ node_ptr make_node(live_system& system) {
   node->ports.log =
       std::make_shared<live_log_sink>(log_style{.min_severity = severity::error, .node = {}});
   node->metrics = std::make_shared<us::metrics>();
-  node->directory = std::make_shared<us::directory>();
+  node->registry = std::make_shared<us::actor_registry>();
   node->loop = system.loop();
   return node;
 }

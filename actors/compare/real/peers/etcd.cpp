@@ -132,7 +132,7 @@ class etcd final : public system_under_test {
 
   tcp_request counters_request(std::size_t node) const override {
     const auto& address = nodes_[node].client_address;
-    return {address, http_text(http_request{"GET", "/metrics", ""}, to_string(address))};
+    return {address, serialize_http(http_request{"GET", "/metrics", ""}, to_string(address))};
   }
   counter_names counters() const override {
     return {{"etcd_network_peer_sent_bytes_total"},
@@ -143,7 +143,7 @@ class etcd final : public system_under_test {
  private:
   tcp_request post(std::size_t node, const std::string& path, const std::string& body) const {
     const auto& address = nodes_[node].client_address;
-    return {address, http_text(http_request{"POST", path, body}, to_string(address))};
+    return {address, serialize_http(http_request{"POST", path, body}, to_string(address))};
   }
 
   std::string program_;

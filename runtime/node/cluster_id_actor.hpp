@@ -18,7 +18,7 @@
 
 namespace us {
 
-caf::actor spawn_id_keeper(caf::actor_system& system, const node_ptr& node);
+caf::actor spawn_cluster_id_actor(caf::actor_system& system, const node_ptr& node);
 
 /// To the links: who is linked and said another id is a stranger.
 struct cluster_id_known {};

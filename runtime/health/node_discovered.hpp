@@ -9,7 +9,7 @@
 
 namespace us {
 
-struct node_learnt {
+struct node_discovered {
   node_id node;
   std::string name;
   std::string address;  ///< "host:port"

@@ -10,27 +10,27 @@
 
 namespace us {
 
-class directory {
+class actor_registry {
  public:
   /// Replaces what was there under the key.
-  void add(actor_key key, caf::actor who);
+  void add(actor_key key, caf::actor actor);
   /// Removes the key if it still names `who`.
-  void remove(actor_key key, const caf::actor& who);
+  void remove(actor_key key, const caf::actor& actor);
   caf::actor find(actor_key key) const;
   /// Who gets frames for the key: whom they are diverted to, else the listed actor. None: nobody.
   caf::actor receiver(actor_key key) const;
   /// From now on frames for the key go to `who` instead of the listed actor. No effect when no
   /// actor is listed.
-  void divert(actor_key key, caf::actor who);
+  void redirect(actor_key key, caf::actor actor);
   /// Ends the diversion, if it still leads to `who`.
-  void restore(actor_key key, const caf::actor& who);
+  void cancel_redirect(actor_key key, const caf::actor& actor);
   /// Sends the frame to its receiver(). False: there is none. The caller counts these.
   bool deliver(const frame& f) const;
 
  private:
   struct entry {
-    caf::actor listed;
-    caf::actor receiver;  ///< of frames; none: the one that is listed
+    caf::actor registered;
+    caf::actor redirected_to;  ///< of frames; none: the one that is listed
   };
 
   mutable std::mutex mutex_;  // held for a look-up only; cheaper than a shared one

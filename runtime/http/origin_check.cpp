@@ -1,4 +1,4 @@
-#include "runtime/http/foreign_page.hpp"
+#include "runtime/http/origin_check.hpp"
 
 #include <algorithm>
 #include <arpa/inet.h>
@@ -24,7 +24,7 @@ bool is_ip_address(const std::string& host) {
 }
 
 bool same_host(std::string_view a, std::string_view b) {
-  return !ignoring_case{}(a, b) && !ignoring_case{}(b, a);
+  return !case_insensitive_less{}(a, b) && !case_insensitive_less{}(b, a);
 }
 
 }  // namespace

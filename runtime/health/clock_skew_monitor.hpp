@@ -9,23 +9,23 @@
 
 namespace us {
 
-class clock_watch {
+class clock_skew_monitor {
  public:
-  explicit clock_watch(const node_context& node) : node_(node) {}
+  explicit clock_skew_monitor(const node_context& node) : node_(node) {}
 
   static constexpr std::chrono::milliseconds interval{500};
   /// To be called at that interval for every node, this one too.
-  void look(const peer& who);
+  void check(const peer& target);
 
  private:
-  struct watched {
-    metrics::gauge ahead;
-    bool off = false;
-    std::optional<time_point> changes_since;  ///< it has been otherwise than `off` says
+  struct clock_state {
+    metrics::gauge offset_gauge;
+    bool is_skewed = false;
+    std::optional<time_point> changing_since;  ///< it has been otherwise than `off` says
   };
 
   const node_context& node_;
-  std::map<node_id, watched> all_;
+  std::map<node_id, clock_state> clocks_;
 };
 
 }  // namespace us

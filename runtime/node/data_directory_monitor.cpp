@@ -1,4 +1,4 @@
-#include "runtime/node/data_watch.hpp"
+#include "runtime/node/data_directory_monitor.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -10,29 +10,29 @@ namespace us {
 
 namespace {
 
-constexpr duration look_every = std::chrono::seconds{1};
+constexpr duration check_interval = std::chrono::seconds{1};
 
-class data_watch final : public node_actor {
+class data_directory_monitor final : public node_actor {
  public:
   using node_actor::node_actor;
 
  protected:
   caf::behavior make_behavior() override {
-    look_later();
+    schedule_check();
     return serve({});
   }
 
  private:
-  void look_later() {
-    after(look_every, [this] {
+  void schedule_check() {
+    after(check_interval, [this] {
       run_job(
           lane::bulk, [disk = node().ports.disk] { return disk->is_in_place(); },
-          [this](bool in_place) { looked(in_place); });
+          [this](bool in_place) { on_checked(in_place); });
     });
   }
 
-  void looked(bool in_place) {
-    if (in_place) return look_later();
+  void on_checked(bool in_place) {
+    if (in_place) return schedule_check();
     node().ports.log->write(severity::event,
                             "the data directory of " + node().name +
                                 " was deleted or replaced while it ran: it lets others lead, and "
@@ -43,12 +43,12 @@ class data_watch final : public node_actor {
 
 }  // namespace
 
-caf::actor spawn_data_watch(caf::actor_system& system, const node_ptr& node) {
+caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_ptr& node) {
   auto& disk = *node->ports.disk;
   if (!disk.is_in_place())
     if (auto claimed = disk.claim(node->cluster, node->name); !claimed)
       throw std::runtime_error{claimed.error().text};
-  return system.spawn<data_watch>(node);
+  return system.spawn<data_directory_monitor>(node);
 }
 
 }  // namespace us

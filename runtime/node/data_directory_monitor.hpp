@@ -11,6 +11,6 @@ namespace us {
 
 /// If another directory is at that place now, this node first makes it its own. Throws when it
 /// cannot.
-caf::actor spawn_data_watch(caf::actor_system& system, const node_ptr& node);
+caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_ptr& node);
 
 }  // namespace us

@@ -1,0 +1,80 @@
+#include "runtime/config/node_validator.hpp"
+
+#include <algorithm>
+#include <filesystem>
+
+namespace us {
+
+namespace {
+
+bool is_wildcard(const endpoint& e) {
+  return e.host == "0.0.0.0" || e.host == "::";
+}
+
+// One spelling per address, as far as that shows without asking DNS.
+std::string canonical_host(const std::string& host) {
+  return host == "localhost" ? "127.0.0.1" : host;
+}
+
+}  // namespace
+
+void check_name(const config_location& place, const std::string& name) {
+  auto allowed = [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-';
+  };
+  if (name.empty() || name.size() > 63 || !std::all_of(name.begin(), name.end(), allowed))
+    place.fail("\"" + name + "\" is no name: 1 to 63 of a-z, 0-9 and -");
+}
+
+endpoint read_endpoint(const config_location& place, const std::string& text) {
+  auto parsed = parse_endpoint(text);
+  if (!parsed) place.fail(parsed.error().text);
+  return *parsed;
+}
+
+void node_validator::add(const toml_reader& from, const node_config& node) {
+  auto [it, added] = names_.emplace(node_id_of(node.name), node.name);
+  if (!added && it->second == node.name)
+    from.fail("name", "another node is called \"" + node.name + "\"");
+  if (!added)
+    from.fail("name", "\"" + node.name + "\" has the same id as \"" + it->second +
+                          "\"; choose another name");
+  if (is_wildcard(node.address))
+    from.fail("address", "others cannot reach a node at " + node.address.host +
+                             "; name one address of this machine");
+  add_listener(from, node, "address", node.address);
+  if (node.admin.port != 0) add_listener(from, node, "admin", node.admin);
+  for (const auto& [key, address] : node.frontends) add_listener(from, node, key, address);
+  add_data_directory(from, node);
+}
+
+// Two nodes on two machines may both listen at the wildcard address, but not one node twice.
+void node_validator::add_listener(const toml_reader& from, const node_config& node,
+                               const std::string& key, const endpoint& address) {
+  for (const auto& other : listeners_) {
+    if (other.address.port != address.port) continue;
+    auto same_node = other.node == node.name;
+    auto same_host = canonical_host(other.address.host) == canonical_host(address.host);
+    auto overlaps = is_wildcard(other.address) || is_wildcard(address);
+    if (same_node ? same_host || overlaps : same_host && !overlaps)
+      from.fail(key, to_string(address) + " is taken by node " + other.node + "'s " + other.key);
+  }
+  const bool is_public = std::find(public_keys_.begin(), public_keys_.end(), key) != public_keys_.end();
+  if (!address.is_loopback() && !insecure_ && !is_public)
+    from.fail(key, to_string(address) +
+                       " is beyond loopback: that needs TLS, which is not available yet, or "
+                       "insecure = true in [cluster] on a network that you trust");
+  listeners_.push_back({node.name, key, address});
+}
+
+void node_validator::add_data_directory(const toml_reader& from, const node_config& node) {
+  auto directory = std::filesystem::path{node.data}.lexically_normal().string();
+  if (directory.size() > 1 && directory.back() == '/') directory.pop_back();
+  auto host = node.address.is_loopback() ? std::string{"127.0.0.1"} : node.address.host;
+  auto [it, added] = data_directories_.emplace(std::pair{host, directory}, node.name);
+  if (!added)
+    from.fail("data", "\"" + node.data + "\" is node " + it->second +
+                          "'s directory; each node needs its own");
+}
+
+}  // namespace us

@@ -4,7 +4,7 @@
 # the one that they are about, else the newest that the sender knows of.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::message");
+$Cxx.namespace("understudy::message");
 
 enum FailoverRole {
   passive @0;              # could take over

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <cstring>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -95,4 +95,4 @@ bool flat_copy(capnp::AnyStruct::Reader source, std::string& out) {
   return true;
 }
 
-}  // namespace us
+}  // namespace understudy

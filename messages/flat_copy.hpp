@@ -10,7 +10,7 @@
 
 #include <string>
 
-namespace us {
+namespace understudy {
 
 /// Replaces `into` by a stream message whose root is a copy of `of`. False: `of` does not lie in
 /// one piece, and `into` is unchanged; copy it with a MessageBuilder then.
@@ -18,4 +18,4 @@ namespace us {
 /// function does not check them again.
 [[nodiscard]] bool flat_copy(capnp::AnyStruct::Reader source, std::string& out);
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 # The envelope around every message between actors. Fields are only ever added.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::message");
+$Cxx.namespace("understudy::message");
 
 struct Envelope {
   type @0 :UInt64;       # capnp type id of the body

@@ -12,7 +12,7 @@
 #include <new>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -239,4 +239,4 @@ message::Envelope::Reader opened_frame::root() {
   return capnp::readMessageUnchecked<message::Envelope>(frame_.words().begin() + 1);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -27,7 +27,7 @@
 
 #include "messages/frame.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// Bounds on what is accepted from outside.
 struct frame_limits {
@@ -39,7 +39,7 @@ struct envelope {
   std::uint64_t type = 0;
   address from;
   actor_key to;
-  us::epoch epoch;
+  understudy::epoch epoch;
   /// It may arrive before larger frames that were sent to the same actor earlier. Known on the
   /// sending node only.
   bool may_overtake = false;
@@ -215,4 +215,4 @@ class opened_frame {
 /// reads everything several times, small enough to stop amplification.
 capnp::ReaderOptions reader_options(std::size_t words, const frame_limits& limits = {});
 
-}  // namespace us
+}  // namespace understudy

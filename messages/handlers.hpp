@@ -14,13 +14,13 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// Who sent a frame, and the epoch that it carries.
 struct sender {
   node_id node;
   actor_key actor;
-  us::epoch epoch;
+  understudy::epoch epoch;
 
   address reply_address() const { return {node, actor}; }
 };
@@ -77,4 +77,4 @@ class dispatch_table {
   std::vector<typed_handler> handlers_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 # What nodes tell each other about the targets that they check.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::message");
+$Cxx.namespace("understudy::message");
 
 struct HealthReport {           # everything that a node sees, sent again and again
   incarnation @0 :UInt64;    # of the node

@@ -7,7 +7,7 @@
 #include <functional>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 template <class Tag>
 struct strong_number {
@@ -49,18 +49,18 @@ std::string to_string(strong_number<Tag> number) {
   return std::to_string(number.value);
 }
 
-}  // namespace us
+}  // namespace understudy
 
 template <class Tag>
-struct std::hash<us::strong_number<Tag>> {
-  std::size_t operator()(us::strong_number<Tag> number) const noexcept {
+struct std::hash<understudy::strong_number<Tag>> {
+  std::size_t operator()(understudy::strong_number<Tag> number) const noexcept {
     return std::hash<std::uint64_t>{}(number.value);
   }
 };
 
 template <>
-struct std::hash<us::address> {
-  std::size_t operator()(const us::address& a) const noexcept {
+struct std::hash<understudy::address> {
+  std::size_t operator()(const understudy::address& a) const noexcept {
     return std::hash<std::uint64_t>{}(a.node.value * 31 + a.actor.value);
   }
 };

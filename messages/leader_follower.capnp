@@ -3,7 +3,7 @@
 # each message is in its envelope.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::message");
+$Cxx.namespace("understudy::message");
 
 struct VoteRequest {
   lastIndex @0 :UInt64;

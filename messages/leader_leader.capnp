@@ -3,7 +3,7 @@
 # they lack. Entries, bundles, vectors and pieces are encoded by runtime/versions.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::message");
+$Cxx.namespace("understudy::message");
 
 struct SyncStatus {          # at every beat while something is new, and at once when the receiver's clients wait for it
   incarnation @0 :UInt64;            # another number each time that the replica is opened

@@ -3,7 +3,7 @@
 # entries, travel as in leader_leader.capnp.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::message");
+$Cxx.namespace("understudy::message");
 
 struct WatchReplica {          # to an owner: say OwnerState now. It also says so whenever that changes
   reconnected @0 :Bool;             # the sender had not heard it for a while: another owner may have executed requests meanwhile

@@ -2,7 +2,7 @@
 # Between nodes: who is there, and that it lives.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::message");
+$Cxx.namespace("understudy::message");
 
 struct Hello {               # the first frame on a connection, both ways
   version @0 :UInt32;

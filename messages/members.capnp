@@ -2,7 +2,7 @@
 # Changing the members of a group; see docs/leader-follower.md, "Members".
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::message");
+$Cxx.namespace("understudy::message");
 
 enum ConfChangeAction {
   add @0;                    # as learner

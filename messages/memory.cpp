@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -105,4 +105,4 @@ void advise_huge_pages(void* begin, std::size_t bytes) {
   (void)::madvise(first, (bytes + huge_page_bytes - 1) / huge_page_bytes * huge_page_bytes, MADV_HUGEPAGE);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <memory>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 /// As std::malloc and std::free, but throws std::bad_alloc.
 void* pool_allocate(std::size_t bytes);
@@ -36,4 +36,4 @@ inline void advise_bulk_write(void* begin, std::size_t bytes) {
   if (bytes >= threshold_bytes) advise_huge_pages(begin, bytes);
 }
 
-}  // namespace us
+}  // namespace understudy

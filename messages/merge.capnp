@@ -16,7 +16,7 @@
 # with it: without it their merged fields could not be read.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::merge");
+$Cxx.namespace("understudy::merge");
 
 annotation counter @0xe41b7a90d35c26f8 (field) :Void;   # of an Int64
 annotation set @0x9c05e8d1427fb36a (field) :Void;       # of a List of Text, Data or integers

@@ -2,7 +2,7 @@
 # Requests from clients (edges, the client library) to a group, and their outcomes.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::message");
+$Cxx.namespace("understudy::message");
 
 struct OpenSession {
   nonce @0 :UInt64;          # names this attempt; echoed
@@ -57,7 +57,7 @@ struct Request {
   body @2 :AnyPointer;
   idempotencyKey @3 :UInt64;           # the client's own name for it, whatever its session: executed once; 0: none
   ifMatch @4 :UInt64;    # leader-follower: refused (changed) unless the records that it changes have this digest; 0: any
-  keyHash @5 :UInt64;        # a hint: us::key_hash() of the record that it probably touches, which is fetched from memory
+  keyHash @5 :UInt64;        # a hint: understudy::key_hash() of the record that it probably touches, which is fetched from memory
                              # ahead. A wrong one costs time only. 0: the service is asked what it touches
   cacheReply @6 :Bool;         # its reply is kept like that of a write, even if it only reads. A later request of its batch
                              # changes what it reads: executed again after a failover, it would show that change

@@ -3,7 +3,7 @@
 # and replies are those of request.capnp, in a session per router and seat.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::message");
+$Cxx.namespace("understudy::message");
 
 struct HealthCheck {         # router to seat; says that this router is there, too
   nonce @0 :UInt64;

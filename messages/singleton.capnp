@@ -4,7 +4,7 @@
 
 using Cxx = import "/capnp/c++.capnp";
 using Request = import "request.capnp";
-$Cxx.namespace("us::message");
+$Cxx.namespace("understudy::message");
 
 struct SingletonLocation {           # host to every proxy: when that changes, and now and then
   instance @0 :UInt64;         # a number of its own for each start

@@ -5,7 +5,7 @@
 
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 inline capnp::Data::Reader data_of(std::string_view bytes) {
   return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
@@ -15,4 +15,4 @@ inline std::string_view text_of(capnp::Data::Reader data) {
   return {reinterpret_cast<const char*>(data.begin()), data.size()};
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <memory>
 #include <span>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -171,4 +171,4 @@ frame_error wire_reader::add_fragment(std::span<const std::byte> fragment, frame
   return error;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 constexpr std::size_t wire_header_bytes = 8;
 
@@ -75,4 +75,4 @@ class wire_reader {
 /// The frame that a datagram is: one, whole, with its header. nullopt: it is something else.
 std::optional<frame> read_datagram(std::span<const std::byte> datagram);
 
-}  // namespace us
+}  // namespace understudy

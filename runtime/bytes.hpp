@@ -6,7 +6,7 @@
 #include <cstring>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 inline void put_u32(std::string& to, std::uint32_t number) {
   to.append(reinterpret_cast<const char*>(&number), sizeof number);
@@ -25,4 +25,4 @@ inline std::uint64_t get_u64(const char* from) {
   return number;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -99,4 +99,4 @@ std::string to_string(coverage_point point) {
   return std::string{coverage_point_names[static_cast<std::size_t>(point)]};
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 enum class coverage_point : unsigned char {
   // follower
@@ -149,4 +149,4 @@ inline void coverage_mark(coverage_point point) {
   if (detail::current_coverage != nullptr) detail::current_coverage->add(point);
 }
 
-}  // namespace us
+}  // namespace understudy

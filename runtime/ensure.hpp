@@ -8,7 +8,7 @@
 #include <stdexcept>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 struct invariant_violation : std::logic_error {
   using std::logic_error::logic_error;
@@ -23,7 +23,7 @@ template <class... Operands>
   throw invariant_violation{text.str()};
 }
 
-}  // namespace us
+}  // namespace understudy
 
 #define ensure(condition, ...) \
-  ((condition) ? void() : ::us::fail_ensure(#condition, __FILE__, __LINE__ __VA_OPT__(, ) __VA_ARGS__))
+  ((condition) ? void() : ::understudy::fail_ensure(#condition, __FILE__, __LINE__ __VA_OPT__(, ) __VA_ARGS__))

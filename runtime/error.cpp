@@ -1,6 +1,6 @@
 #include "runtime/error.hpp"
 
-namespace us {
+namespace understudy {
 
 std::string to_string(errc code) {
   switch (code) {
@@ -19,4 +19,4 @@ std::string to_string(errc code) {
   return "unknown";
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 #include <utility>
 #include <variant>
 
-namespace us {
+namespace understudy {
 
 enum class errc : unsigned char {
   none,
@@ -48,4 +48,4 @@ struct done {};
 /// Success or an error.
 using status = result<done>;
 
-}  // namespace us
+}  // namespace understudy

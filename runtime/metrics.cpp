@@ -7,7 +7,7 @@
 
 #include <mutex>
 
-namespace us {
+namespace understudy {
 
 // prometheus-cpp makes a family anew per registration, so families are kept by name.
 struct metrics::impl {
@@ -63,4 +63,4 @@ std::string metrics::text() const {
   return prometheus::TextSerializer{}.Serialize(impl_->registry->Collect());
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 class metrics {
  public:
@@ -50,4 +50,4 @@ class metrics {
   std::unique_ptr<impl> impl_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 // Nothing of this is in a normal build.
 #ifdef UNDERSTUDY_MUTANTS
 
-namespace us {
+namespace understudy {
 
 /// As in the enumeration.
 constexpr std::string_view mutant_names =
@@ -78,6 +78,6 @@ bool mutant(bug id) {
   return selected == id;
 }
 
-}  // namespace us
+}  // namespace understudy
 
 #endif

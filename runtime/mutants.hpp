@@ -6,7 +6,7 @@
 /// Each bug stands in the code beside the rule that it breaks. The tests of leader-follower,
 /// leader-leader, leaderless and the log must notice it.
 
-namespace us {
+namespace understudy {
 
 enum class bug : unsigned char {
   none,
@@ -165,4 +165,4 @@ constexpr bool mutant(bug) {
 }
 #endif
 
-}  // namespace us
+}  // namespace understudy

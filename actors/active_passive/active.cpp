@@ -6,7 +6,7 @@
 #include <array>
 #include <chrono>
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 namespace {
 
@@ -153,7 +153,7 @@ void step_down_gracefully(active_actor* self, role next, const std::string& reas
   hand_over_to(self, successor, next, reason);
 }
 
-void on_handover_request(active_actor* self, const us::sender& from) {
+void on_handover_request(active_actor* self, const understudy::sender& from) {
   if (step_down_if_expired(self) || !self->state.successor.is_none() || !self->node().has_node(from.node)) return;
   const auto& peer = self->view().peers[from.node];
   if (peer.role != message::FailoverRole::PASSIVE || peer.priority <= self->group().priority) return;
@@ -216,7 +216,7 @@ void on_tick(active_actor* self) {
 }
 
 void on_renewal_reply(active_actor* self, message::LeaseReply::Reader reply,
-                     const us::sender& from) {
+                     const understudy::sender& from) {
   auto& s = self->state;
   if (s.draining ? self->now() >= s.held_until : step_down_if_expired(self)) return;
   if (!s.tally || from.epoch != self->epoch() || !reply.getGranted()) return;
@@ -276,7 +276,7 @@ caf::behavior active(active_actor* self) {
   if (self->group().on_activation) self->group().on_activation({self->epoch(), self->view().previous});
   self->view().previous = {self->node().id, self->epoch(), false};
   acquire_addresses(self);
-  dispatch_table table{{on<message::HandoverRequest>([self](auto, const us::sender& from) {
+  dispatch_table table{{on<message::HandoverRequest>([self](auto, const understudy::sender& from) {
                           on_handover_request(self, from);
                         }),
                         on<message::LeaseReply>(std::bind_front(on_renewal_reply, self))}};
@@ -298,4 +298,4 @@ caf::behavior active(active_actor* self) {
   return behavior;
 }
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

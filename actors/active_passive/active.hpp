@@ -12,7 +12,7 @@
 #include "actors/active_passive/lease_rules.hpp"
 #include "actors/active_passive/role_actor.hpp"
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 struct active_state {
   time_point started_at{};
@@ -29,4 +29,4 @@ struct active_state {
 using active_actor = role_actor<active_state, message::FailoverRole::ACTIVE>;
 caf::behavior active(active_actor* self);
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

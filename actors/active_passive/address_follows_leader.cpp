@@ -10,7 +10,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -46,7 +46,7 @@ class leader_watcher final : public node_actor {
     register_as(actor_key_of("leader-watch/" + service_));
     watch_replica();
     dispatch_table table{{on<message::LeaderChanged>(
-        [this](message::LeaderChanged::Reader changed, const us::sender& from) {
+        [this](message::LeaderChanged::Reader changed, const understudy::sender& from) {
           if (replica_ && from.node == node().id && from.actor == replica_key(service_))
             on_leader_changed({changed.getLeader()}, from.epoch);
         })}};
@@ -73,7 +73,7 @@ class leader_watcher final : public node_actor {
     after(interval_, [this] { watch_replica(); });
   }
 
-  void on_leader_changed(node_id leader, us::epoch epoch) {
+  void on_leader_changed(node_id leader, understudy::epoch epoch) {
     const auto suffix = " leads " + service_ + ", epoch " + to_string(epoch);
     if (leader == node().id)
       selection_ = {true, "it" + suffix};
@@ -126,4 +126,4 @@ caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
   return spawn_supervisor(system, node, std::move(spec)).root;
 }
 
-}  // namespace us
+}  // namespace understudy

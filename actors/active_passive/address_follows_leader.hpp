@@ -18,7 +18,7 @@
 #include <memory>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 /// Of the group, in status, events and metrics: "kv-address".
 std::string leader_address_name(const std::string& service);
@@ -29,4 +29,4 @@ caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
                                 const std::string& service, const address_config& config,
                                 const std::shared_ptr<vip_manager>& vip);
 
-}  // namespace us
+}  // namespace understudy

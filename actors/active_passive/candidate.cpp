@@ -2,7 +2,7 @@
 
 #include <chrono>
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 using std::chrono::duration_cast;
 using std::chrono::microseconds;
@@ -70,7 +70,7 @@ void fence_previous_active(candidate_actor* self) {
                       });
 }
 
-void on_lease_reply(candidate_actor* self, message::LeaseReply::Reader reply, const us::sender& from) {
+void on_lease_reply(candidate_actor* self, message::LeaseReply::Reader reply, const understudy::sender& from) {
   auto& s = self->state;
   if (!s.tally || !self->node().has_node(from.node)) return;
   if (reply.getGranted()) {
@@ -79,7 +79,7 @@ void on_lease_reply(candidate_actor* self, message::LeaseReply::Reader reply, co
   }
   if (reply.getLeaseMicros() != 0)
     return abandon_candidacy(self, self->node().name_of(from.node) + " has a shorter lease configured");
-  if (const us::epoch granted_epoch{reply.getGrantedEpoch()}; granted_epoch > self->epoch()) {
+  if (const understudy::epoch granted_epoch{reply.getGrantedEpoch()}; granted_epoch > self->epoch()) {
     self->view().highest_epoch = std::max(self->view().highest_epoch, granted_epoch);
     abandon_candidacy(self, self->node().name_of(from.node) + " has promised a newer epoch");
   }
@@ -114,7 +114,7 @@ caf::behavior candidate(candidate_actor* self) {
       {on<message::LeaseReply>(std::bind_front(on_lease_reply, self)),
        // The active may take a claimant for able to follow it; this one may be about to give up.
        on_frame<message::Handover>(
-           [self](const frame& f, const us::sender&) { self->defer_to_next_role(f); })}};
+           [self](const frame& f, const understudy::sender&) { self->defer_to_next_role(f); })}};
   auto behavior = self->serve_role(
       {.on_heartbeat = [self](node_id from, const peer_view& peer) { on_heartbeat(self, from, peer); },
        .on_tick = [self](duration lateness) { on_tick(self, lateness); },
@@ -127,4 +127,4 @@ caf::behavior candidate(candidate_actor* self) {
   return behavior;
 }
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

@@ -9,7 +9,7 @@
 #include "actors/active_passive/lease_rules.hpp"
 #include "actors/active_passive/role_actor.hpp"
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 struct candidate_state {
   time_point started_at{};
@@ -24,4 +24,4 @@ caf::behavior candidate(candidate_actor* self);
 void request_lease(role_base* self, rules::lease_tally& tally);
 rules::lease_tally make_lease_tally(role_base* self);
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::active_passive::rules {
+namespace understudy::active_passive::rules {
 
 bool outranks(const claim& lhs, const claim& rhs) {
   if (lhs.epoch != rhs.epoch) return lhs.epoch > rhs.epoch;
@@ -37,4 +37,4 @@ bool flap_damper::is_damped(time_point now) const {
   return activations_max_ > 0 && activations_.size() >= activations_max_ && now - activations_.front() < window_;
 }
 
-}  // namespace us::active_passive::rules
+}  // namespace understudy::active_passive::rules

@@ -14,12 +14,12 @@
 #include <optional>
 #include <vector>
 
-namespace us::active_passive::rules {
+namespace understudy::active_passive::rules {
 
 /// What an active puts forward. Of two the one with the newer epoch stays; with the same epoch (two
 /// that took over on two sides of a partition) the higher priority, then the smaller node id.
 struct claim {
-  us::epoch epoch;
+  understudy::epoch epoch;
   unsigned priority = 0;
   node_id node;
 };
@@ -72,4 +72,4 @@ class flap_damper {
   std::deque<time_point> activations_;  ///< the newest `most_`
 };
 
-}  // namespace us::active_passive::rules
+}  // namespace understudy::active_passive::rules

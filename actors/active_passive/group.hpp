@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 enum class safety : unsigned char {
   heartbeat,  ///< two nodes suffice; on two sides of a partition there may be two actives
@@ -41,7 +41,7 @@ struct group_timing {
 struct fence_request {
   std::string group;
   std::string victim;  ///< a node's name
-  us::epoch epoch;     ///< of the one that takes over
+  understudy::epoch epoch;     ///< of the one that takes over
   std::string reason;
 };
 using fence_callback = std::function<void(bool succeeded, const std::string& reason)>;
@@ -51,7 +51,7 @@ using fence_function =
 /// The newest active that is known of.
 struct previous_active {
   node_id node;  ///< none: nobody knows of one
-  us::epoch epoch;
+  understudy::epoch epoch;
   bool graceful = false;  ///< it let go on purpose, and nothing had failed
 
   /// Keeps the newer of the two.
@@ -60,7 +60,7 @@ struct previous_active {
 
 /// What an active begins with.
 struct activation {
-  us::epoch epoch;
+  understudy::epoch epoch;
   previous_active previous;
 };
 
@@ -100,4 +100,4 @@ inline group make_group(std::string name, const group_config& config) {
   return result;
 }
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 std::string to_string(role r) {
   switch (r) {
@@ -75,4 +75,4 @@ bool group_view::is_member_mac(const hardware_address& mac) const {
                      [&mac](const auto& peer) { return peer.second.mac_address == mac; });
 }
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

@@ -11,11 +11,11 @@
 
 #include "messages/active_passive.capnp.h"
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 struct peer_view {
   message::FailoverRole role = message::FailoverRole::INELIGIBLE;
-  us::epoch epoch;  ///< of its last beat
+  understudy::epoch epoch;  ///< of its last beat
   unsigned priority = 0;
   std::optional<time_point> last_contact;
   std::optional<time_point> active_since;  ///< first heard as active, without a break
@@ -25,13 +25,13 @@ struct peer_view {
 
 /// This node's last time as active, for telling how long two were.
 struct active_period {
-  us::epoch epoch;
+  understudy::epoch epoch;
   time_point started_at{};
   time_point ended_at{};
 };
 
 struct group_view {
-  us::epoch highest_epoch;  ///< heard or used
+  understudy::epoch highest_epoch;  ///< heard or used
   std::map<node_id, peer_view> peers;
   node_conditions local;
   std::string address_conflict;  ///< who has the address and is no member, as a probe found; empty: nobody
@@ -53,4 +53,4 @@ struct group_view {
   std::string ineligible_reason() const;
 };
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

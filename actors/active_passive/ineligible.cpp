@@ -2,7 +2,7 @@
 
 #include <chrono>
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 namespace {
 
@@ -48,4 +48,4 @@ caf::behavior ineligible(ineligible_actor* self) {
   return behavior;
 }
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

@@ -7,11 +7,11 @@
 
 #include "actors/active_passive/role_actor.hpp"
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 struct ineligible_state {};
 
 using ineligible_actor = role_actor<ineligible_state, message::FailoverRole::INELIGIBLE>;
 caf::behavior ineligible(ineligible_actor* self);
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

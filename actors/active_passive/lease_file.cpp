@@ -9,7 +9,7 @@
 
 #include "messages/active_passive.capnp.h"
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 namespace {
 
@@ -96,4 +96,4 @@ status save_lease_record(disk& to, const std::string& directory, const lease_rec
   return to.sync_directory("");
 }
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

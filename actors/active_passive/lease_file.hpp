@@ -11,7 +11,7 @@
 #include "actors/active_passive/lease_rules.hpp"
 #include "runtime/ports/disk.hpp"
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 struct lease_record {
   std::uint64_t sequence = 0;  ///< 0: nothing was ever kept
@@ -24,4 +24,4 @@ result<lease_record> load_lease_record(disk& from, const std::string& directory)
 /// is one more than that of the last one kept.
 status save_lease_record(disk& to, const std::string& directory, const lease_record& record);
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <stdexcept>
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 using std::chrono::microseconds;
 
@@ -14,7 +14,7 @@ lease_granter::lease_granter(node_actor& host, group_ptr group, const lease_reco
       ledger_(record.grant, host.now(), group_->timing.lease),
       maintenance_(record.maintenance) {}
 
-void lease_granter::handle_request(message::LeaseRequest::Reader request, const us::sender& from) {
+void lease_granter::handle_request(message::LeaseRequest::Reader request, const understudy::sender& from) {
   const grant_request pending{from.reply_address(), {from.epoch, from.node}, request.getRound()};
   const auto requested_lease = microseconds{request.getLeaseMicros()};
   // It would rely on more than is granted here.
@@ -35,11 +35,11 @@ void lease_granter::evaluate(const grant_request& pending) {
   }
 }
 
-void lease_granter::handle_release(const us::sender& from) {
+void lease_granter::handle_release(const understudy::sender& from) {
   ledger_.release({from.epoch, from.node});
 }
 
-void lease_granter::persist_epoch(us::epoch epoch) {
+void lease_granter::persist_epoch(understudy::epoch epoch) {
   if (epoch <= highest_epoch() || (unsaved_grant_ && unsaved_grant_->epoch >= epoch)) return;
   unsaved_grant_ = rules::lease_grant{epoch, host_.node().id};
   persist();
@@ -84,4 +84,4 @@ void lease_granter::send_reply(const grant_request& pending, bool granted, durat
       });
 }
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

@@ -14,24 +14,24 @@
 
 #include "messages/active_passive.capnp.h"
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 class lease_granter {
  public:
   lease_granter(node_actor& host, group_ptr group, const lease_record& record);
 
-  void handle_request(message::LeaseRequest::Reader request, const us::sender& from);
-  void handle_release(const us::sender& from);
+  void handle_request(message::LeaseRequest::Reader request, const understudy::sender& from);
+  void handle_release(const understudy::sender& from);
   /// Keeps an epoch that this node uses without a lease, so that it uses it only once.
-  void persist_epoch(us::epoch epoch);
+  void persist_epoch(understudy::epoch epoch);
   void set_maintenance(bool enabled);
 
-  us::epoch highest_epoch() const { return durable_.grant.epoch; }
+  understudy::epoch highest_epoch() const { return durable_.grant.epoch; }
   bool in_maintenance() const { return maintenance_; }
 
  private:
   struct grant_request {
-    us::address from;
+    understudy::address from;
     rules::lease_grant grant;
     std::uint64_t round;
   };
@@ -51,4 +51,4 @@ class lease_granter {
   std::optional<grant_request> waiting_request_;       ///< for what is being written
 };
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

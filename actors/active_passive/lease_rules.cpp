@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::active_passive::rules {
+namespace understudy::active_passive::rules {
 
 grant_decision lease_ledger::evaluate(const lease_grant& requested, time_point now) {
   if (requested.epoch < durable_.epoch) return grant_decision::rejected;
@@ -38,4 +38,4 @@ bool lease_tally::record_grant(std::uint64_t number, node_id granter) {
   return true;
 }
 
-}  // namespace us::active_passive::rules
+}  // namespace understudy::active_passive::rules

@@ -17,7 +17,7 @@
 #include <map>
 #include <set>
 
-namespace us::active_passive::rules {
+namespace understudy::active_passive::rules {
 
 constexpr std::int64_t million = 1'000'000;
 
@@ -28,7 +28,7 @@ constexpr duration hold_time(duration lease, std::int64_t drift_ppm) {
 }
 
 struct lease_grant {
-  us::epoch epoch;
+  understudy::epoch epoch;
   node_id holder;
   friend bool operator==(const lease_grant&, const lease_grant&) = default;
 };
@@ -93,4 +93,4 @@ class lease_tally {
   time_point held_until_{};
 };
 
-}  // namespace us::active_passive::rules
+}  // namespace understudy::active_passive::rules

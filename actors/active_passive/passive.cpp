@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 namespace {
 
@@ -123,7 +123,7 @@ void on_heartbeat(passive_actor* self, node_id from, const peer_view& peer) {
   schedule_takeover_check(self);
 }
 
-void on_handover(passive_actor* self, bool graceful, const us::sender& from) {
+void on_handover(passive_actor* self, bool graceful, const understudy::sender& from) {
   if (!self->node().has_node(from.node) || from.epoch <= self->view().highest_epoch) return;
   if (!self->view().local.selection.selected) return;
   self->view().previous.merge({from.node, from.epoch.previous(), graceful});
@@ -166,7 +166,7 @@ caf::behavior passive(passive_actor* self) {
     if (const auto problem = self->view().ineligible_reason(); !problem.empty())
       self->transition_to(role::ineligible, problem);
   };
-  dispatch_table table{{on<message::Handover>([self](auto handover, const us::sender& from) {
+  dispatch_table table{{on<message::Handover>([self](auto handover, const understudy::sender& from) {
     on_handover(self, handover.getGraceful(), from);
   })}};
   auto behavior = self->serve_role(
@@ -189,4 +189,4 @@ caf::behavior passive(passive_actor* self) {
   return behavior;
 }
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

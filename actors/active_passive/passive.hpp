@@ -8,7 +8,7 @@
 
 #include "actors/active_passive/role_actor.hpp"
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 struct passive_state {
   time_point started_at{};
@@ -20,4 +20,4 @@ struct passive_state {
 using passive_actor = role_actor<passive_state, message::FailoverRole::PASSIVE>;
 caf::behavior passive(passive_actor* self);
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

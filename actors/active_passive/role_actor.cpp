@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <chrono>
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 using std::chrono::duration_cast;
 using std::chrono::microseconds;
@@ -46,7 +46,7 @@ std::string role_base::takeover_reason(const std::string& reason) const {
 std::string role_base::find_address_conflict(const std::vector<hardware_address>& holders) {
   for (const auto& mac : holders) {
     if (mac == vip().mac_address()) return "another program has set the address on this machine";
-    if (!view().is_member_mac(mac)) return "the address is in use by a stranger, " + us::to_string(mac);
+    if (!view().is_member_mac(mac)) return "the address is in use by a stranger, " + understudy::to_string(mac);
   }
   return {};
 }
@@ -74,7 +74,7 @@ void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bo
 }
 
 // An active's beats carry its own epoch; the others' the newest that they know of.
-us::epoch role_base::heartbeat_epoch() const {
+understudy::epoch role_base::heartbeat_epoch() const {
   return advertised_role_ == message::FailoverRole::ACTIVE ? epoch_ : view_->highest_epoch;
 }
 
@@ -86,7 +86,7 @@ void role_base::broadcast_heartbeat(bool leaving) {
   broadcast<message::FailoverHeartbeat>(heartbeat_epoch(), [&](auto heartbeat) { fill_heartbeat(heartbeat, leaving); });
 }
 
-void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat, const us::sender& from) {
+void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat, const understudy::sender& from) {
   if (from.node == node().id || !node().has_node(from.node)) return;
   auto& peer = view().peers[from.node];
   const bool was_active = peer.role == message::FailoverRole::ACTIVE && !peer.left_at;
@@ -151,7 +151,7 @@ void role_base::report_overlap(node_id rival, const peer_view& peer_state) {
       .add();
 }
 
-void role_base::transition_to(role next, std::string reason, us::active_passive::role_handoff next_handoff) {
+void role_base::transition_to(role next, std::string reason, understudy::active_passive::role_handoff next_handoff) {
   if (!view_) return;
   begin_exit();
   auto box = std::make_shared<std::unique_ptr<group_view>>(std::move(view_));
@@ -197,4 +197,4 @@ caf::behavior role_base::serve_role(role_callbacks callbacks, dispatch_table ext
                [](const frame&) {});  // for a role that has ended, or is yet to come
 }
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

@@ -13,7 +13,7 @@
 #include <memory>
 #include <string>
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 /// What a role is started with.
 struct role_args {
@@ -22,7 +22,7 @@ struct role_args {
   caf::actor supervisor;
   view_box view;
   std::string reason;  ///< why the role before it ended
-  us::active_passive::role_handoff handoff;
+  understudy::active_passive::role_handoff handoff;
 };
 
 /// What a role does with what every role hears. Each may be empty.
@@ -40,16 +40,16 @@ class role_base : public node_actor {
   void on_exit() override;
 
   group_view& view() { return *view_; }
-  const us::active_passive::group& group() const { return *group_; }
+  const understudy::active_passive::group& group() const { return *group_; }
   const group_timing& timing() const { return group_->timing; }
   vip_manager& vip() { return *group_->vip; }
   const std::string& transition_reason() const { return args_.reason; }
-  const us::active_passive::role_handoff& handoff() const { return args_.handoff; }
+  const understudy::active_passive::role_handoff& handoff() const { return args_.handoff; }
   rules::takeover_timing takeover_timing() const { return {timing().heartbeat, timing().missed_heartbeats}; }
   bool is_exiting() const { return exiting_; }
   /// The epoch that this role's frames carry.
-  us::epoch epoch() const { return epoch_; }
-  void set_epoch(us::epoch e) { epoch_ = e; }
+  understudy::epoch epoch() const { return epoch_; }
+  void set_epoch(understudy::epoch e) { epoch_ = e; }
 
   node_id current_active() { return view().current_active(now(), timing().heartbeat_timeout()); }
   /// How many that could take over come before this node.
@@ -58,12 +58,12 @@ class role_base : public node_actor {
   node_id best_successor();
 
   template <class Body, class Fill>
-  void send_to(node_id to, us::epoch frame_epoch, Fill&& fill) {
+  void send_to(node_id to, understudy::epoch frame_epoch, Fill&& fill) {
     (void)send_frame<Body>({to, group_->supervisor_key}, frame_epoch, std::forward<Fill>(fill), 16);
   }
   /// To every other member and, when `self`, to this node's own seat.
   template <class Body, class Fill>
-  void broadcast(us::epoch frame_epoch, Fill&& fill, bool include_self = false) {
+  void broadcast(understudy::epoch frame_epoch, Fill&& fill, bool include_self = false) {
     const auto f = make_frame<Body>({0, {node().id, key()}, group_->supervisor_key, frame_epoch}, fill, 16);
     for (const auto& member : node().nodes)
       if (include_self || member.id != node().id) (void)node().send(member.id, f);
@@ -83,7 +83,7 @@ class role_base : public node_actor {
   void report_overlap(node_id rival, const peer_view& peer_state);
 
   /// Gives the view back, and ends once the seat sends nothing more. No role speaks after it.
-  void transition_to(role next, std::string reason, us::active_passive::role_handoff next_handoff = {});
+  void transition_to(role next, std::string reason, understudy::active_passive::role_handoff next_handoff = {});
   /// No further ticks, and no messages but the answers to what is under way.
   void begin_exit();
   /// The next role handles this first.
@@ -100,18 +100,18 @@ class role_base : public node_actor {
   caf::behavior exiting_behavior();
 
  private:
-  void handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat, const us::sender& from);
+  void handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat, const understudy::sender& from);
   void tick();
   void on_connection_refused(node_id node);
   void fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bool leaving);
-  us::epoch heartbeat_epoch() const;
+  understudy::epoch heartbeat_epoch() const;
 
   role_args args_;
   group_ptr group_;
   std::unique_ptr<group_view> view_;
   message::FailoverRole advertised_role_;
   role_callbacks callbacks_;
-  us::epoch epoch_;
+  understudy::epoch epoch_;
   std::optional<time_point> active_since_;
   time_point next_tick_at_{};
   bool exiting_ = false;
@@ -139,4 +139,4 @@ class role_actor final : public role_base {
   behavior_function init_;
 };
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

@@ -12,7 +12,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 caf::actor spawn_role_supervisor(caf::actor_system& system, const node_ptr& node, group settings) {
   settings.supervisor_key = replica_key(settings.name);
@@ -52,13 +52,13 @@ caf::behavior role_supervisor::make_behavior() {
   load_lease_file();
   dispatch_table table{
       {on<message::LeaseRequest>(
-           [this](message::LeaseRequest::Reader request, const us::sender& from) {
+           [this](message::LeaseRequest::Reader request, const understudy::sender& from) {
              if (granter_ && node().has_node(from.node)) granter_->handle_request(request, from);
            }),
-       on<message::LeaseRelease>([this](auto, const us::sender& from) {
+       on<message::LeaseRelease>([this](auto, const understudy::sender& from) {
          if (granter_ && node().has_node(from.node)) granter_->handle_release(from);
        }),
-       on<message::StatusRequest>([this](auto, const us::sender& from) { send_status(from); })}};
+       on<message::StatusRequest>([this](auto, const understudy::sender& from) { send_status(from); })}};
   return serve(std::move(table),
                {[this](const role_finished& finished) { on_role_finished(finished); },
                 [this](const health_changed& health) {
@@ -217,7 +217,7 @@ void role_supervisor::check_node_liveness() {
   after(timeout, [this] { check_node_liveness(); });
 }
 
-void role_supervisor::send_status(const us::sender& from) {
+void role_supervisor::send_status(const understudy::sender& from) {
   (void)send_frame<message::ServiceStatus>(
       from.reply_address(), epoch_,
       [this](message::ServiceStatus::Builder status) {
@@ -235,4 +235,4 @@ void role_supervisor::send_status(const us::sender& from) {
       64);
 }
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

@@ -20,7 +20,7 @@
 
 #include "messages/status.capnp.h"
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 caf::actor spawn_role_supervisor(caf::actor_system& system, const node_ptr& node, group settings);
 
@@ -46,15 +46,15 @@ class role_supervisor final : public node_actor {
   void send_to_role(local_message msg);
   void track_heartbeat(const frame& f);
   void check_node_liveness();
-  void send_status(const us::sender& from);
+  void send_status(const understudy::sender& from);
   void notify_listener(const std::string& reason);
 
   group_ptr group_;
   std::optional<lease_granter> granter_;
   node_conditions conditions_;
   caf::actor role_actor_;
-  us::active_passive::role current_role_ = role::passive;
-  us::epoch epoch_;  ///< of the present term as active, else the newest known
+  understudy::active_passive::role current_role_ = role::passive;
+  understudy::epoch epoch_;  ///< of the present term as active, else the newest known
   node_id active_node_;   ///< as last heard from beats that passed here
   std::string transition_reason_;
   std::map<node_id, node_status> nodes_;
@@ -62,4 +62,4 @@ class role_supervisor final : public node_actor {
   message_list deferred_;  ///< for the next role
 };
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

@@ -25,11 +25,11 @@
 #include <string>
 #include <utility>
 
-namespace us {
+namespace understudy {
 class metrics;
 }
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 
 enum class role : unsigned char { passive, candidate, active, ineligible };
 std::string to_string(role r);
@@ -49,7 +49,7 @@ using view_box = std::shared_ptr<std::unique_ptr<group_view>>;
 
 /// What a role tells the one that it asks for.
 struct role_handoff {
-  us::epoch epoch;           ///< that it stands for or has; 0: the next one
+  understudy::epoch epoch;           ///< that it stands for or has; 0: the next one
   bool handed_over = false;  ///< by the active, in order
   node_id previous;            ///< the active before
   time_point held_until{};   ///< lease: the claimant's
@@ -69,7 +69,7 @@ inline void append_bounded(message_list& queue, local_message msg) {
 struct role_finished {
   role next;
   std::string reason;  ///< plain words: "a was not heard for 63 ms"
-  us::active_passive::role_handoff handoff;
+  understudy::active_passive::role_handoff handoff;
   view_box view;
   std::shared_ptr<message_list> deferred;
 };
@@ -123,10 +123,10 @@ struct selection_changed {
 struct role_changed {
   std::string group;
   role new_role = role::passive;
-  us::epoch epoch;
+  understudy::epoch epoch;
   std::string reason;
 };
 /// understudy_vip_active, understudy_vip_epoch and understudy_vip_takeovers_total of the group.
 void update_role_metrics(metrics& registry, const role_changed& change);
 
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

@@ -1,5 +1,5 @@
 #pragma once
-/// A program made of services and edges: what us::main runs.
+/// A program made of services and edges: what understudy::main runs.
 
 #include "actors/singleton/singleton.hpp"
 #include "runtime/config/config.hpp"
@@ -17,7 +17,7 @@
 
 #include "messages/status.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// A way in for clients of one protocol, e.g. Redis: an actor per node that listens where
 /// the node's configuration key `key` says and is a service_client of the service.
@@ -91,4 +91,4 @@ int main(int argc, char** argv, std::function<service()> single_service);
 int main(int argc, char** argv, app application);
 int main(int argc, char** argv, service single_service);
 
-}  // namespace us
+}  // namespace understudy

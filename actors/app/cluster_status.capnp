@@ -3,7 +3,7 @@
 
 using Cxx = import "/capnp/c++.capnp";
 using NodeStatus = import "/messages/status.capnp".NodeStatus;
-$Cxx.namespace("us::message");
+$Cxx.namespace("understudy::message");
 
 struct ClusterStatus {
   cluster @0 :Text;

@@ -6,7 +6,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -263,15 +263,15 @@ int main(int argc, char** argv, const app_factory& make_app) {
 }
 
 int main(int argc, char** argv, std::function<service()> single_service) {
-  return us::main(argc, argv, single_service_app(std::move(single_service)));
+  return understudy::main(argc, argv, single_service_app(std::move(single_service)));
 }
 
 int main(int argc, char** argv, app application) {
-  return us::main(argc, argv, app_factory{[shared_app = std::move(application)] { return shared_app; }});
+  return understudy::main(argc, argv, app_factory{[shared_app = std::move(application)] { return shared_app; }});
 }
 
 int main(int argc, char** argv, service single_service) {
-  return us::main(argc, argv, single_service_app([single_service = std::move(single_service)] { return single_service; }));
+  return understudy::main(argc, argv, single_service_app([single_service = std::move(single_service)] { return single_service; }));
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -21,7 +21,7 @@
 #include <set>
 #include <stdexcept>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -381,7 +381,7 @@ node_program make_program(const app& application, const cluster_config& config,
           priorities = priorities_of(config), addresses = addresses_of(config),
           existing = config.existing](caf::actor_system& system, const node_ptr& node) {
     auto it = frontends.find(node->name);
-    auto plan = std::make_shared<us::node_plan>();
+    auto plan = std::make_shared<understudy::node_plan>();
     plan->application = application;
     plan->services = services;
     plan->singletons = singletons;
@@ -397,4 +397,4 @@ node_program make_program(const app& application, const cluster_config& config,
   };
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 #include "actors/leaderless/placement.hpp"
 #include "actors/replica/partition_files.hpp"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -46,4 +46,4 @@ status validate_data_directory(const cluster_config& config, disk& data) {
   return done{};
 }
 
-}  // namespace us
+}  // namespace understudy

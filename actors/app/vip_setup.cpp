@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 result<std::shared_ptr<live_vip_manager>> open_vip_manager(const node_context& node,
                                                                vip_options setup) {
@@ -28,4 +28,4 @@ status validate_single_host(const cluster_config& config) {
   return done{};
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 
 #include <memory>
 
-namespace us {
+namespace understudy {
 
 /// Logs what a former process had left on the interface, which is removed. Errors are one line for
 /// a person: missing capabilities, no such interface.
@@ -18,4 +18,4 @@ result<std::shared_ptr<live_vip_manager>> open_vip_manager(const node_context& n
 /// for one of them. The error says what to do instead.
 status validate_single_host(const cluster_config& config);
 
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 class attempt_history {
  public:
@@ -60,4 +60,4 @@ class attempt_history {
   unsigned leader_crashes_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

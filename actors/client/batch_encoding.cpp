@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -91,4 +91,4 @@ frame reencode_batch(const pending_batch& batch, request_sequence first_open,
                                           batch.encoded.words().size());
 }
 
-}  // namespace us
+}  // namespace understudy

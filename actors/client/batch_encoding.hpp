@@ -12,7 +12,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// The fields of a SubmitBatch that come from the client and not from the batch.
 struct batch_header {
@@ -36,4 +36,4 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
 frame reencode_batch(const pending_batch& batch, request_sequence first_open,
                      std::uint64_t timestamp);
 
-}  // namespace us
+}  // namespace understudy

@@ -10,7 +10,7 @@
 #include <cstddef>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 class client_channel {
  public:
@@ -42,4 +42,4 @@ class client_channel {
   actor_key destination_;
 };
 
-}  // namespace us
+}  // namespace understudy

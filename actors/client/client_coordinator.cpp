@@ -2,7 +2,7 @@
 
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -54,4 +54,4 @@ bool client_coordinator::acknowledge(message::ReplyBatch::Reader replies,
          acks_.record_ack({reply.getSequence()}, reply.getEntryId(), replica, replies.getAcksRequired());
 }
 
-}  // namespace us
+}  // namespace understudy

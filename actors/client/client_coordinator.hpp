@@ -20,7 +20,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 class client_coordinator {
  public:
@@ -68,4 +68,4 @@ class client_coordinator {
   write_quorum acks_;
 };
 
-}  // namespace us
+}  // namespace understudy

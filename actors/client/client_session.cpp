@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 void client_session::open() {
   if (is_open()) return;
@@ -29,4 +29,4 @@ std::uint64_t client_session::timestamp_now() const {
   return std::max(newest_timestamp_, static_cast<std::uint64_t>(channel_.node().cluster_time_ms()) << 16);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -15,7 +15,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 class client_session {
  public:
@@ -52,4 +52,4 @@ class client_session {
   std::uint64_t newest_timestamp_ = 0;  ///< The highest timestamp received from the service.
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include "actors/client/service_client.hpp"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -80,4 +80,4 @@ void members_client::finish(std::uint64_t id, change_outcome outcome) {
   pending.on_done(outcome);
 }
 
-}  // namespace us
+}  // namespace understudy

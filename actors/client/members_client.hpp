@@ -24,7 +24,7 @@
 
 #include "messages/members.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// What became of something that an operator asked for.
 struct change_outcome {
@@ -72,4 +72,4 @@ class members_client : public std::enable_shared_from_this<members_client> {
   std::map<std::uint64_t, pending_change> pending_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 #include <map>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -257,4 +257,4 @@ void partitioned_client::finish_scatter(request_sequence sequence, scatter_reque
   on_outcome_(sequence, combined);
 }
 
-}  // namespace us
+}  // namespace understudy

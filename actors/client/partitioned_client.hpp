@@ -16,7 +16,7 @@
 
 #include <unordered_map>
 
-namespace us {
+namespace understudy {
 
 /// What two answers have seen (outcome::seen), as one text for read_policy::seen. Of two
 /// partitions: the second.
@@ -94,4 +94,4 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   std::size_t pending_count_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 request_sequence pending_batch::first_pending() const {
   const auto offset = std::ranges::find(completed_, false) - completed_.begin();
@@ -46,4 +46,4 @@ void pending_batches::drop_completed() {
   while (!batches_.empty() && batches_.front().is_complete()) batches_.pop_front();
 }
 
-}  // namespace us
+}  // namespace understudy

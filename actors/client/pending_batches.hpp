@@ -15,7 +15,7 @@
 #include <deque>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// The requests of one submit. The requests have consecutive sequence numbers.
 class pending_batch {
@@ -91,4 +91,4 @@ class pending_batches {
   std::size_t request_count_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

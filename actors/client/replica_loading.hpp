@@ -7,7 +7,7 @@
 
 #include <string>
 
-namespace us {
+namespace understudy {
 
 /// A seat is listed in its node's directory under this key, too, while its disk is read.
 inline actor_key loading_key(actor_key replica) {
@@ -19,4 +19,4 @@ inline bool is_loading(const node_context& node, actor_key replica) {
   return static_cast<bool>(node.registry->find(loading_key(replica)));
 }
 
-}  // namespace us
+}  // namespace understudy

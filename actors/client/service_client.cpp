@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -319,4 +319,4 @@ std::string service_client::describe_timeout(const pending_batch& batch) const {
   return text;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -46,7 +46,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 enum class outcome_kind { done, rejected, unknown };
 
@@ -91,7 +91,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
   using outcome_callback = std::function<void(request_sequence, const outcome&)>;
 
   /// Creates a client and starts to open its session. `key` is the host's key in the node's actor
-  /// registry. The host must dispatch frames to `handlers()` and must run `us::task` messages.
+  /// registry. The host must dispatch frames to `handlers()` and must run `understudy::task` messages.
   static std::shared_ptr<service_client> make(node_ptr node, caf::actor host, actor_key key,
                                               options config, outcome_callback on_outcome);
 
@@ -151,4 +151,4 @@ class service_client : public std::enable_shared_from_this<service_client> {
   bool tick_scheduled_ = false;
 };
 
-}  // namespace us
+}  // namespace understudy

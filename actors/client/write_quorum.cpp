@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 void write_quorum::set_replicas(const std::vector<node_id>& nodes, time_point now) {
   std::vector<replica> next;
@@ -51,4 +51,4 @@ std::string write_quorum::describe_progress(request_sequence request) const {
   return replica_acks_text(best_count, it->second.needed);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -15,7 +15,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 class write_quorum {
  public:
@@ -54,4 +54,4 @@ class write_quorum {
   std::unordered_map<request_sequence, request_acks> requests_;
 };
 
-}  // namespace us
+}  // namespace understudy

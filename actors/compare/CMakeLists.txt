@@ -15,13 +15,13 @@ file(GENERATE OUTPUT ${data_source} CONTENT "#include \"actors/compare/data_file
 #include <stdexcept>
 #include <string>
 
-namespace us::compare {
+namespace understudy::compare {
 
 std::string_view data_file(std::string_view name) {
 ${cases}  throw std::out_of_range{\"no file is named \" + std::string{name}};
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare
 ")
 
 file(GLOB_RECURSE compare_sources CONFIGURE_DEPENDS *.cpp)

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -80,4 +80,4 @@ const std::vector<combination>& combinations() {
   return all;
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 /// One of the two things to choose, and what it means to people who do not know the word.
 struct labeled_choice {
@@ -31,4 +31,4 @@ struct combination {
 
 const std::vector<combination>& combinations();
 
-}  // namespace us::compare
+}  // namespace understudy::compare

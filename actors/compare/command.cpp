@@ -19,7 +19,7 @@
 #include <stdexcept>
 #include <unistd.h>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -235,4 +235,4 @@ int main(int argc, char** argv, const experiment& spec) {
   return exit_code;
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

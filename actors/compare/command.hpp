@@ -5,10 +5,10 @@
 
 #include <CLI/CLI.hpp>
 
-namespace us::compare {
+namespace understudy::compare {
 
 /// Adds its options to a command; when that is chosen it sets the exit code: 0 compared, 1 a
 /// replica broke an invariant, 2 the command line or a file cannot be used.
 void add_options(CLI::App& command, int& exit_code, const experiment& spec);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -14,7 +14,7 @@
 #include <stdexcept>
 #include <thread>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -170,7 +170,7 @@ void validate_experiment(const experiment& spec) {
   for (const auto& each : spec.fault_plans)
     if (const auto reason = validate_plan(each.plan, spec.nodes); !reason.empty())
       throw std::invalid_argument{each.name + ": " + reason};
-  const auto has_requests = [](const std::function<us::service()>& factory, const workload& load) {
+  const auto has_requests = [](const std::function<understudy::service()>& factory, const workload& load) {
     return !factory || !load.requests().empty();
   };
   if (!has_requests(spec.service, spec.load) || !has_requests(spec.stateless_service, spec.stateless_load))
@@ -215,4 +215,4 @@ comparison run(const experiment& spec) {
   return runner{spec}.run();
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -4,15 +4,15 @@
 /// The same service, clients and faults under every combination of failover and replication that
 /// the configuration knows, in this process, under virtual time. From a test:
 ///
-///   us::compare::workload visitors;
-///   visitors.writes<Add>([](Add::Builder add, us::random_source& chance) {...});
-///   visitors.reads<Get>([](Get::Builder get, us::random_source& chance) {...});
+///   understudy::compare::workload visitors;
+///   visitors.writes<Add>([](Add::Builder add, understudy::random_source& chance) {...});
+///   visitors.reads<Get>([](Get::Builder get, understudy::random_source& chance) {...});
 ///
-///   auto seen = us::compare::run({.service = counter_service, .load = visitors, .nodes = 5,
+///   auto seen = understudy::compare::run({.service = counter_service, .load = visitors, .nodes = 5,
 ///                                 .faults = {{.name = "a rack fails", .plan = {...}}}});
 ///   EXPECT_EQ(seen["leader-follower quorum, active-active"].lost, 0u);
 ///
-/// or as a program: `return us::compare::main(argc, argv, {.service = ..., .load = ...});`.
+/// or as a program: `return understudy::compare::main(argc, argv, {.service = ..., .load = ...});`.
 /// The service needs nothing for it: what it lost is found out by marks that are stored beside what
 /// its requests change (write_tracking.hpp).
 
@@ -32,7 +32,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 /// What clients ask for, again and again, each time one of these by chance.
 class workload {
@@ -89,10 +89,10 @@ struct client_options {
 
 struct experiment {
   /// Called for each start of a node.
-  std::function<us::service()> service;
+  std::function<understudy::service()> service;
   workload load;
   /// What keeps no records, for the ways that keep none. Without it they are left out.
-  std::function<us::service()> stateless_service = {};
+  std::function<understudy::service()> stateless_service = {};
   workload stateless_load = {};
 
   std::size_t nodes = 3;  ///< named "a", "b", ...
@@ -131,7 +131,7 @@ struct comparison {
   const results& operator[](std::string_view name) const;
 };
 
-/// Throws us::simulation_failure when a replica breaks an invariant, or when a healed cluster does
+/// Throws understudy::simulation_failure when a replica breaks an invariant, or when a healed cluster does
 /// not answer; std::invalid_argument for an experiment that cannot be made; std::runtime_error when
 /// processes do not work.
 comparison run(const experiment& spec);
@@ -143,4 +143,4 @@ std::optional<int> run_as_node(int argc, char** argv, const experiment& spec);
 /// The command line of `lab compare`, for this service. Returns the exit code.
 int main(int argc, char** argv, const experiment& spec);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -4,9 +4,9 @@
 
 #include <string_view>
 
-namespace us::compare {
+namespace understudy::compare {
 
 /// The text of "faults/split.toml", say. Throws std::out_of_range when there is no such file.
 std::string_view data_file(std::string_view name);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

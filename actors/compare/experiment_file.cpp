@@ -7,7 +7,7 @@
 
 #include <map>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -71,4 +71,4 @@ result<experiment> load_experiment(const std::string& file, const experiment& fa
   });
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -32,8 +32,8 @@
 
 #include <string>
 
-namespace us::compare {
+namespace understudy::compare {
 
 result<experiment> load_experiment(const std::string& file, const experiment& fallback);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

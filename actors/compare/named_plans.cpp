@@ -11,7 +11,7 @@
 #include <string_view>
 #include <utility>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -76,4 +76,4 @@ std::string validate_plan(const fault_plan& plan, std::size_t nodes) {
   return "";
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

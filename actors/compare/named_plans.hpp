@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 struct named_plan {
   std::string name;  ///< "leader-dies"
@@ -23,4 +23,4 @@ result<named_plan> load_named_plan(const std::string& file);
 /// Why so many nodes, "a", "b", ..., cannot play it as it is meant: one line; empty: they can.
 std::string validate_plan(const fault_plan& plan, std::size_t nodes);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

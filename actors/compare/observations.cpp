@@ -8,7 +8,7 @@
 
 #include <utility>
 
-namespace us::compare {
+namespace understudy::compare {
 
 void role_log::close_span(std::size_t node, duration time) {
   if (!current_[node].name.empty()) spans_.push_back({node, current_[node].name, current_[node].since, time});
@@ -53,4 +53,4 @@ status collect_journaled_writes(disk& node_disk, const std::string& service, loa
   return done{};
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 /// Of a process that was killed, while the kernel has not ended it.
 inline constexpr const char* dying_role = "killed";
@@ -39,4 +39,4 @@ std::vector<fault_span> fault_spans(const fault_plan& plan);
 /// Adds the writes that the loss journals on this disk name. Errors: what the disk reports.
 status collect_journaled_writes(disk& node_disk, const std::string& service, load_generator& generator, std::set<write_ref>& out);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

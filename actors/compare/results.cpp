@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -173,4 +173,4 @@ duration results::percentile(double quantile, phase fault_phase) const {
   return quantile_of(latencies[static_cast<std::size_t>(fault_phase)], quantile);
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

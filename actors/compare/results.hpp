@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 /// How a request ended for its client.
 enum class request_outcome : std::uint8_t {
@@ -123,4 +123,4 @@ struct results {
 /// `bound`: for an answer that comes in time.
 results summarize(const run_record& run, duration latency_target);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

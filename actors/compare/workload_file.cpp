@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -96,4 +96,4 @@ workload read_workload(const toml_reader& reader, const service& target) {
   return result;
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -12,9 +12,9 @@
 #include "actors/compare/compare.hpp"
 #include "runtime/config/toml_reader.hpp"
 
-namespace us::compare {
+namespace understudy::compare {
 
 /// The requests of the table's `ask`.
 workload read_workload(const toml_reader& reader, const service& target);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

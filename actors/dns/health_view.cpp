@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::dns {
+namespace understudy::dns {
 
 bool health_view::merge(node_id from, view_version version, check_states states, time_point now) {
   auto& [newest, past_incarnations] = history_[from];
@@ -34,4 +34,4 @@ std::vector<health_votes> health_view::count_votes() const {
   return votes;
 }
 
-}  // namespace us::dns
+}  // namespace understudy::dns

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-namespace us::dns {
+namespace understudy::dns {
 
 using check_states = std::vector<check_state>;  ///< one per target, in the configuration's order
 
@@ -61,4 +61,4 @@ class health_view {
   std::map<node_id, peer_history> history_;  ///< kept when a view expires
 };
 
-}  // namespace us::dns
+}  // namespace understudy::dns

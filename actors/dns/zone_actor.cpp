@@ -11,7 +11,7 @@
 
 #include "messages/health.capnp.h"
 
-namespace us::dns {
+namespace understudy::dns {
 
 namespace {
 
@@ -26,7 +26,7 @@ class zone_actor final : public node_actor {
  private:
   void tick();
   void on_check_changed(const check_changed& change);
-  void handle_check_view(message::HealthReport::Reader view, const us::sender& from);
+  void handle_check_view(message::HealthReport::Reader view, const understudy::sender& from);
   void broadcast_view();
   void update_zone();
   void publish_answers();
@@ -88,7 +88,7 @@ caf::behavior zone_actor::make_behavior() {
   after(startup_deadline_ - now(), [this] { update_zone(); });
   tick();
   dispatch_table table{{on<message::HealthReport>(
-      [this](message::HealthReport::Reader view, const us::sender& from) { handle_check_view(view, from); })}};
+      [this](message::HealthReport::Reader view, const understudy::sender& from) { handle_check_view(view, from); })}};
   return serve(std::move(table), {[this](const check_changed& change) { on_check_changed(change); }});
 }
 
@@ -113,7 +113,7 @@ void zone_actor::on_check_changed(const check_changed& change) {
   update_zone();
 }
 
-void zone_actor::handle_check_view(message::HealthReport::Reader view, const us::sender& from) {
+void zone_actor::handle_check_view(message::HealthReport::Reader view, const understudy::sender& from) {
   if (from.node == node().id || !node().has_node(from.node)) return;
   check_states states(setup_.targets.size(), check_state::unknown);
   for (auto target : view.getTargets()) {
@@ -223,4 +223,4 @@ caf::actor spawn_zone_actor(caf::actor_system& system, node_ptr node, zone_actor
   return system.spawn<zone_actor>(std::move(node), std::move(setup));
 }
 
-}  // namespace us::dns
+}  // namespace understudy::dns

@@ -23,7 +23,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::dns {
+namespace understudy::dns {
 
 struct backend_info {
   std::string name;
@@ -54,7 +54,7 @@ class backend_table {
 struct zone_actor_setup {
   dns::zone zone;
   std::vector<check_target> targets;  ///< one per backend of the zone, in its order
-  std::shared_ptr<us::prober> prober;
+  std::shared_ptr<understudy::prober> prober;
   std::shared_ptr<answer_table_holder> answers;
   std::shared_ptr<backend_table> table;
   std::shared_ptr<void> responders;  ///< lives as long as the keeper: the responder
@@ -64,4 +64,4 @@ actor_key zone_actor_key();
 
 caf::actor spawn_zone_actor(caf::actor_system& system, node_ptr node, zone_actor_setup setup);
 
-}  // namespace us::dns
+}  // namespace understudy::dns

@@ -9,7 +9,7 @@
 
 #include "messages/members.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -162,4 +162,4 @@ caf::behavior candidate(candidate_actor* self) {
                           }});
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -14,7 +14,7 @@
 #include "actors/leader_follower/requests/follower_reads.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 
-namespace us {
+namespace understudy {
 
 struct candidate_state {
   static constexpr role role_kind = role::candidate;
@@ -33,4 +33,4 @@ struct candidate_state {
 
 caf::behavior candidate(candidate_actor* self);
 
-}  // namespace us
+}  // namespace understudy

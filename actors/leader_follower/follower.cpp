@@ -16,7 +16,7 @@
 #include "messages/members.capnp.h"
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -286,4 +286,4 @@ caf::behavior follower(follower_actor* self) {
                           }});
 }
 
-}  // namespace us
+}  // namespace understudy

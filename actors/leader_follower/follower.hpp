@@ -16,7 +16,7 @@
 
 #include <set>
 
-namespace us {
+namespace understudy {
 
 struct follower_state {
   static constexpr role role_kind = role::follower;
@@ -48,4 +48,4 @@ struct follower_state {
 
 caf::behavior follower(follower_actor* self);
 
-}  // namespace us
+}  // namespace understudy

@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct group_limits {
   std::size_t window_bytes = 4u << 20;        ///< to one follower without its acknowledgement
@@ -68,7 +68,7 @@ struct acknowledge_policy {
 };
 
 struct group {
-  us::service service;
+  understudy::service service;
   partition_id partition = {};  ///< of the service
   std::string name = {};        ///< "kv", or "kv/5": see group_name()
   std::string directory = {};   ///< of the change log, on the node's disk
@@ -97,4 +97,4 @@ struct group {
 
 using group_ptr = std::shared_ptr<const group>;
 
-}  // namespace us
+}  // namespace understudy

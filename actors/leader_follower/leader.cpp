@@ -21,7 +21,7 @@
 
 #include "messages/members.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -302,4 +302,4 @@ void start_heartbeats(leader_actor* self) {
   schedule_heartbeat(self);
 }
 
-}  // namespace us
+}  // namespace understudy

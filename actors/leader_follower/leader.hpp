@@ -33,7 +33,7 @@
 
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 struct leader_state {
   static constexpr role role_kind = role::leader;
@@ -48,8 +48,8 @@ struct leader_state {
   heartbeat_rounds rounds;
 
   std::optional<uncommitted_state> uncommitted;
-  std::optional<us::request_batch> batch;
-  us::flush_state flush;
+  std::optional<understudy::request_batch> batch;
+  understudy::flush_state flush;
   linger_state linger;
   commit_backlog backlog;
   reply_queue pending_replies;
@@ -59,7 +59,7 @@ struct leader_state {
   quorum_loss_state quorum_loss;
   std::optional<transfer_attempt> transfer;
   disk_progress local_disk;
-  us::balancer_state balance{};
+  understudy::balancer_state balance{};
   quiescence_state quiescence;
 };
 
@@ -67,4 +67,4 @@ caf::behavior leader(leader_actor* self);
 /// Beats now, and from now on.
 void start_heartbeats(leader_actor* self);
 
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -171,7 +171,7 @@ class startup_recovery {
 
  private:
   /// What the replica's last run may have told and not synced.
-  unsynced_tail unsynced_tail_of(const us::recovery_state& previous) const {
+  unsynced_tail unsynced_tail_of(const understudy::recovery_state& previous) const {
     if (previous.boot_id == 0) return unsynced_tail::none;
     const auto boot_id = ports_.disk->boot_id();
     return boot_id != 0 && previous.boot_id == boot_id ? unsynced_tail::cached : unsynced_tail::lost;
@@ -179,7 +179,7 @@ class startup_recovery {
 
   /// What was found is synced now; what comes is marked before any of it is told.
   result<std::unique_ptr<replica_store>> resume(std::unique_ptr<replica_store> store,
-                                               us::recovery_state recovery) {
+                                               understudy::recovery_state recovery) {
     const bool lost_unsynced = limits_.log.tail_state == unsynced_tail::lost && !mutant(bug::boot_id_ignored);
     if (!lost_unsynced && !maybe_rolled_back_ && recovery.boot_id == boot_id_)
       return with_recovery_state(std::move(store), recovery);
@@ -201,7 +201,7 @@ class startup_recovery {
   }
 
   /// A backup was put back, or another replica's files were copied here.
-  void mark_rolled_back(us::recovery_state& recovery) {
+  void mark_rolled_back(understudy::recovery_state& recovery) {
     coverage_mark(coverage_point::disk_rolled_back);
     recovery.mark_rolled_back(new_disk_id());
     ports_.log->write(severity::event,
@@ -221,7 +221,7 @@ class startup_recovery {
   }
 
   result<std::unique_ptr<replica_store>> with_recovery_state(std::unique_ptr<replica_store> store,
-                                                       us::recovery_state recovery) {
+                                                       understudy::recovery_state recovery) {
     store->recovery = std::move(recovery);
     store->recovery_path = recovery_path_;
     return store;
@@ -230,7 +230,7 @@ class startup_recovery {
   /// Creates the standing file of a directory that has none. The directory is new if `empty` is
   /// true; otherwise only the standing file was lost.
   result<std::unique_ptr<replica_store>> initialize(std::unique_ptr<replica_store> store, bool empty) {
-    us::recovery_state initial{.kind = empty ? recovery_kind::fresh : recovery_kind::member,
+    understudy::recovery_state initial{.kind = empty ? recovery_kind::fresh : recovery_kind::member,
                        .disk_id = new_disk_id(),
                        .initial_members = {},
                        .boot_id = boot_id_};
@@ -243,7 +243,7 @@ class startup_recovery {
   /// It votes for nobody before anything of the old is touched.
   result<std::unique_ptr<replica_store>> rebuild(const std::string& reason, bool quarantine) {
     coverage_mark(coverage_point::data_corrupted);
-    us::recovery_state next{
+    understudy::recovery_state next{
         .kind = recovery_kind::recovering, .disk_id = new_disk_id(), .initial_members = {}, .boot_id = boot_id_};
     if (boot_id_ != 0) limits_.log.tail_state = unsynced_tail::lost;
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored) return stored.error();
@@ -254,7 +254,7 @@ class startup_recovery {
             ": " + reason);
     if (quarantine)
       for (const auto& name : {directory_, snapshot_directory(directory_)})
-        if (auto moved = us::quarantine_directory(*ports_.disk, name); !moved) return moved.error();
+        if (auto moved = understudy::quarantine_directory(*ports_.disk, name); !moved) return moved.error();
     auto opened = open();
     if (!opened) return opened;
     return with_recovery_state(std::move(*opened), std::move(next));
@@ -299,4 +299,4 @@ result<std::unique_ptr<replica_store>> open_store(const ports& node_ports, const
   return startup_recovery{node_ports, directory, limits, *engine}.run();
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/store.hpp"
 
-namespace us {
+namespace understudy {
 
 result<std::unique_ptr<replica_store>> open_store(const ports& node_ports, const std::string& directory,
                                                   const group_limits& limits = {},
@@ -24,4 +24,4 @@ std::string recovery_state_file(const std::string& log_directory);
 /// "lists/log" -> "lists/losses".
 std::string loss_directory(const std::string& log_directory);
 
-}  // namespace us
+}  // namespace understudy

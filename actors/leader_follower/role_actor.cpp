@@ -14,7 +14,7 @@
 #include "messages/members.capnp.h"
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 std::string_view name_of(role r) {
   switch (r) {
@@ -192,11 +192,11 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
   attach_loss_journal();
   // What is the seat's own goes back to it: frames for the seat come straight to its role.
   table.add(on_frame<message::WatchLeader>(
-      [supervisor = args_.supervisor](const frame& f, const us::sender&) { post(supervisor, f); }));
+      [supervisor = args_.supervisor](const frame& f, const understudy::sender&) { post(supervisor, f); }));
   table.add(recovery_state_handler(this));
   table.add(transfer_rejection_handler(this));  // unless the role has taken it already
   table.add(on<message::StatusRequest>(
-      [this, add_status = std::move(hooks.on_status)](auto, const us::sender& from) {
+      [this, add_status = std::move(hooks.on_status)](auto, const understudy::sender& from) {
         (void)send_frame<message::ServiceStatus>(
             from.reply_address(), epoch(),
             [&](message::ServiceStatus::Builder status) {
@@ -220,7 +220,7 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
 
 replica_view role_base::view() const {
   // One that ends answers nobody, however long it waits for its disk.
-  const auto role_name = ending_ ? std::string_view{"ending"} : us::name_of(role_);
+  const auto role_name = ending_ ? std::string_view{"ending"} : understudy::name_of(role_);
   const auto& members = configuration();
   return {group_->name,
           role_name,
@@ -288,7 +288,7 @@ void role_base::fill_members(message::ServiceStatus::Builder status) const {
   for (unsigned i = 0; i < list.size(); ++i) {
     const auto& member = current.members()[i];
     list[i].setName(member.name);
-    list[i].setKind(std::string{us::name_of(member.kind)});
+    list[i].setKind(std::string{understudy::name_of(member.kind)});
     list[i].setAddress(member.address);
     list[i].setPriority(group_->priority(member.node));
   }
@@ -326,4 +326,4 @@ void role_base::fill_status(message::ServiceStatus::Builder status) {
     status.setSnapshotIndex(store_->snapshots->newest()->id.index.value);
 }
 
-}  // namespace us
+}  // namespace understudy

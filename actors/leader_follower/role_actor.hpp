@@ -17,7 +17,7 @@
 
 #include "messages/status.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// What a role is started with.
 struct role_args {
@@ -49,8 +49,8 @@ class role_base : public node_actor, public inspectable {
   replica_store& store() { return *store_; }
   const replica_store& store() const { return *store_; }
   change_log& log() { return *store_->log; }
-  us::epoch epoch() const { return store_->epoch(); }
-  const us::group& group() const { return *group_; }
+  understudy::epoch epoch() const { return store_->epoch(); }
+  const understudy::group& group() const { return *group_; }
   const std::string& start_reason() const { return args_.reason; }
   bool started_by_transfer() const { return args_.transfer; }
   bool is_ending() const { return ending_; }
@@ -58,7 +58,7 @@ class role_base : public node_actor, public inspectable {
   node_id leader() const { return leader_; }
   bool is_leader() const { return leader_ == node().id; }
   /// The members of the group, as this replica's log has it.
-  const us::group_configuration& configuration() const { return store_->configurations.latest(); }
+  const understudy::group_configuration& configuration() const { return store_->configurations.latest(); }
   /// This node was removed from the group, and knows it: it no longer gets what is written. One
   /// that was never added has nothing that could be out of date.
   bool is_removed() const;
@@ -179,4 +179,4 @@ class role_actor final : public role_base {
   behavior_function make_behavior_;
 };
 
-}  // namespace us
+}  // namespace understudy

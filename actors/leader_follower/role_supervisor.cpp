@@ -14,7 +14,7 @@
 #include <caf/actor_system.hpp>
 #include <caf/send.hpp>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -51,7 +51,7 @@ void role_supervisor::on_exit() {
 caf::behavior role_supervisor::make_behavior() {
   register_as(group_->replica);
   start_opening();
-  dispatch_table table{{on<message::WatchLeader>([this](auto, const us::sender& from) {
+  dispatch_table table{{on<message::WatchLeader>([this](auto, const understudy::sender& from) {
     watchers_.add(from, {.leader = leader_.leader, .epoch = leader_.epoch, .reason = leader_.reason});
   })}};
   return serve(std::move(table),
@@ -202,4 +202,4 @@ void role_supervisor::update_leader_gauge(bool is_leader) {
       .add(is_leader ? 1 : -1);
 }
 
-}  // namespace us
+}  // namespace understudy

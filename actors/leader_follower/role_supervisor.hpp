@@ -16,7 +16,7 @@
 
 #include <deque>
 
-namespace us {
+namespace understudy {
 
 /// Starts the group's seat on the node: opens the store, then begins as follower. Name, directory
 /// and seat follow from service and partition; the limits are given as those of the whole service.
@@ -47,7 +47,7 @@ class role_supervisor final : public node_actor {
 
   group_ptr group_;
   caf::actor role_;
-  us::role current_role_ = role::follower;
+  understudy::role current_role_ = role::follower;
   std::optional<role_ended> pending_transition_;
   std::deque<frame> stash_;
   leader_watchers watchers_{*this};
@@ -56,4 +56,4 @@ class role_supervisor final : public node_actor {
   std::unique_ptr<replica_store> closing_store_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -20,7 +20,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 enum class role : unsigned char { bootstrap, follower, candidate, leader };
 std::string_view name_of(role r);
@@ -60,11 +60,11 @@ struct role_ended {
 /// A role tells its seat who leads, for the clients on this node.
 struct leader_update {
   node_id leader;  ///< 0: none known
-  us::epoch epoch;
+  understudy::epoch epoch;
   std::string reason = {};  ///< none is, for people
 };
 
 /// The seat asks its role to end in order: a leader hands over first.
 struct stop_request {};
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -115,4 +115,4 @@ void replica_store::resolve_losses_from_snapshot() {
   });
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -26,13 +26,13 @@
 #include <optional>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct loaded_snapshot;
 
 struct replica_store {
   std::unique_ptr<change_log> log;
-  std::unique_ptr<us::state> state;
+  std::unique_ptr<understudy::state> state;
   client_sessions sessions;
   rejected_requests rejected;  ///< not replicated
   staleness_bound staleness;   ///< not replicated
@@ -47,19 +47,19 @@ struct replica_store {
   log_index applied;
   std::deque<log_entry> unapplied;
   time_point opened_at{};
-  us::epoch last_leader_epoch;                             ///< from here on elections in vain are counted
+  understudy::epoch last_leader_epoch;                             ///< from here on elections in vain are counted
   duration vote_sync_latency{};                      ///< to be durable, the last one since it knew a leader
-  us::epoch pinned_epoch;                          ///< own epoch that an operator asked for
+  understudy::epoch pinned_epoch;                          ///< own epoch that an operator asked for
   time_point lease_granted_until{};               ///< until then no vote for anybody: see lease.hpp
-  us::epoch lossy_election_epoch;              ///< newest own epoch that too few sure voters gave
+  understudy::epoch lossy_election_epoch;              ///< newest own epoch that too few sure voters gave
   log_index consistent_index;                        ///< of the snapshot that the state was loaded from
   std::uint64_t bytes_since_snapshot = 0;    ///< of applied entries
-  std::unique_ptr<us::snapshot_manager> snapshots;  ///< null in tests of rules
-  us::recovery_state recovery;
+  std::unique_ptr<understudy::snapshot_manager> snapshots;  ///< null in tests of rules
+  understudy::recovery_state recovery;
   /// What the log that was set aside said of votes. The follower writes it into the new log before
   /// it answers anything. Otherwise the replica could vote twice in one epoch.
   struct salvaged_vote {
-    us::vote last_vote;
+    understudy::vote last_vote;
     bool votes_intact;
     bool rolled_back;
   };
@@ -67,9 +67,9 @@ struct replica_store {
   bool last_vote_intact = false;  ///< the vote of the log set aside is in this one
   std::string recovery_path;       ///< empty in tests of rules
 
-  us::epoch epoch() const { return log->vote().epoch; }
+  understudy::epoch epoch() const { return log->vote().epoch; }
   /// That this replica stands for next.
-  us::epoch next_epoch() const { return {epoch().value + 1 + epochs_to_skip}; }
+  understudy::epoch next_epoch() const { return {epoch().value + 1 + epochs_to_skip}; }
 
   /// Appends to the log and to `waiting`.
   void append(const log_entry& entry);
@@ -105,4 +105,4 @@ struct replica_store {
   std::vector<state_change> changes_;  ///< of the entry being applied
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-namespace us::leader_leader {
+namespace understudy::leader_leader {
 
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group replica_group) {
   for (const auto& each : node->nodes) replica_group.replicas.push_back(each.id);
@@ -12,13 +12,13 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_
 }
 
 /// Clients ask again for what comes before this node may lead.
-void leader::handle_request(const frame& request_frame, const us::sender& from) {
+void leader::handle_request(const frame& request_frame, const understudy::sender& from) {
   if (!is_serving()) return;
   if (request_frame.type() != capnp::typeId<message::SubmitBatch>()) return execute(request_frame, from);
   if (!session_barrier_)
     session_barrier_ = std::make_unique<session_barrier>(
         *this, group_config(), local_store(), replication(),
-        [this](const frame& request, const us::sender& client, const std::optional<rejection>& rejection_reason) {
+        [this](const frame& request, const understudy::sender& client, const std::optional<rejection>& rejection_reason) {
           if (is_serving()) execute(request, client, {.reject_with = rejection_reason});
         });
   session_barrier_->submit(request_frame, from);
@@ -69,4 +69,4 @@ bool leader::runs_periodic_tasks() const {
   return replication().is_first_reachable();
 }
 
-}  // namespace us::leader_leader
+}  // namespace understudy::leader_leader

@@ -11,7 +11,7 @@
 #include <memory>
 #include <string>
 
-namespace us::leader_leader {
+namespace understudy::leader_leader {
 
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group replica_group);
 
@@ -25,7 +25,7 @@ class leader final : public multi_writer::replica_base {
   void on_exit() override;
 
  private:
-  void handle_request(const frame& request_frame, const us::sender& from) override;
+  void handle_request(const frame& request_frame, const understudy::sender& from) override;
   node_id current_leader() const override;
   bool can_start_serving(const multi_writer::anti_entropy::peer_summary& peers, duration waited) const override;
   bool runs_periodic_tasks() const override;
@@ -38,4 +38,4 @@ class leader final : public multi_writer::replica_base {
   std::string foreign_cluster_reason_;  ///< why this node seems to be one of another cluster
 };
 
-}  // namespace us::leader_leader
+}  // namespace understudy::leader_leader

@@ -6,7 +6,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us::leader_leader {
+namespace understudy::leader_leader {
 
 bool session_barrier::is_fresh(const held_request& held) const {
   const auto age = anti_entropy_.staleness();
@@ -61,4 +61,4 @@ void session_barrier::release_ready() {
   if (!held_requests_.empty()) anti_entropy_.unquiesce();  // they end in time
 }
 
-}  // namespace us::leader_leader
+}  // namespace understudy::leader_leader

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::leader_leader {
+namespace understudy::leader_leader {
 
 class session_barrier {
  public:
@@ -50,4 +50,4 @@ class session_barrier {
   std::size_t bytes_ = 0;  ///< of their requests
 };
 
-}  // namespace us::leader_leader
+}  // namespace understudy::leader_leader

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 log_index first_divergent_index(const multi_writer::log_directory& log,
                          const multi_writer::store::local_tail& tail,
@@ -31,4 +31,4 @@ log_index first_divergent_index(const multi_writer::log_directory& log,
   return first > tail.acknowledged_index ? first : log_index{};
 }
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 namespace {
 
@@ -44,4 +44,4 @@ forwarding_buffer::held_request forwarding_buffer::pop_due(time_point now, bool 
   return first;
 }
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

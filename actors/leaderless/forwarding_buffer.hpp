@@ -13,7 +13,7 @@
 #include <map>
 #include <set>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 class forwarding_buffer {
  public:
@@ -45,4 +45,4 @@ class forwarding_buffer {
   std::map<node_id, time_point> insist_until_;
 };
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

@@ -10,7 +10,7 @@
 #include <sstream>
 #include <utility>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 namespace {
 
@@ -95,4 +95,4 @@ status store_or_verify_placement(disk& storage, const std::string& directory, co
                      "If a wrong file made only this directory, empty only this one"};
 }
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 struct placement {
   std::uint64_t version = 1;  ///< grows with every change
@@ -37,4 +37,4 @@ std::uint64_t placement_hash(const placement& table);
 /// job for the executor, or before anything runs.
 status store_or_verify_placement(disk& storage, const std::string& directory, const placement& configured);
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

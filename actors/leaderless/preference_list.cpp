@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 std::vector<node_id> replicas_of(const partition_id& partition, const std::vector<node_id>& nodes,
                                std::size_t replication_factor) {
@@ -21,4 +21,4 @@ node_id select_executor(const std::vector<replica_status>& replicas) {
   return {};
 }
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

@@ -13,7 +13,7 @@
 
 #include "messages/leaderless.capnp.h"
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 /// `replicas` of the nodes, the first choice first. Each node owns as many partitions as another,
 /// and is the first choice for as many, give or take one. `nodes`: in the same order on every node;
@@ -36,4 +36,4 @@ struct replica_status {
 /// answers.
 node_id select_executor(const std::vector<replica_status>& replicas);
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

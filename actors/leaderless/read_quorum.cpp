@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 std::string quorum_unavailable_text(std::size_t needed, const multi_writer::group& replica_group, std::size_t reached) {
   return std::to_string(needed) + " of " + std::to_string(replica_group.replicas.size()) + " owners needed, " +
@@ -190,4 +190,4 @@ void read_quorum::dispatch(const queued_request& queued, const std::optional<rej
   last_round_wrote_ = anti_entropy_.has_unacknowledged_writes();
 }
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

@@ -30,7 +30,7 @@
 #include <string>
 #include <vector>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 /// "2 of 3 owners needed, 1 reachable"
 std::string quorum_unavailable_text(std::size_t needed, const multi_writer::group& replica_group, std::size_t reached);
@@ -109,4 +109,4 @@ class read_quorum {
   bool timer_armed_ = false;
 };
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

@@ -11,7 +11,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 namespace {
 
@@ -25,7 +25,7 @@ constexpr const char* no_replica_text = "no owner of it takes requests now";
 /// Early: when the next owner goes on by mistake, each still sees what the other one executes.
 void watch_nodes(node_actor& self) {
   if (const auto monitor = self.node().registry->find(monitor_key()))
-    post(monitor, us::watch_nodes{self.handle(), true});
+    post(monitor, understudy::watch_nodes{self.handle(), true});
 }
 
 /// Whom its client has named, of all owners that it was sent to; none: it was sent to one.
@@ -78,7 +78,7 @@ void replica::on_exit() {
 }
 
 std::vector<typed_handler> replica::extra_frame_handlers() {
-  return {on<message::ReplicaAvailability>([this](auto state, const us::sender& from) {
+  return {on<message::ReplicaAvailability>([this](auto state, const understudy::sender& from) {
             const bool executes = state.getReadiness() == replica_tracker::readiness::READY;
             if (state.getStopped())
               mark_unreachable(from.node);
@@ -87,7 +87,7 @@ std::vector<typed_handler> replica::extra_frame_handlers() {
             tracker_.on_update(state, from);
             advance_quorums();
           }),
-          on<message::WatchReplica>([this](auto watch, const us::sender& from) {
+          on<message::WatchReplica>([this](auto watch, const understudy::sender& from) {
             tracker_.reply_to_watch(from.reply_address());
             if (watch.getSwitchedAway() && !mutant(bug::executes_for_leaving_node))
               forwarding_buffer_.on_node_switched_away(from.node);
@@ -95,7 +95,7 @@ std::vector<typed_handler> replica::extra_frame_handlers() {
             if (watch.getMayHaveExecuted()) expect_status(from.node);
             majority_quorum_->query_all_replicas();
           }),
-          on<message::ExecuteStandby>([this](auto which, const us::sender&) {
+          on<message::ExecuteStandby>([this](auto which, const understudy::sender&) {
             const auto copy = standby_requests_.find({which.getSession()}, {which.getFirstSequence()});
             if (!copy.batch.empty()) handle_locally(copy.batch, copy.from);
           })};
@@ -112,7 +112,7 @@ local_handlers replica::extra_local_handlers() {
   }};
 }
 
-void replica::handle_request(const frame& request_frame, const us::sender& from) {
+void replica::handle_request(const frame& request_frame, const understudy::sender& from) {
   tracker_.on_request();
   const auto named = executor_named_by(request_frame);
   if (named.is_none() || named == node().id) return handle_locally(request_frame, from);
@@ -134,7 +134,7 @@ std::vector<node_id> replica::direct_targets() const {
 }
 
 /// Clients ask again for what nobody takes now.
-void replica::handle_locally(const frame& request_frame, const us::sender& from) {
+void replica::handle_locally(const frame& request_frame, const understudy::sender& from) {
   forwarding_buffer_.on_request_from(from.node);
   if (is_serving()) {
     const auto by = route_of(request_frame);
@@ -182,7 +182,7 @@ replica::route replica::route_of(const frame& request_frame) const {
 std::unique_ptr<leaderless::read_quorum> replica::make_read_quorum(bool all_replicas) {
   return std::make_unique<leaderless::read_quorum>(
       *this, group_config(), all_replicas, replication(),
-      [this](const frame& request_frame, const us::sender& from, const std::optional<rejection>& rejection_reason) {
+      [this](const frame& request_frame, const understudy::sender& from, const std::optional<rejection>& rejection_reason) {
         if (is_serving()) execute(request_frame, from, {rejection_reason, !rejection_reason});
       });
 }
@@ -326,19 +326,19 @@ caf::behavior proxy::make_behavior() {
   register_as(replica_key(group_.service.name(), group_.partition));
   watch_nodes(*this);
   after(proxy_tick_interval, [this] { tick(); });
-  const auto pass = [this](const frame& request_frame, const us::sender& from) { forward(request_frame, from); };
+  const auto pass = [this](const frame& request_frame, const understudy::sender& from) { forward(request_frame, from); };
   return serve(
       dispatch_table{
           {on_frame<message::SubmitBatch>(pass), on_frame<message::OpenSession>(pass),
            on<message::ReplicaAvailability>(
-               [this](auto state, const us::sender& from) { tracker_.on_update(state, from); }),
+               [this](auto state, const understudy::sender& from) { tracker_.on_update(state, from); }),
            on<message::WatchReplica>(
-               [this](auto, const us::sender& from) { tracker_.reply_to_watch(from.reply_address()); }),
-           on<message::WatchLeader>([this](auto, const us::sender& from) {
+               [this](auto, const understudy::sender& from) { tracker_.reply_to_watch(from.reply_address()); }),
+           on<message::WatchLeader>([this](auto, const understudy::sender& from) {
              tracker_.on_request();  // a client that waits asks now and then
              watchers_.add(from, make_leader_notice());
            }),
-           on<message::StatusRequest>([this](auto, const us::sender& from) { send_status(from); })}},
+           on<message::StatusRequest>([this](auto, const understudy::sender& from) { send_status(from); })}},
       {[this](const node_status_changed& change) { tracker_.on_update(change); }});
 }
 
@@ -356,13 +356,13 @@ void proxy::tick() {
 }
 
 /// Another node's requests come here only if the configurations differ: they are dropped.
-void proxy::forward(const frame& request_frame, const us::sender& from) {
+void proxy::forward(const frame& request_frame, const understudy::sender& from) {
   if (from.node != node().id) return;
   tracker_.on_request();
   if (const auto to = tracker_.executor(); !to.is_none()) (void)node().send(to, request_frame);
 }
 
-void proxy::send_status(const us::sender& to) {
+void proxy::send_status(const understudy::sender& to) {
   (void)send_frame<message::ServiceStatus>(
       to.reply_address(), {},
       [this](message::ServiceStatus::Builder status) {
@@ -377,4 +377,4 @@ void proxy::send_status(const us::sender& to) {
       64);
 }
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

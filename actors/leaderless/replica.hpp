@@ -28,7 +28,7 @@
 #include <set>
 #include <vector>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 /// `replicas`: how many nodes own each partition; 0: all.
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group replica_group,
@@ -45,7 +45,7 @@ class replica final : public multi_writer::replica_base {
   caf::behavior make_behavior() override;
 
  private:
-  void handle_request(const frame& request_frame, const us::sender& from) override;
+  void handle_request(const frame& request_frame, const understudy::sender& from) override;
   node_id current_leader() const override { return tracker_.executor(); }
   std::vector<node_id> direct_targets() const override;
   bool can_start_serving(const multi_writer::anti_entropy::peer_summary& peers, duration waited) const override;
@@ -60,7 +60,7 @@ class replica final : public multi_writer::replica_base {
   std::vector<typed_handler> extra_frame_handlers() override;
   local_handlers extra_local_handlers() override;
 
-  void handle_locally(const frame& request_frame, const us::sender& from);
+  void handle_locally(const frame& request_frame, const understudy::sender& from);
   void acknowledge_standby_requests();
   /// `this_one_with_all`: after it has asked every owner.
   enum class route : unsigned char { local, local_after_read_all, executor };
@@ -95,14 +95,14 @@ class proxy final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  void forward(const frame& request_frame, const us::sender& from);
+  void forward(const frame& request_frame, const understudy::sender& from);
   void tick();
   leader_notice make_leader_notice() const;
-  void send_status(const us::sender& to);
+  void send_status(const understudy::sender& to);
 
   multi_writer::group group_;
   replica_tracker tracker_;
   leader_watchers watchers_{*this};
 };
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

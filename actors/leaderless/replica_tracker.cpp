@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 namespace {
 
@@ -118,7 +118,7 @@ void replica_tracker::broadcast_state(bool stopped) const {
     if (each.id != self_.node().id) send_state({each.id, self_.key()}, stopped);
 }
 
-void replica_tracker::send_state(const us::address& to, bool stopped, bool is_reply) const {
+void replica_tracker::send_state(const understudy::address& to, bool stopped, bool is_reply) const {
   (void)self_.send_frame<message::ReplicaAvailability>(
       to, {},
       [this, stopped, is_reply](message::ReplicaAvailability::Builder state) {
@@ -164,4 +164,4 @@ std::vector<node_id> replica_tracker::responsive_replicas() const {
   return found;
 }
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

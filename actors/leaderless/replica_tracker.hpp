@@ -17,7 +17,7 @@
 #include <map>
 #include <vector>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 class replica_tracker {
  public:
@@ -58,12 +58,12 @@ class replica_tracker {
   readiness local_readiness() const { return local_readiness_; }
   /// Tells all nodes when it is another.
   void set_readiness(readiness new_readiness);
-  void reply_to_watch(const us::address& watcher) const { send_state(watcher, false, true); }
+  void reply_to_watch(const understudy::address& watcher) const { send_state(watcher, false, true); }
   /// Its seat ends: tells all nodes.
   void announce_stop();
 
  private:
-  void send_state(const us::address& to, bool stopped, bool is_reply = false) const;
+  void send_state(const understudy::address& to, bool stopped, bool is_reply = false) const;
   void broadcast_state(bool stopped) const;
   replica_status* find(node_id node);
 
@@ -87,4 +87,4 @@ class replica_tracker {
   bool mismatch_logged_ = false;
 };
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

@@ -2,7 +2,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 std::map<standby_requests::place, standby_requests::kept>::iterator standby_requests::drop(std::map<place, kept>::iterator at) {
   bytes_ -= at->second.what.batch.size();
@@ -59,4 +59,4 @@ void standby_requests::evict_before(time_point cutoff) {
     at = at->second.since < cutoff ? drop(at) : std::next(at);
 }
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

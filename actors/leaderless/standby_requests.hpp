@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 
 class standby_requests {
  public:
@@ -54,4 +54,4 @@ class standby_requests {
   std::map<place, kept> all_;
 };
 
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

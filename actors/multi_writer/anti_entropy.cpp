@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 namespace {
 
@@ -372,4 +372,4 @@ void anti_entropy::replicate_new_entries(acknowledgement wanted) {
       send_local_entries(each, wanted != acknowledgement::async);
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

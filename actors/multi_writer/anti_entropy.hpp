@@ -30,7 +30,7 @@
 
 #include "messages/leader_leader.capnp.h"
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 class anti_entropy {
  public:
@@ -328,4 +328,4 @@ class anti_entropy {
   std::string rejection_reason_;  ///< why the last entries that were no good were
 };
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

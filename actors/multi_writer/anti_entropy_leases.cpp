@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 bool anti_entropy::grants(const peer& to, message::SyncStatus::Reader status) {
   return group_.strict && status.getWantsLease() && leases_.grant(to.id, self_.now());
@@ -95,4 +95,4 @@ bool anti_entropy::has_unacknowledged_writes() {
   return store_.latest_index() > (remote_acks_wanted_ ? majority_index() : store_.log().durable_index());
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

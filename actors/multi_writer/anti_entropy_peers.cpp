@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 namespace {
 
@@ -343,4 +343,4 @@ std::vector<node_id> anti_entropy::uncontacted_peers() const {
   return all;
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

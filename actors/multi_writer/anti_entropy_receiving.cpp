@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 bool anti_entropy::has_room_for(message::EntryBatches::Reader entries) const {
   if (!store_.log().is_full()) return true;
@@ -93,4 +93,4 @@ void anti_entropy::on_durable() {
       send_status(each);
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

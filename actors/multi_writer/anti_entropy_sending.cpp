@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 namespace {
 
@@ -92,4 +92,4 @@ void anti_entropy::promote_if_faster(peer& later, const progress& before) {
   later.preferred = true;
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

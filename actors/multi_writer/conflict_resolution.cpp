@@ -9,7 +9,7 @@
 #include <string_view>
 #include <tuple>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 namespace {
 
@@ -201,4 +201,4 @@ std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& wr
   return lost;
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -21,7 +21,7 @@
 #include <string>
 #include <vector>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 /// What one entry did to the record, or to a part of it.
 struct concurrent_write {
@@ -66,4 +66,4 @@ struct lost_write {
 /// Of the first `count`, part by part. One that is lost in several parts is told once.
 std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& writes, std::size_t count);
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 sequence_map<executed_requests::reply_range>::iterator executed_requests::session::lower_bound(
     request_sequence sequence) const {
@@ -148,4 +148,4 @@ void executed_requests::evict_over_limit() {
   }
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -24,7 +24,7 @@
 #include <string>
 #include <unordered_map>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 class executed_requests {
  public:
@@ -116,4 +116,4 @@ class executed_requests {
   crdt::hlc_timestamp evicted_until_;
 };
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 struct limits {
   log_options log{};
@@ -36,7 +36,7 @@ struct limits {
 };
 
 struct group {
-  us::service service;
+  understudy::service service;
   partition_id partition = {};
   multi_writer::limits limits = {};
   /// The nodes that have one, this one too; who comes first does what one is to do.
@@ -71,4 +71,4 @@ struct group {
   }
 };
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

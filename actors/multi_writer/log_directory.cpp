@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 void log_directory::push(const entry_range& next, std::size_t bytes) {
   if (!next.none()) {
@@ -46,4 +46,4 @@ void log_directory::skip_to(const crdt::version_vector& applied) {
   logged_vector_.merge(beyond);
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

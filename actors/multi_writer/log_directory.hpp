@@ -16,7 +16,7 @@
 #include <string_view>
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 /// The first byte of a record of the log. That of a bundle is its format, which is smaller.
 enum class log_record_type : unsigned char {
@@ -83,4 +83,4 @@ class log_directory {
   crdt::version_vector compacted_vector_;  ///< the last of each that is not in it any more, or never was
 };
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

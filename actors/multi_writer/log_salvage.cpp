@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 namespace {
 
@@ -138,4 +138,4 @@ void log_salvage::finish(bool had_segments) {
       [](const status&) {});  // otherwise it is read again after the next start
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -20,7 +20,7 @@
 #include <string>
 #include <vector>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 class log_salvage {
  public:
@@ -58,4 +58,4 @@ class log_salvage {
   time_point retry_at_{};     ///< not before then
 };
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -8,7 +8,7 @@
 #include <set>
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 namespace {
 
@@ -324,4 +324,4 @@ void lost_write_tracker::journal(std::vector<loss> lost, journal_callback callba
   });
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -22,7 +22,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 class lost_write_tracker {
  public:
@@ -92,4 +92,4 @@ class lost_write_tracker {
   time_point last_scan_at_{};
 };
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 /// Who has wanted one so long ago may still execute requests.
 constexpr int wanted_for_lengths = 4;
@@ -36,4 +36,4 @@ time_point quorum_leases::expiry(std::uint64_t round, duration granted) const {
   return at->at + (mutant(bug::quorum_lease_outlives_grant) ? 100 * granted : granted - granted / 10);
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

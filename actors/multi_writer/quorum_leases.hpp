@@ -19,7 +19,7 @@
 #include <deque>
 #include <map>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 class quorum_leases {
  public:
@@ -67,4 +67,4 @@ class quorum_leases {
   std::deque<lease_request> requests_;               ///< of late
 };
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

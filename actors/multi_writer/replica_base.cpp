@@ -10,7 +10,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 replica_base::replica_base(caf::actor_config& config, node_ptr node, group replica_group)
     : node_actor(config, std::move(node)), group_(std::move(replica_group)), name_(group_.name()) {
@@ -32,13 +32,13 @@ caf::behavior replica_base::make_behavior() {
   open(&store::open);
   // What comes before the store is open, or before this node may lead, is asked for again.
   dispatch_table table{
-      {on_frame<message::SubmitBatch>([this](const frame& request_frame, const us::sender& from) {
+      {on_frame<message::SubmitBatch>([this](const frame& request_frame, const understudy::sender& from) {
          handle_request(request_frame, from);
          unquiesce(true);
        }),
        on_frame<message::OpenSession>(
-           [this](const frame& request_frame, const us::sender& from) { handle_request(request_frame, from); }),
-       on_frame<message::EntryBatches>([this](const frame& entries, const us::sender& from) {
+           [this](const frame& request_frame, const understudy::sender& from) { handle_request(request_frame, from); }),
+       on_frame<message::EntryBatches>([this](const frame& entries, const understudy::sender& from) {
          if (!anti_entropy_) return;
          anti_entropy_->handle_entries(entries, from);
          schedule_flush();
@@ -46,28 +46,28 @@ caf::behavior replica_base::make_behavior() {
          try_start_serving();
          unquiesce();
        }),
-       on<message::SyncStatus>([this](auto status, const us::sender& from) {
+       on<message::SyncStatus>([this](auto status, const understudy::sender& from) {
          anti_entropy_ ? anti_entropy_->handle_status(status, from) : rebuild_if_possible(status, from);
          unquiesce();
        }),
-       on<message::RecordsSnapshotRequest>([this](auto snapshot_request, const us::sender& from) {
+       on<message::RecordsSnapshotRequest>([this](auto snapshot_request, const understudy::sender& from) {
          if (!transfer_ || !node().has_node(from.node)) return;
          transfer_->handle_request(snapshot_request, from);
          schedule_flush();
        }),
-       on<message::RecordsSnapshotChunk>([this](auto chunk, const us::sender& from) {
+       on<message::RecordsSnapshotChunk>([this](auto chunk, const understudy::sender& from) {
          if (transfer_) handle_snapshot_chunk(chunk, from);
        }),
        on<message::WatchLeader>(
-           [this](auto, const us::sender& from) { watchers_.add(from, make_leader_notice()); }),
-       on<message::TransferRequest>([this](auto request, const us::sender& from) {
+           [this](auto, const understudy::sender& from) { watchers_.add(from, make_leader_notice()); }),
+       on<message::TransferRequest>([this](auto request, const understudy::sender& from) {
          (void)send_frame<message::TransferReply>(
              from.reply_address(), {}, [&](message::TransferReply::Builder reply) {
                reply.setNonce(request.getNonce());
                reply.setReason(name_ + " " + std::string{group_.words.lead_unsupported});
              });
        }),
-       on<message::ConfChangeRequest>([this](auto request, const us::sender& from) {
+       on<message::ConfChangeRequest>([this](auto request, const understudy::sender& from) {
          (void)send_frame<message::ConfChangeReply>(
              from.reply_address(), {}, [&](message::ConfChangeReply::Builder reply) {
                reply.setNonce(request.getNonce());
@@ -75,7 +75,7 @@ caf::behavior replica_base::make_behavior() {
                reply.setText(name_ + " " + std::string{group_.words.members_unsupported});
              });
        }),
-       on<message::StatusRequest>([this](auto, const us::sender& from) { send_status(from); })}};
+       on<message::StatusRequest>([this](auto, const understudy::sender& from) { send_status(from); })}};
   for (auto& each : extra_frame_handlers()) table.add(std::move(each));
   return serve(std::move(table), extra_local_handlers());
 }
@@ -131,7 +131,7 @@ void replica_base::on_opened(result<std::unique_ptr<multi_writer::store>> store)
 
 /// Not while nobody else has the records: should all logs read wrongly at once, a person has to
 /// decide which of them is given up.
-void replica_base::rebuild_if_possible(message::SyncStatus::Reader status, const us::sender& from) {
+void replica_base::rebuild_if_possible(message::SyncStatus::Reader status, const understudy::sender& from) {
   const auto& all = group_.replicas;
   if (phase_ != phase::damaged || !status.getInitialized()) return;
   if (std::ranges::find(all, from.node) == all.end()) return;
@@ -274,7 +274,7 @@ void replica_base::continue_snapshot() {
   after(std::chrono::duration_cast<duration>(pause), [this] { continue_snapshot(); });
 }
 
-void replica_base::handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk, const us::sender& from) {
+void replica_base::handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk, const understudy::sender& from) {
   if (!transfer_->handle_chunk(chunk, from)) return;
   executor_->flush_batch();
   const auto bytes = transfer_->bytes();
@@ -305,7 +305,7 @@ void replica_base::truncate_and_restart(log_index first, const std::string& reas
   fail(name_ + " begins anew on " + node().name + ": " + reason);
 }
 
-void replica_base::execute(const frame& request_frame, const us::sender& from, const request_executor::execute_options& options) {
+void replica_base::execute(const frame& request_frame, const understudy::sender& from, const request_executor::execute_options& options) {
   opened_frame opened{request_frame};
   if (request_frame.head().type == capnp::typeId<message::OpenSession>())
     return executor_->open_session(opened.body<message::OpenSession>(), from);
@@ -372,4 +372,4 @@ void replica_base::quit_if_drained() {
   if (now() - phase_started_at_ >= drain_max || (store_->log().is_idle() && (replicated || !any_reachable))) quit();
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -26,7 +26,7 @@
 #include "messages/members.capnp.h"
 #include "messages/status.capnp.h"
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 class replica_base : public node_actor, private inspectable {
  public:
@@ -41,7 +41,7 @@ class replica_base : public node_actor, private inspectable {
 
   // -- what the pattern decides
   /// A client's SubmitBatch or OpenSession, from this node or passed on by another.
-  virtual void handle_request(const frame& request_frame, const us::sender& from) = 0;
+  virtual void handle_request(const frame& request_frame, const understudy::sender& from) = 0;
   /// Who executes the requests of this node's clients; none: nobody yet.
   virtual node_id current_leader() const = 0;
   /// To which nodes the clients of this one send their requests themselves; none: to this seat.
@@ -77,7 +77,7 @@ class replica_base : public node_actor, private inspectable {
   /// It takes no requests from now on, as after a start.
   void stop_serving();
   /// Only while it takes requests.
-  void execute(const frame& request_frame, const us::sender& from, const request_executor::execute_options& options = {});
+  void execute(const frame& request_frame, const understudy::sender& from, const request_executor::execute_options& options = {});
   /// The disk lacks what it once had: this replica takes no requests before it has caught up, as
   /// one whose disk was lost.
   void handle_rollback();
@@ -116,7 +116,7 @@ class replica_base : public node_actor, private inspectable {
   using open_function = decltype(&multi_writer::store::open);
   void open(open_function open_store);
   void on_opened(result<std::unique_ptr<multi_writer::store>> store);
-  void rebuild_if_possible(message::SyncStatus::Reader status, const us::sender& from);
+  void rebuild_if_possible(message::SyncStatus::Reader status, const understudy::sender& from);
   void tick();
   void unquiesce(bool client_activity = false);
   void try_start_serving();
@@ -125,12 +125,12 @@ class replica_base : public node_actor, private inspectable {
   void start_serving();
   void mark_uninitialized(const std::string& reason);
   void continue_snapshot();
-  void handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk, const us::sender& from);
+  void handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk, const understudy::sender& from);
   void schedule_flush();
   void send_ready_replies();
   void on_durable();
   void on_conflict(const crdt::conflict& detected);
-  void send_status(const us::sender& to);
+  void send_status(const understudy::sender& to);
   void stop();
   void quit_if_drained();
 
@@ -164,4 +164,4 @@ class replica_base : public node_actor, private inspectable {
   bool disk_full_ = false;      ///< its disk is, as it has said
 };
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

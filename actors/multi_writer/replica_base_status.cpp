@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 std::string replica_base::waiting_reason() const {
   if (phase_ != phase::catching_up) return {};
@@ -40,7 +40,7 @@ void replica_base::log_waiting_reason() {
     node().ports.log->write(severity::event, node().name + ": " + reason);
 }
 
-void replica_base::send_status(const us::sender& to) {
+void replica_base::send_status(const understudy::sender& to) {
   (void)send_frame<message::ServiceStatus>(
       to.reply_address(), {},
       [this](message::ServiceStatus::Builder status) {
@@ -112,4 +112,4 @@ std::uint64_t replica_base::record_bytes() const {
   return sum;
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

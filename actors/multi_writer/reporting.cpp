@@ -3,7 +3,7 @@
 #include <chrono>
 #include <string_view>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 namespace {
 
@@ -64,7 +64,7 @@ std::uint64_t entry_count(const crdt::version_vector& applied) {
 
 void fill_settings(message::ServiceStatus::Builder status, const node_context& node,
                    const group& replica_group) {
-  us::fill_settings(status, replica_group.service.name(), replica_group.partition, replica_group.acknowledge,
+  understudy::fill_settings(status, replica_group.service.name(), replica_group.partition, replica_group.acknowledge,
                     replica_group.limits.log.sync_interval);
   status.setMembersCommitted(true);
   auto members = status.initMembers(static_cast<unsigned>(replica_group.replicas.size()));
@@ -114,4 +114,4 @@ void count_conflict(const node_context& node, const group& replica_group, const 
                         {{"service", replica_group.name()}, {"kind", kind}, {"key", detected.key}});
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -7,7 +7,7 @@
 
 #include "messages/status.capnp.h"
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 /// How many entries have been applied.
 std::uint64_t entry_count(const crdt::version_vector& applied);
@@ -22,4 +22,4 @@ void update_metrics(const node_context& node, const group& replica_group, store&
              std::size_t unresolved);
 void count_conflict(const node_context& node, const group& replica_group, const crdt::conflict& detected);
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -14,7 +14,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 namespace {
 
@@ -285,7 +285,7 @@ crdt::dot request_executor::run_handler(batch_context& batch_state, const reques
   auto& view = batch_state.view;
   view.reset();
   const auto bytes_max = group_.limits.request_bytes();
-  auto ran = us::execute(group_.service, request, view, *self_.node().ports.busy_heartbeat, bytes_max);
+  auto ran = understudy::execute(group_.service, request, view, *self_.node().ports.busy_heartbeat, bytes_max);
   if (ran.error) {
     batch_state.required_index = std::max(batch_state.required_index, view.read_index());
     return reject(reply, *ran.error);
@@ -355,7 +355,7 @@ request_metadata request_executor::make_metadata(const batch_context& batch_stat
 bool request_executor::run_periodic_task(const service::periodic_task& task) {
   now_ms_ = now_ms();
   tracking_view view{store_, now_ms_, group_};
-  auto ran = us::execute(task, view, *self_.node().ports.busy_heartbeat);
+  auto ran = understudy::execute(task, view, *self_.node().ports.busy_heartbeat);
   const auto bytes_max = group_.limits.request_bytes();
   if (!ran.error && view.bytes() > bytes_max)
     ran.error = rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)};
@@ -368,4 +368,4 @@ bool request_executor::run_periodic_task(const service::periodic_task& task) {
   return ran.has_more;
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

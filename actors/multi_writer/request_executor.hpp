@@ -22,7 +22,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 class request_executor {
  public:
@@ -53,7 +53,7 @@ class request_executor {
   struct batch_context;
   /// Answers that wait for disks.
   struct pending_reply {
-    us::address to;
+    understudy::address to;
     std::vector<frame> frames;
     std::size_t bytes = 0;
     acknowledgement ack_level = acknowledgement::async;
@@ -100,4 +100,4 @@ class request_executor {
   log_index flushed_index_;                                      ///< the log's end at the last turn's
 };
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 /// A little before its client does.
 time_point request_executor::reply_deadline(message::SubmitBatch::Reader batch, std::size_t bytes) const {
@@ -101,4 +101,4 @@ void request_executor::send(const pending_reply& pending) {
   pending_bytes_ -= pending.bytes;
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -12,7 +12,7 @@
 // is left out, type and body are 0 and empty, name and mark are there, and then: type (8 bytes),
 // what there is of the body, how many bytes the value of the entry's first change ends it with.
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 namespace {
 
@@ -114,4 +114,4 @@ std::string expand_metadata(const crdt::entry& source) {
   return encode(*metadata);
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 /// Read ones are views of the notes.
 struct request_metadata {
@@ -46,4 +46,4 @@ void encode(const request_metadata& metadata, const std::vector<crdt::change>& c
 /// An entry's notes with all of its request.
 std::string expand_metadata(const crdt::entry& source);
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

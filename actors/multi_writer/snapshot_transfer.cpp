@@ -4,7 +4,7 @@
 
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 namespace {
 
@@ -127,4 +127,4 @@ bool snapshot_transfer::handle_chunk(message::RecordsSnapshotChunk::Reader chunk
   return true;
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -17,7 +17,7 @@
 
 #include "messages/leader_leader.capnp.h"
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 class snapshot_transfer {
  public:
@@ -65,4 +65,4 @@ class snapshot_transfer {
   std::size_t bytes_ = 0;
 };
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

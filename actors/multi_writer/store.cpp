@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 namespace {
 
@@ -273,4 +273,4 @@ void store::on_remote_entry(const crdt::entry& remote, log_index index) {
   if (!logs_replies_ && remote.node == node_) requests_.mark_evicted_until(remote.timestamp);
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -34,7 +34,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 class store {
  public:
@@ -260,4 +260,4 @@ class store {
   std::map<log_index, crdt::version_vector> pending_installs_;  ///< not on the disk yet
 };
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

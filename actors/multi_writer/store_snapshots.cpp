@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 namespace {
 
@@ -255,4 +255,4 @@ status store::merge_chunks(const std::vector<entry_bytes>& chunks) {
   return records_.is_consistent() ? status{done{}} : incomplete;
 }
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

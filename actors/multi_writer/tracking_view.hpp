@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <vector>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 
 class tracking_view final : public crdt::request_view {
  public:
@@ -62,4 +62,4 @@ class tracking_view final : public crdt::request_view {
   crdt::version_vector read_context_;
 };
 
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

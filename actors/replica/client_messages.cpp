@@ -5,7 +5,7 @@
 
 #include <cstddef>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -13,7 +13,7 @@ constexpr std::size_t watchers_max = 1024;
 
 }  // namespace
 
-frame make_session_opened(const address& replica, const sender& client, us::epoch epoch,
+frame make_session_opened(const address& replica, const sender& client, understudy::epoch epoch,
                      std::uint64_t nonce, session_id session) {
   return make_frame<message::SessionOpened>(
       {0, replica, client.actor, epoch},
@@ -72,4 +72,4 @@ void leader_watchers::notify(const leader_notice& info) const {
   for (const auto& each : watchers_) send_leader_changed(self_, each, info);
 }
 
-}  // namespace us
+}  // namespace understudy

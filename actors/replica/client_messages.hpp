@@ -11,12 +11,12 @@
 
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 class node_actor;
 
 /// SessionOpened, from `seat`.
-frame make_session_opened(const address& replica, const sender& client, us::epoch epoch,
+frame make_session_opened(const address& replica, const sender& client, understudy::epoch epoch,
                      std::uint64_t nonce, session_id session);
 /// Opens a session that lives in that table, and tells its client.
 void open_session(node_actor& self, reply_cache& cache, message::OpenSession::Reader request,
@@ -32,7 +32,7 @@ acknowledgement acknowledgement_of(message::SubmitBatch::Reader batch, acknowled
 /// Who executes the requests of a node's clients, as they are told: see message::LeaderChanged.
 struct leader_notice {
   node_id leader = {};  ///< none: nobody yet
-  us::epoch epoch = {};
+  understudy::epoch epoch = {};
   std::string reason = {};  ///< nobody does
   /// The one before did not die, so the client's requests may go to any number of others.
   bool graceful = false;
@@ -55,4 +55,4 @@ class leader_watchers {
   std::set<address> watchers_;
 };
 
-}  // namespace us
+}  // namespace understudy

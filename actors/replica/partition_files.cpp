@@ -7,7 +7,7 @@
 #include <optional>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -127,4 +127,4 @@ status ensure_partition_count(disk& storage, const std::string& service, std::ui
   return count == 1 ? status{done{}} : write_count(storage, data_directory, count);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// Of the change log: "kv/log", or "kv/partitions/5/log".
 std::string log_directory_of(const std::string& service, const partition_id& partition);
@@ -31,4 +31,4 @@ status ensure_partition_count(disk& storage, const std::string& service, std::ui
 /// For how many partitions a service's directory was made; 0: it has no data.
 result<std::uint32_t> stored_partition_count(disk& storage, const std::string& directory);
 
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -36,4 +36,4 @@ void start_periodic_tasks(node_actor& self, const service& svc, const std::strin
     schedule_next_run(self, std::make_shared<scheduled_task>(scheduled_task{definition, group, run}), false);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 /// Calls `run` for each upkeep of the service at its interval, and soon again while there is more
 /// to do. nullopt: never again. What is refused is logged, once while the reason stays the same.
@@ -16,4 +16,4 @@ namespace us {
 void start_periodic_tasks(node_actor& self, const service& svc, const std::string& group,
              std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run);
 
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <span>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -27,7 +27,7 @@ std::size_t encoded_size(const request_reply& reply) {
   return 88 + reply.text.size() + reply.bytes().size();
 }
 
-frame encode_reply_batch(const address& replica, const sender& to, us::epoch epoch, const reply_batch_header& header,
+frame encode_reply_batch(const address& replica, const sender& to, understudy::epoch epoch, const reply_batch_header& header,
              std::span<const request_reply* const> replies, std::size_t bytes) {
   return make_frame<message::ReplyBatch>(
       {0, replica, to.actor, epoch, true},
@@ -53,7 +53,7 @@ std::string replica_acks_text(std::size_t acks, std::size_t needed) {
   return std::to_string(acks) + " of " + std::to_string(needed) + " owners have it on their disks";
 }
 
-std::vector<frame> encode_replies(const address& replica, const sender& to, us::epoch epoch,
+std::vector<frame> encode_replies(const address& replica, const sender& to, understudy::epoch epoch,
                                   const reply_batch_header& header,
                                   const std::vector<request_reply>& replies,
                                   std::size_t bytes_max) {
@@ -86,4 +86,4 @@ std::vector<frame> encode_replies(const address& replica, const sender& to, us::
   return frames;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -12,7 +12,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 struct request_reply {
   request_sequence sequence;
@@ -55,9 +55,9 @@ struct reply_batch_header {
 /// A ReplyBatch from `seat` to who sent the batch; or several, of about `bytes_max` each, when
 /// there is more to tell. The first has all that is no outcome: clients count what refused them by
 /// frame.
-std::vector<frame> encode_replies(const address& replica, const sender& to, us::epoch epoch,
+std::vector<frame> encode_replies(const address& replica, const sender& to, understudy::epoch epoch,
                                   const reply_batch_header& header,
                                   const std::vector<request_reply>& replies,
                                   std::size_t bytes_max);
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 session_id reply_cache::open() {
   while (sessions_.size() >= limits_.sessions_max) evict(lru_.front());
@@ -105,4 +105,4 @@ void reply_cache::evict_to_fit(session_id keep) {
   }
 }
 
-}  // namespace us
+}  // namespace understudy

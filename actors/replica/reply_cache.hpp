@@ -20,7 +20,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 class reply_cache {
  public:
@@ -101,4 +101,4 @@ inline reply_cache::cached_reply rejected_reply(message::Reason reason, std::str
   return {message::Outcome::REJECTED, reason, std::move(text), {}};
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <chrono>
 
-namespace us {
+namespace understudy {
 
 std::string waiting_for_nodes_text(const std::vector<std::string>& missing, const std::string& reason) {
   std::string text = "waits for ";
@@ -61,4 +61,4 @@ void update_loss_metrics(metrics& registry, const metrics::labels& base_labels, 
   }
 }
 
-}  // namespace us
+}  // namespace understudy

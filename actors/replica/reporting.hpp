@@ -12,7 +12,7 @@
 
 #include "messages/status.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// What is said of a service that has no data yet. `missing`: nodes that were not reached, by name.
 std::string waiting_for_nodes_text(const std::vector<std::string>& missing,
@@ -34,4 +34,4 @@ metrics::labels group_labels(const std::string& service, const partition_id& par
 /// How much is lost now, by kind. `of`: the group's labels.
 void update_loss_metrics(metrics& registry, const metrics::labels& base_labels, const loss_journal& losses);
 
-}  // namespace us
+}  // namespace understudy

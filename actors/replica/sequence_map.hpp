@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 template <class T>
 class sequence_map {
@@ -81,4 +81,4 @@ class sequence_map {
   std::ptrdiff_t head_ = 0;  ///< so many at the front are no more
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 
-namespace us {
+namespace understudy {
 
 /// What a link of 2 MB/s takes to carry so much. A request is not sent again, nor given up, for
 /// being long: copies of it would fill the same link.
@@ -14,4 +14,4 @@ constexpr duration transfer_time(std::size_t bytes) {
   return std::chrono::nanoseconds{500} * static_cast<std::int64_t>(bytes);
 }
 
-}  // namespace us
+}  // namespace understudy

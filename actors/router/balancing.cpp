@@ -1,6 +1,6 @@
 #include "actors/router/balancing.hpp"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -54,4 +54,4 @@ std::size_t choose_power_of_two(std::span<const target_load> candidates, std::ui
   return load_with_request(candidates[other]) < load_with_request(candidates[first]) ? other : first;
 }
 
-}  // namespace us
+}  // namespace understudy

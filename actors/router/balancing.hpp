@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 enum class balancing_strategy : unsigned char {
   round_robin,      ///< one after another, in proportion to their weights
@@ -38,4 +38,4 @@ std::size_t choose_least_in_flight(std::span<const target_load> candidates, std:
 /// `chance`: 64 bits of it.
 std::size_t choose_power_of_two(std::span<const target_load> candidates, std::uint64_t random_bits);
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -70,4 +70,4 @@ time_point next_step_at(const call& c, time_point now, const call_timing& timing
   return std::min(next, c.deadline);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -17,7 +17,7 @@
 #include <cstddef>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct attempt {
   std::size_t target = 0;
@@ -73,4 +73,4 @@ call_step next_step(const call& c, time_point now, const call_timing& timing);
 /// When next_step should be asked again, if nothing happens before.
 time_point next_step_at(const call& c, time_point now, const call_timing& timing);
 
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -148,4 +148,4 @@ bool call_dispatcher::send_attempt(request_sequence id, call& pending, std::size
   return true;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -25,7 +25,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 class call_dispatcher {
  public:
@@ -93,4 +93,4 @@ class call_dispatcher {
   std::unordered_map<request_sequence, call> calls_;
 };
 
-}  // namespace us
+}  // namespace understudy

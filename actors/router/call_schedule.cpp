@@ -1,6 +1,6 @@
 #include "actors/router/call_schedule.hpp"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -34,4 +34,4 @@ std::optional<request_sequence> call_schedule::pop_due(time_point now) {
   return id;
 }
 
-}  // namespace us
+}  // namespace understudy

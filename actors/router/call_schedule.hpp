@@ -15,7 +15,7 @@
 #include <optional>
 #include <queue>
 
-namespace us {
+namespace understudy {
 
 class call_schedule {
  public:
@@ -49,4 +49,4 @@ class call_schedule {
   std::optional<time_point> armed_for_;  ///< The time of the newest timer, until that timer fires.
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 #include <cmath>
 #include <limits>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -54,4 +54,4 @@ std::size_t hash_ring::choose(std::span<const target_load> candidates, std::uint
   return primary == no_position ? 0 : primary;
 }
 
-}  // namespace us
+}  // namespace understudy

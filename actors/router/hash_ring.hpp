@@ -12,7 +12,7 @@
 #include <string>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 class hash_ring {
  public:
@@ -32,4 +32,4 @@ class hash_ring {
   std::vector<std::pair<std::uint64_t, std::size_t>> points_;  ///< sorted
 };
 
-}  // namespace us
+}  // namespace understudy

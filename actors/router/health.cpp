@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-namespace us {
+namespace understudy {
 
 bool can_eject(std::size_t ejected, std::size_t known, double ratio_max) {
   if (known < 2 || ejected + 1 >= known) return false;
@@ -56,4 +56,4 @@ double target_health::weight(time_point now) const {
   return slow_start_weight(now - recovered_at_, options_->slow_start);
 }
 
-}  // namespace us
+}  // namespace understudy

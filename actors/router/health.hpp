@@ -13,7 +13,7 @@
 
 #include <cstddef>
 
-namespace us {
+namespace understudy {
 
 struct health_options {
   duration check_interval{0};  ///< 0: a quarter of the node's heartbeat_silence_max
@@ -67,4 +67,4 @@ class target_health {
   time_point recovered_at_{};  ///< epoch: it was always there
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 void latency_window::add(duration latency) {
   samples_[count_ % size] = latency.count();
@@ -26,4 +26,4 @@ duration hedge_delay(const latency_window& latencies, const hedge_options& optio
   return std::clamp(latencies.estimate(), std::min(options.delay_min, upper_bound), upper_bound);
 }
 
-}  // namespace us
+}  // namespace understudy

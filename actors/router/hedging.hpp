@@ -10,7 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 
-namespace us {
+namespace understudy {
 
 struct hedge_options {
   bool enabled = true;
@@ -44,4 +44,4 @@ class latency_window {
 duration hedge_delay(const latency_window& latencies, const hedge_options& options,
                      duration attempt_timeout);
 
-}  // namespace us
+}  // namespace understudy

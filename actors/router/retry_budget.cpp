@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 void retry_budget::refill(time_point now) {
   if (now <= refilled_at_) return;
@@ -32,4 +32,4 @@ double retry_budget::tokens(time_point now) {
   return tokens_;
 }
 
-}  // namespace us
+}  // namespace understudy

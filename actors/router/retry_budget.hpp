@@ -9,7 +9,7 @@
 
 #include "runtime/ports/clock.hpp"
 
-namespace us {
+namespace understudy {
 
 struct retry_options {
   double ratio = 0.2;
@@ -38,4 +38,4 @@ class retry_budget {
   time_point refilled_at_;
 };
 
-}  // namespace us
+}  // namespace understudy

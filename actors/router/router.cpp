@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -105,7 +105,7 @@ std::vector<typed_handler> router::handlers() {
 
 void router::watch_nodes() {
   if (auto heartbeats = channel_.node().registry->find(monitor_key()))
-    post(heartbeats, us::watch_nodes{host_});
+    post(heartbeats, understudy::watch_nodes{host_});
 }
 
 void router::on_node_status_changed(const node_status_changed& change) {
@@ -334,4 +334,4 @@ void router::time_out(request_sequence id, const call& pending) {
         id, {outcome_kind::rejected, message::Reason::UNREACHABLE, "no node took it" + suffix, {}});
 }
 
-}  // namespace us
+}  // namespace understudy

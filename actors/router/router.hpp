@@ -33,7 +33,7 @@
 
 #include <set>
 
-namespace us {
+namespace understudy {
 
 class service;
 
@@ -137,4 +137,4 @@ class router : public std::enable_shared_from_this<router> {
   request_sequence next_id_{1};
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -28,10 +28,10 @@ class router_actor final : public node_actor {
     router_->watch_nodes();
     dispatch_table table{router_->handlers()};
     table.add(on<message::SubmitBatch>(std::bind_front(&router_actor::handle_submit_batch, this)));
-    table.add(on<message::OpenSession>([this](auto request, const us::sender& from) {
+    table.add(on<message::OpenSession>([this](auto request, const understudy::sender& from) {
       open_session(*this, replies_, request, from);
     }));
-    table.add(on<message::WatchLeader>([this](auto, const us::sender& from) {
+    table.add(on<message::WatchLeader>([this](auto, const understudy::sender& from) {
       send_leader_changed(*this, from.reply_address(), {.leader = node().id});
     }));
     return serve(std::move(table),
@@ -47,12 +47,12 @@ class router_actor final : public node_actor {
  private:
   /// Who waits for a request that is on its way.
   struct caller {
-    us::address reply_to;
+    understudy::address reply_to;
     session_id session;
     request_sequence sequence;
   };
 
-  void handle_submit_batch(message::SubmitBatch::Reader batch, const us::sender& from) {
+  void handle_submit_batch(message::SubmitBatch::Reader batch, const understudy::sender& from) {
     const session_id session{batch.getSession()};
     replies_.advance(session, {batch.getFirstPending()});
     // So that its client hears the outcome within its own patience.
@@ -117,4 +117,4 @@ caf::actor spawn_router(caf::actor_system& system, node_ptr node, router::option
   return system.spawn<router_actor>(std::move(node), std::move(settings));
 }
 
-}  // namespace us
+}  // namespace understudy

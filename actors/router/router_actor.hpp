@@ -12,10 +12,10 @@
 
 #include <caf/fwd.hpp>
 
-namespace us {
+namespace understudy {
 
 actor_key router_key(std::string_view service);
 
 caf::actor spawn_router(caf::actor_system& system, node_ptr node, router::options settings);
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -117,4 +117,4 @@ void target_monitor::log(const target& peer, std::string_view event) const {
                                    {{"service", service_}, {"node", peer.name}});
 }
 
-}  // namespace us
+}  // namespace understudy

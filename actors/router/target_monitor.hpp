@@ -21,7 +21,7 @@
 #include "messages/request.capnp.h"
 #include "messages/routing.capnp.h"
 
-namespace us {
+namespace understudy {
 
 class target_monitor {
  public:
@@ -68,4 +68,4 @@ class target_monitor {
   metrics::counter ejections_;
 };
 
-}  // namespace us
+}  // namespace understudy

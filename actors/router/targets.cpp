@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -92,4 +92,4 @@ bool target_table::record_failure(std::size_t index, time_point now) {
   return true;
 }
 
-}  // namespace us
+}  // namespace understudy

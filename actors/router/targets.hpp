@@ -19,7 +19,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct target {
   node_id node;
@@ -81,4 +81,4 @@ class target_table {
   std::size_t rotation_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -143,4 +143,4 @@ cluster_invariants::replica_state& cluster_invariants::replica_at(group_state& g
   return group.replicas.back();
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -21,10 +21,10 @@
 #include <string_view>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct leadership {
-  us::epoch epoch;
+  understudy::epoch epoch;
   std::string node;
 };
 
@@ -49,7 +49,7 @@ class cluster_invariants {
     std::string node;
     std::uint64_t start_count = 0;
     time_point opened_at{};
-    us::epoch epoch;
+    understudy::epoch epoch;
     log_index commit;
     std::int64_t last_entry_ms = 0;  ///< by the group's time, of the newest entry that was looked at
     duration checked_at{0};
@@ -60,7 +60,7 @@ class cluster_invariants {
   // After every event: few services, few nodes, found faster in a row than in a tree.
   struct group_state {
     std::string service;
-    std::map<us::epoch, std::string> leaders;
+    std::map<understudy::epoch, std::string> leaders;
     std::vector<std::uint64_t> entry_digests;  ///< of entry 1, 2, ...; 0: committed, not seen
     std::vector<replica_state> replicas;
     std::map<std::uint64_t, std::uint64_t> state_digests;  ///< where all write: by the set of entries
@@ -83,4 +83,4 @@ class cluster_invariants {
   std::vector<group_state> groups_;
 };
 
-}  // namespace us
+}  // namespace understudy

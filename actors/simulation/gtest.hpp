@@ -3,9 +3,9 @@
 /// replayed.
 ///
 ///   TEST(Counter, KeepsWhatItAcknowledged) {
-///     us::sweep({.nodes = 5, .faults = us::intensity::rough}, 20, [](const us::cluster_options&
+///     understudy::sweep({.nodes = 5, .faults = understudy::intensity::rough}, 20, [](const understudy::cluster_options&
 ///     how) {
-///       us::simulated_cluster cluster{how, counter_service};
+///       understudy::simulated_cluster cluster{how, counter_service};
 ///       ...
 ///       cluster.safety_phase();
 ///       cluster.liveness_phase();
@@ -31,7 +31,7 @@
 #include <fstream>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 namespace detail {
 
@@ -98,4 +98,4 @@ inline void sweep(cluster_options options, std::uint64_t seeds,
   }
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -9,9 +9,9 @@
 #include <unordered_map>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
-void detail::call_state::complete(const us::outcome& result) {
+void detail::call_state::complete(const understudy::outcome& result) {
   outcome = result.kind;
   reason = result.reason;
   error_message = result.text;
@@ -32,9 +32,9 @@ struct simulated_client::connection {
   std::unordered_map<std::uint64_t, std::shared_ptr<detail::call_state>> pending;
   bool submitting = false;
   /// While they were submitted, before their sequences were known here.
-  std::vector<std::pair<request_sequence, us::outcome>> early_rejections;
+  std::vector<std::pair<request_sequence, understudy::outcome>> early_rejections;
 
-  void complete(request_sequence sequence, const us::outcome& result) {
+  void complete(request_sequence sequence, const understudy::outcome& result) {
     if (auto call = pending.extract(sequence.value)) return call.mapped()->complete(result);
     if (submitting) early_rejections.emplace_back(sequence, result);
   }
@@ -69,7 +69,7 @@ class client_actor final : public node_actor {
     register_as(key);
     connection_->client = partitioned_client::make(
         shared_node(), handle(), key, options_, partitions_,
-        [shared_connection = std::weak_ptr{connection_}](request_sequence sequence, const us::outcome& result) {
+        [shared_connection = std::weak_ptr{connection_}](request_sequence sequence, const understudy::outcome& result) {
           if (auto connection = shared_connection.lock()) connection->complete(sequence, result);
         });
     return serve(dispatch_table{connection_->client->handlers()});
@@ -145,4 +145,4 @@ std::vector<std::shared_ptr<detail::call_state>> simulated_client::submit(
   return calls;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 /// would, and keeps what became of each.
 ///
 ///   auto put = cluster.client_at("a").call<Put, Stored>([](Put::Builder put) { put.setKey("k");
-///   }); cluster.advance(1s); EXPECT_EQ(put.outcome(), us::outcome_kind::done);
+///   }); cluster.advance(1s); EXPECT_EQ(put.outcome(), understudy::outcome_kind::done);
 ///
 /// A call ends as done, rejected (certainly not executed) or unknown; until then it has no outcome.
 /// When the client's node goes down, its open calls end as unknown, as for clients whose connection
@@ -24,7 +24,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 namespace sim {
 class node;
@@ -43,7 +43,7 @@ struct call_state {
   std::unique_ptr<capnp::FlatArrayMessageReader> reader;
   std::function<void()> on_complete;
 
-  void complete(const us::outcome& result);
+  void complete(const understudy::outcome& result);
 };
 
 }  // namespace detail
@@ -61,7 +61,7 @@ class simulated_call {
   bool handler_failed() const { return state_->reason == message::Reason::FAILED; }
   /// Why it is rejected or unknown, for people.
   const std::string& error_message() const { return state_->error_message; }
-  /// Of a call that is done; see us::outcome.
+  /// Of a call that is done; see understudy::outcome.
   log_index index() const { return state_->index; }
   std::optional<duration> age() const { return state_->age; }
   const std::string& session_token() const { return state_->session_token; }
@@ -140,4 +140,4 @@ class simulated_client {
   std::shared_ptr<connection> connection_;
 };
 
-}  // namespace us
+}  // namespace understudy

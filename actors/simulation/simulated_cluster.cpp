@@ -13,7 +13,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -233,7 +233,7 @@ std::size_t simulated_cluster::voter_count() const {
 
 std::string simulated_cluster::leader(std::uint32_t partition) const {
   std::string found;
-  us::epoch newest;
+  understudy::epoch newest;
   for (const auto& [name, replica] : replicas(partition)) {
     const auto view = replica->view();
     if (view.role != "leader" || (!found.empty() && view.epoch <= newest)) continue;
@@ -404,4 +404,4 @@ bool simulated_cluster::disk_counts_for_quorum(const std::string& name, std::uin
   return recovery && recovery->counts_for_quorum() && copied && !*copied;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -1,14 +1,14 @@
 #pragma once
 /// A cluster of a service in one process under virtual time: for tests of one's own service.
 ///
-///   us::simulated_cluster cluster{{.nodes = 3, .seed = us::test_seed()}, counter_service};
+///   understudy::simulated_cluster cluster{{.nodes = 3, .seed = understudy::test_seed()}, counter_service};
 ///   ASSERT_TRUE(cluster.elects_leader());
 ///   cluster.network().isolate({cluster.leader()});
 ///   auto add = cluster.client_at("b").call<Add, Total>([](Add::Builder add) { ... });
 ///   cluster.advance(5s);
 ///   EXPECT_TRUE(add.done());
 ///
-/// The nodes run what us::main runs: the same actors, supervision and configuration; only the
+/// The nodes run what understudy::main runs: the same actors, supervision and configuration; only the
 /// ports under them are simulated. Everything comes from the seed.
 /// Checked after every event: the invariants of every store and role, and what must hold among
 /// the replicas (cluster_checks). What is broken throws simulation_failure, with the seed and the
@@ -29,7 +29,7 @@
 #include <tuple>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct cluster_options {
   std::size_t nodes = 3;  ///< named "a", "b", ...; at most 26
@@ -37,7 +37,7 @@ struct cluster_options {
   /// added to one.
   std::size_t spares = 0;
   std::uint64_t seed = 1;
-  us::timing timing = {};
+  understudy::timing timing = {};
   /// What safety_phase() plays for `length`: made from the seed, or `plan`.
   intensity fault_intensity = intensity::rough;
   duration fault_duration = std::chrono::seconds{10};
@@ -180,4 +180,4 @@ class simulated_cluster {
       clients_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 
 #include <exception>
 
-namespace us {
+namespace understudy {
 
 scenario_error run_scenario(const std::function<void(const cluster_options&)>& scenario,
                        const cluster_options& options) {
@@ -46,4 +46,4 @@ std::optional<seed_failure> run_seed(const cluster_options& options, const check
   return failure;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -12,7 +12,7 @@
 #include <optional>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 /// What is wrong with a run; nullopt: nothing.
 using scenario_error = std::optional<std::string>;
@@ -37,4 +37,4 @@ struct seed_failure {
 std::optional<seed_failure> run_seed(const cluster_options& options, const checked_scenario& scenario,
                                      std::size_t shrink_runs = 200);
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 #include <iterator>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -100,4 +100,4 @@ std::string trace_page(const trace_record& run, const std::string& title) {
       escape_html(title), trace_style(), verdict, trace_data_script(run), trace_script());
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -7,9 +7,9 @@
 
 #include <string>
 
-namespace us {
+namespace understudy {
 
 /// `title`: e.g. the seed and how it was run.
 std::string trace_page(const trace_record& run, const std::string& title);
 
-}  // namespace us
+}  // namespace understudy

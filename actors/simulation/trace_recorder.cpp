@@ -7,7 +7,7 @@
 #include "messages/link.capnp.h"
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -89,4 +89,4 @@ trace_record trace_recorder::record(const std::string& failure) const {
   return result;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// What a node was from one time to another.
 struct trace_span {
@@ -65,4 +65,4 @@ class trace_recorder {
   std::map<std::string, lane> lanes_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -1,6 +1,6 @@
 #include "actors/simulation/trace_script.hpp"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -132,4 +132,4 @@ std::string_view trace_script() {
   return script;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -3,10 +3,10 @@
 
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 std::string_view trace_style();
 /// Draws `run` (see trace_page.cpp) on the canvas.
 std::string_view trace_script();
 
-}  // namespace us
+}  // namespace understudy

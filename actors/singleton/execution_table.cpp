@@ -1,6 +1,6 @@
 #include "actors/singleton/execution_table.hpp"
 
-namespace us::singletons {
+namespace understudy::singletons {
 
 void execution_table::advance(window& origin_window, request_sequence first_open) {
   if (first_open <= origin_window.first_open) return;
@@ -50,4 +50,4 @@ const execution_result* execution_table::find_result(const request_id& id) const
   return it == origin_window->second.requests.end() || !it->second.completed ? nullptr : &it->second.result;
 }
 
-}  // namespace us::singletons
+}  // namespace understudy::singletons

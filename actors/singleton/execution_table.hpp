@@ -18,7 +18,7 @@
 
 #include "messages/singleton.capnp.h"
 
-namespace us::singletons {
+namespace understudy::singletons {
 
 /// A proxy, since its start.
 struct origin {
@@ -87,4 +87,4 @@ class execution_table {
   std::size_t bytes_ = 0;
 };
 
-}  // namespace us::singletons
+}  // namespace understudy::singletons

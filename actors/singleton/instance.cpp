@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <stdexcept>
 
-namespace us {
+namespace understudy {
 
 std::string to_string(start_reason reason) {
   switch (reason) {
@@ -63,4 +63,4 @@ void singleton_instance::handle_request(const pending_request& request) {
   }
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -19,7 +19,7 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 enum class start_reason : unsigned char {
   first,     ///< nobody that this node has heard knows of an earlier instance
@@ -56,8 +56,8 @@ struct singleton_context {
   std::string name;  ///< of the singleton
   start_reason reason = start_reason::first;
   node_id previous_node;  ///< where the instance before it lived; none: first
-  us::epoch epoch;
-  std::shared_ptr<const us::singleton_lease> lease;  ///< until when it may act
+  understudy::epoch epoch;
+  std::shared_ptr<const understudy::singleton_lease> lease;  ///< until when it may act
 };
 
 struct request_handler {
@@ -122,4 +122,4 @@ class singleton_actor final : public singleton_instance {
   behavior_function init_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace us::singletons {
+namespace understudy::singletons {
 
 instance_adapter::instance_adapter(manager* target_manager) : manager_(target_manager), actor_(target_manager->handle()) {}
 
@@ -42,4 +42,4 @@ void instance_adapter::probe(duration, caf::actor receiver, probe_callback callb
   post(receiver, task{[callback = std::move(callback)] { callback({}); }});
 }
 
-}  // namespace us::singletons
+}  // namespace understudy::singletons

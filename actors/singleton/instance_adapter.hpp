@@ -8,7 +8,7 @@
 #include "actors/singleton/manager.hpp"
 #include "runtime/ports/vip_manager.hpp"
 
-namespace us::singletons {
+namespace understudy::singletons {
 
 class instance_adapter final : public vip_manager {
  public:
@@ -38,4 +38,4 @@ class instance_adapter final : public vip_manager {
   std::vector<ip_prefix> no_addresses_;
 };
 
-}  // namespace us::singletons
+}  // namespace understudy::singletons

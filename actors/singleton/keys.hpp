@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-namespace us::singletons {
+namespace understudy::singletons {
 
 inline actor_key manager_key(std::string_view name) {
   return actor_key_of("singleton-host/" + std::string{name});
@@ -17,4 +17,4 @@ inline actor_key instance_key(std::string_view name) {
   return actor_key_of("singleton-instance/" + std::string{name});
 }
 
-}  // namespace us::singletons
+}  // namespace understudy::singletons

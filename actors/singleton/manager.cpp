@@ -10,7 +10,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::singletons {
+namespace understudy::singletons {
 
 namespace {
 
@@ -69,7 +69,7 @@ void manager::watch(caf::actor watcher, vip_manager::event_callback f) {
 
 // -- life
 
-void manager::acquire(std::shared_ptr<us::singleton_lease> lease, completion callback) {
+void manager::acquire(std::shared_ptr<understudy::singleton_lease> lease, completion callback) {
   if (!lease->is_valid(now())) return run_completion(callback, failure{errc::io_failed, "its time is over already"});
   if (instance_) {
     pending_acquire_.emplace(std::move(lease), std::move(callback));
@@ -82,7 +82,7 @@ void manager::acquire(std::shared_ptr<us::singleton_lease> lease, completion cal
                    : previous.graceful  ? start_reason::takeover
                                       : start_reason::failover;
   start_instance(reason, previous.node);
-  run_completion(callback, us::done{});
+  run_completion(callback, understudy::done{});
 }
 
 void manager::start_instance(start_reason reason, node_id from) {
@@ -131,7 +131,7 @@ void manager::release(bool force, completion callback) {
     if (lease_) lease_->revoke();
     lease_.reset();
     ++generation_;
-    return run_completion(callback, us::done{});
+    return run_completion(callback, understudy::done{});
   }
   release_waiters_.push_back(std::move(callback));
   stop_instance(force);
@@ -154,7 +154,7 @@ void manager::on_instance_stopped() {
   if (lease_) lease_->revoke();
   lease_.reset();
   ++generation_;
-  for (const auto& each : std::exchange(release_waiters_, {})) run_completion(each, us::done{});
+  for (const auto& each : std::exchange(release_waiters_, {})) run_completion(each, understudy::done{});
   if (auto next = std::exchange(pending_acquire_, std::nullopt))
     acquire(std::move(next->first), std::move(next->second));
 }
@@ -222,7 +222,7 @@ manager::instance_record_ptr manager::find_instance(std::uint64_t instance_id) c
   return it == past_.end() ? nullptr : *it;
 }
 
-void manager::handle_request(const frame& f, const us::sender& from) {
+void manager::handle_request(const frame& f, const understudy::sender& from) {
   if (!node().has_node(from.node)) return;
   opened_frame opened{f};
   const auto request = opened.body<message::SingletonRequest>();
@@ -246,7 +246,7 @@ void manager::handle_request(const frame& f, const us::sender& from) {
   }
 }
 
-void manager::deliver(const frame& f, const request_id& id, const us::address& from) {
+void manager::deliver(const frame& f, const request_id& id, const understudy::address& from) {
   const auto ticket = ++last_ticket_;
   const pending_request request{f, handle(), ticket};
   current_->executions.mark_started(id);
@@ -281,7 +281,7 @@ void manager::fail_open_requests() {
   if (past_.size() > past_instances_max) past_.pop_back();
 }
 
-void manager::send_reply(const instance_record& record, const request_id& id, const us::address& to,
+void manager::send_reply(const instance_record& record, const request_id& id, const understudy::address& to,
                  const execution_result& result) {
   (void)send_frame<message::SingletonReply>(
       to, record.epoch,
@@ -324,4 +324,4 @@ void manager::schedule_announcement(std::uint64_t instance_id) {
   });
 }
 
-}  // namespace us::singletons
+}  // namespace understudy::singletons

@@ -25,7 +25,7 @@
 #include <optional>
 #include <vector>
 
-namespace us::singletons {
+namespace understudy::singletons {
 
 class manager final : public node_actor {
  public:
@@ -44,7 +44,7 @@ class manager final : public node_actor {
   void watch(caf::actor watcher, vip_manager::event_callback f);
   void set_activation(const active_passive::activation& activation) { activation_ = activation; }
   /// Starts the instance, once the one before it is down.
-  void acquire(std::shared_ptr<us::singleton_lease> lease, completion callback);
+  void acquire(std::shared_ptr<understudy::singleton_lease> lease, completion callback);
   /// Ends the instance. `at_once`: kills it.
   void release(bool force, completion callback);
 
@@ -55,7 +55,7 @@ class manager final : public node_actor {
   /// One instance, running or of the past.
   struct instance_record {
     std::uint64_t instance_id = 0;
-    us::epoch epoch;
+    understudy::epoch epoch;
     execution_table executions;
   };
   using instance_record_ptr = std::shared_ptr<instance_record>;
@@ -63,7 +63,7 @@ class manager final : public node_actor {
   struct delivery {
     instance_record_ptr instance;
     request_id id;
-    us::address reply_to;
+    understudy::address reply_to;
     std::shared_ptr<std::atomic<request_phase>> phase;
   };
 
@@ -78,11 +78,11 @@ class manager final : public node_actor {
   void watch_lease(std::uint64_t generation);
   void on_lease_expired();
   // requests
-  void handle_request(const frame& f, const us::sender& from);
-  void deliver(const frame& f, const request_id& id, const us::address& from);
+  void handle_request(const frame& f, const understudy::sender& from);
+  void deliver(const frame& f, const request_id& id, const understudy::address& from);
   void on_request_completed(const request_completed& completed);
   void fail_open_requests();
-  void send_reply(const instance_record& record, const request_id& id, const us::address& to, const execution_result& result);
+  void send_reply(const instance_record& record, const request_id& id, const understudy::address& to, const execution_result& result);
   void announce(bool live);
   void schedule_announcement(std::uint64_t instance_id);
   void stop_accepting();
@@ -95,7 +95,7 @@ class manager final : public node_actor {
   vip_manager::event_callback watch_callback_;
 
   std::optional<active_passive::activation> activation_;
-  std::shared_ptr<us::singleton_lease> lease_;  ///< null: not this node's turn
+  std::shared_ptr<understudy::singleton_lease> lease_;  ///< null: not this node's turn
   caf::actor instance_;
   bool stopping_ = false;           ///< the instance is to end; nothing is handed to it
   instance_record_ptr current_;           ///< of the instance, until it is down
@@ -105,11 +105,11 @@ class manager final : public node_actor {
   std::uint64_t generation_ = 0;  ///< tells timers of former instances and terms
 
   std::vector<completion> release_waiters_;  ///< to be answered once it is down
-  std::optional<std::pair<std::shared_ptr<us::singleton_lease>, completion>> pending_acquire_;  ///< to start then
+  std::optional<std::pair<std::shared_ptr<understudy::singleton_lease>, completion>> pending_acquire_;  ///< to start then
 
   supervision::restart_window restart_window_;
   supervision::failure_streak streak_;
   time_point started_at_{};
 };
 
-}  // namespace us::singletons
+}  // namespace understudy::singletons

@@ -5,7 +5,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 struct pending_request::state {
   state(frame request, caf::actor manager_actor, std::uint64_t ticket_number)
@@ -59,4 +59,4 @@ void pending_request::finish(singletons::execution_result result) const {
   if (previous == request_phase::delivered || previous == request_phase::started) state_->notify_manager(std::move(result));
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -19,7 +19,7 @@
 
 #include "messages/singleton.capnp.h"
 
-namespace us {
+namespace understudy {
 
 enum class request_phase : unsigned char { delivered, started, withdrawn, completed };
 
@@ -67,4 +67,4 @@ struct request_completed {
   singletons::execution_result result;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -1,6 +1,6 @@
 #include "actors/singleton/pending_requests.hpp"
 
-namespace us::singletons {
+namespace understudy::singletons {
 
 namespace {
 constexpr int stale_epoch_timeouts = 5;  ///< silences
@@ -103,4 +103,4 @@ request_sequence pending_requests::first_open(request_sequence next) const {
   return requests_.empty() ? next : requests_.begin()->first;
 }
 
-}  // namespace us::singletons
+}  // namespace understudy::singletons

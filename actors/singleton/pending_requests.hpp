@@ -22,13 +22,13 @@
 
 #include "messages/singleton.capnp.h"
 
-namespace us::singletons {
+namespace understudy::singletons {
 
 /// An instance, as proxies know it.
 struct instance_address {
-  us::epoch epoch;
+  understudy::epoch epoch;
   std::uint64_t instance = 0;  ///< 0: none
-  us::address manager;
+  understudy::address manager;
 
   bool none() const { return instance == 0; }
   friend bool operator==(const instance_address&, const instance_address&) = default;
@@ -110,4 +110,4 @@ class pending_requests {
   std::map<request_sequence, request> requests_;
 };
 
-}  // namespace us::singletons
+}  // namespace understudy::singletons

@@ -12,7 +12,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us::singletons {
+namespace understudy::singletons {
 
 namespace {
 
@@ -58,11 +58,11 @@ class proxy final : public node_actor {
     register_as(singleton_key(config_.name));
     check_timeouts();
     return serve(
-        dispatch_table{{on<message::OpenSession>([this](auto request, const us::sender& from) {
+        dispatch_table{{on<message::OpenSession>([this](auto request, const understudy::sender& from) {
                           open_session(*this, replies_, request, from);
                         }),
                         on_frame<message::SubmitBatch>(std::bind_front(&proxy::handle_submit_batch, this)),
-                        on<message::WatchLeader>([this](auto, const us::sender& from) {
+                        on<message::WatchLeader>([this](auto, const understudy::sender& from) {
                           send_leader_changed(*this, from.reply_address(), {.leader = node().id});
                         }),
                         on<message::SingletonLocation>(std::bind_front(&proxy::handle_location, this)),
@@ -72,7 +72,7 @@ class proxy final : public node_actor {
  private:
   /// Who waits, and what it asked: the batch as it came, and the request's place in it.
   struct caller {
-    us::address reply_to;
+    understudy::address reply_to;
     session_id session;
     request_sequence sequence;
     frame batch;
@@ -80,7 +80,7 @@ class proxy final : public node_actor {
   };
 
   // -- clients
-  void handle_submit_batch(const frame& f, const us::sender& from) {
+  void handle_submit_batch(const frame& f, const understudy::sender& from) {
     if (from.node != node().id) return report_dropped(node(), f, "not_of_this_node");
     opened_frame opened{f};
     const auto batch = opened.body<message::SubmitBatch>();
@@ -135,7 +135,7 @@ class proxy final : public node_actor {
     for (const auto sequence : pending_.unsent()) send_to(sequence, to);
   }
 
-  void handle_location(message::SingletonLocation::Reader location, const us::sender& from) {
+  void handle_location(message::SingletonLocation::Reader location, const understudy::sender& from) {
     if (!node().has_node(from.node) || location.getInstance() == 0) return;
     const auto previous = locator_.newest();
     switch (locator_.observe({from.epoch, location.getInstance(), from.reply_address()}, location.getLive(), now())) {
@@ -149,7 +149,7 @@ class proxy final : public node_actor {
         if (location.getInstance() != previous.instance || !location.getLive()) send_to(sequence, previous);
   }
 
-  void handle_reply(message::SingletonReply::Reader reply, const us::sender& from) {
+  void handle_reply(message::SingletonReply::Reader reply, const understudy::sender& from) {
     if (reply.getOrigin() != origin_ || !node().has_node(from.node)) return;
     const request_sequence sequence{reply.getSequence()};
     switch (pending_.on_reply(sequence, reply.getInstance(), reply.getOutcome())) {
@@ -218,4 +218,4 @@ caf::actor spawn_proxy(caf::actor_system& system, const node_ptr& node, singleto
   return system.spawn<proxy>(node, std::move(settings));
 }
 
-}  // namespace us::singletons
+}  // namespace understudy::singletons

@@ -15,8 +15,8 @@
 #include <caf/actor.hpp>
 #include <caf/fwd.hpp>
 
-namespace us::singletons {
+namespace understudy::singletons {
 
 caf::actor spawn_proxy(caf::actor_system& system, const node_ptr& node, singleton_config settings);
 
-}  // namespace us::singletons
+}  // namespace understudy::singletons

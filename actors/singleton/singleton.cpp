@@ -8,7 +8,7 @@
 
 #include <memory>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -88,4 +88,4 @@ actor_key singleton_key(std::string_view name) {
   return actor_key_of("singleton/" + std::string{name});
 }
 
-}  // namespace us
+}  // namespace understudy

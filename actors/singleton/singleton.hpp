@@ -3,12 +3,12 @@
 /// nodes stand by. The user's header.
 ///
 ///   struct tickets_state { std::int64_t last = 0; };
-///   caf::behavior tickets(us::singleton_actor<tickets_state>* self) {
-///     return self->serve_requests({us::answers<Take, Ticket>(
+///   caf::behavior tickets(understudy::singleton_actor<tickets_state>* self) {
+///     return self->serve_requests({understudy::answers<Take, Ticket>(
 ///         [self](Take::Reader, Ticket::Builder ticket) { ticket.setNumber(++self->state.last);
 ///         })});
 ///   }
-///   us::app program{.name = "desk", .singletons = {us::make_singleton<tickets_state>("tickets",
+///   understudy::app program{.name = "desk", .singletons = {understudy::make_singleton<tickets_state>("tickets",
 ///   tickets)}};
 ///
 /// Who is live is decided by an active-passive group without addresses (actors/active_passive).
@@ -31,7 +31,7 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct singleton {
   /// Starts an instance. May throw: that is a crash.
@@ -75,4 +75,4 @@ caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node, cons
 /// The proxy's address, the same on every node.
 actor_key singleton_key(std::string_view name);
 
-}  // namespace us
+}  // namespace understudy

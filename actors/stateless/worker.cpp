@@ -9,7 +9,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -63,25 +63,25 @@ caf::behavior stateless_worker::make_behavior() {
   register_as(replica_key(service_.name()));
   start_periodic_tasks(*this, service_, service_.name(), [this](const service::periodic_task& periodic) {
     no_records records{node().cluster_time_ms()};
-    return std::optional{us::execute(periodic, records, *node().ports.busy_heartbeat)};
+    return std::optional{understudy::execute(periodic, records, *node().ports.busy_heartbeat)};
   });
   return serve(dispatch_table{
       {on<message::SubmitBatch>(std::bind_front(&stateless_worker::handle_submit_batch, this)),
        on<message::HealthCheck>(std::bind_front(&stateless_worker::handle_health_check, this)),
-       on<message::OpenSession>([this](auto request, const us::sender& from) {
+       on<message::OpenSession>([this](auto request, const understudy::sender& from) {
          if (!is_stopping()) open_session(*this, replies_, request, from);
        }),
-       on<message::WatchLeader>([this](auto, const us::sender& from) {
+       on<message::WatchLeader>([this](auto, const understudy::sender& from) {
          if (from.node == node().id) send_leader_changed(*this, from.reply_address(), {.leader = node().id});
        }),
-       on<message::StatusRequest>([this](auto, const us::sender& from) { send_status(from); }),
-       on<message::DrainAck>([this](auto, const us::sender& from) {
+       on<message::StatusRequest>([this](auto, const understudy::sender& from) { send_status(from); }),
+       on<message::DrainAck>([this](auto, const understudy::sender& from) {
          awaiting_drain_ack_.erase(from.reply_address());
          if (is_stopping() && awaiting_drain_ack_.empty()) finish_drain();
        })}});
 }
 
-void stateless_worker::handle_submit_batch(message::SubmitBatch::Reader batch, const us::sender& from) {
+void stateless_worker::handle_submit_batch(message::SubmitBatch::Reader batch, const understudy::sender& from) {
   const session_id session{batch.getSession()};
   replies_.advance(session, {batch.getFirstPending()});
   std::vector<request_reply> replies;
@@ -114,12 +114,12 @@ std::optional<reply_cache::cached_reply> stateless_worker::execute_one(session_i
 
 reply_cache::cached_reply stateless_worker::run_handler(message::Request::Reader request) {
   no_records records{node().cluster_time_ms()};
-  auto executed = us::execute(service_, request, records, *node().ports.busy_heartbeat, frame_bytes_ / 8 * 5);
+  auto executed = understudy::execute(service_, request, records, *node().ports.busy_heartbeat, frame_bytes_ / 8 * 5);
   if (executed.error) return rejected_reply(executed.error->reason, std::move(executed.error->text));
   return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(executed.reply)};
 }
 
-void stateless_worker::handle_health_check(message::HealthCheck::Reader check, const us::sender& from) {
+void stateless_worker::handle_health_check(message::HealthCheck::Reader check, const understudy::sender& from) {
   if (routers_.size() < routers_max || routers_.contains(from.reply_address()))
     routers_[from.reply_address()] = now();
   (void)send_frame<message::HealthReply>(
@@ -132,7 +132,7 @@ void stateless_worker::handle_health_check(message::HealthCheck::Reader check, c
       8);
 }
 
-void stateless_worker::send_status(const us::sender& to) {
+void stateless_worker::send_status(const understudy::sender& to) {
   (void)send_frame<message::ServiceStatus>(
       to.reply_address(), {},
       [this](message::ServiceStatus::Builder status) {
@@ -161,4 +161,4 @@ void stateless_worker::finish_drain() {
   defer([this] { quit(); });
 }
 
-}  // namespace us
+}  // namespace understudy

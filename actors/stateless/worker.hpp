@@ -25,7 +25,7 @@
 #include "messages/routing.capnp.h"
 #include "messages/status.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// `frame_bytes`: the longest frame that links carry.
 caf::actor spawn_stateless_worker(caf::actor_system& system, const node_ptr& node, service definition,
@@ -44,13 +44,13 @@ class stateless_worker final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  void handle_submit_batch(message::SubmitBatch::Reader batch, const us::sender& from);
+  void handle_submit_batch(message::SubmitBatch::Reader batch, const understudy::sender& from);
   /// nullopt: it gets no answer.
   std::optional<reply_cache::cached_reply> execute_one(session_id session,
                                                   message::Request::Reader request);
   reply_cache::cached_reply run_handler(message::Request::Reader request);
-  void handle_health_check(message::HealthCheck::Reader check, const us::sender& from);
-  void send_status(const us::sender& to);
+  void handle_health_check(message::HealthCheck::Reader check, const understudy::sender& from);
+  void send_status(const understudy::sender& to);
 
   void start_drain();
   void finish_drain();
@@ -58,9 +58,9 @@ class stateless_worker final : public node_actor {
   service service_;
   std::size_t frame_bytes_;
   reply_cache replies_;
-  std::map<us::address, time_point> routers_;  ///< last heard
-  std::set<us::address> awaiting_drain_ack_;              ///< while draining
+  std::map<understudy::address, time_point> routers_;  ///< last heard
+  std::set<understudy::address> awaiting_drain_ack_;              ///< while draining
   bool stopped_ = false;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -20,38 +20,38 @@ bool is_ip_address(const std::string& text) {
          inet_pton(AF_INET6, text.c_str(), &parsed) == 1;
 }
 
-std::string read_name(const us::toml_reader& from, const char* key, const std::string& name) {
-  if (name != us::dns::apex && !us::dns::is_valid_name(name))
+std::string read_name(const understudy::toml_reader& from, const char* key, const std::string& name) {
+  if (name != understudy::dns::apex && !understudy::dns::is_valid_name(name))
     from.fail(key,
               "\"" + name +
                   "\" is no name in a zone: labels of a-z, 0-9, - and _ with dots between them");
   return name;
 }
 
-std::uint32_t read_seconds(const us::toml_reader& from, const char* key, std::uint32_t fallback) {
+std::uint32_t read_seconds(const understudy::toml_reader& from, const char* key, std::uint32_t fallback) {
   return static_cast<std::uint32_t>(from.integer_or(key, 0, day_s, fallback));
 }
 
-void read_zone(const us::toml_reader& file, us::dns::zone& out) {
+void read_zone(const understudy::toml_reader& file, understudy::dns::zone& out) {
   auto from = file.table("zone");
   if (!from) file.fail("zone", "missing; add a table [zone] with the name of the zone");
   from->allow_only({"name", "ttl_s", "negative_ttl_s", "static_ttl_s", "all_down", "answers_max", "ns"});
   out.name = from->string("name");
-  if (!us::dns::is_valid_name(out.name))
+  if (!understudy::dns::is_valid_name(out.name))
     from->fail("name", "\"" + out.name + "\" is no name of a zone, such as \"example.test\"");
   out.ttl_s = read_seconds(*from, "ttl_s", out.ttl_s);
   out.negative_ttl_s = read_seconds(*from, "negative_ttl_s", out.negative_ttl_s);
   out.static_ttl_s = read_seconds(*from, "static_ttl_s", out.static_ttl_s);
   out.all_down = from->choice_or("all_down", {"open", "servfail"}, "open") == "open"
-                      ? us::dns::all_down_policy::answer_all
-                      : us::dns::all_down_policy::servfail;
+                      ? understudy::dns::all_down_policy::answer_all
+                      : understudy::dns::all_down_policy::servfail;
   out.answers_max = static_cast<std::size_t>(from->integer_or(
       "answers_max", 1, backends_max, static_cast<std::int64_t>(out.answers_max)));
 }
 
 // Where strangers reach a node's responder: what [zone.ns] says, else where it listens.
-void read_name_servers(const us::toml_reader& file, const us::cluster_config& cluster,
-                       us::dns::zone& out) {
+void read_name_servers(const understudy::toml_reader& file, const understudy::cluster_config& cluster,
+                       understudy::dns::zone& out) {
   const auto zone = *file.table("zone");
   const auto ns_table = zone.table("ns");
   std::vector<std::string> dns_nodes;
@@ -73,10 +73,10 @@ void read_name_servers(const us::toml_reader& file, const us::cluster_config& cl
 /// Refuses backends that share a name or a place.
 class backend_validator {
  public:
-  explicit backend_validator(const us::dns::zone& zone) {
+  explicit backend_validator(const understudy::dns::zone& zone) {
     for (const auto& server : zone.name_servers) hosts_.insert(server.name);
   }
-  void add(const us::toml_reader& from, const us::dns::backend& b) {
+  void add(const understudy::toml_reader& from, const understudy::dns::backend& b) {
     if (!hosts_.insert(b.name).second)
       from.fail("name", "\"" + b.name + "\" is taken by another backend or name server");
     services_.insert(b.service);
@@ -95,20 +95,20 @@ class backend_validator {
   std::set<std::string> endpoints_;
 };
 
-us::dns::backend read_backend(const us::toml_reader& from, const us::dns::zone& zone) {
+understudy::dns::backend read_backend(const understudy::toml_reader& from, const understudy::dns::zone& zone) {
   from.allow_only({"name", "serves", "srv", "address", "weight", "check"});
-  us::dns::backend b;
+  understudy::dns::backend b;
   b.name = read_name(from, "name", from.string("name"));
-  if (b.name == us::dns::apex || b.name.find('.') != std::string::npos || b.name.size() > 63)
+  if (b.name == understudy::dns::apex || b.name.find('.') != std::string::npos || b.name.size() > 63)
     from.fail("name", "\"" + b.name + "\" must be one label");
   b.service = read_name(from, "serves", from.string_or("serves", b.service));
   if (from.has("srv")) b.srv = read_name(from, "srv", from.string("srv"));
   if (!b.srv.empty() && !b.srv.starts_with('_'))
     from.fail("srv", "\"" + b.srv + "\" must be like \"_http._tcp\"");
   for (const auto& name :
-       {us::dns::absolute_name(zone, b.name), b.srv + "." + us::dns::absolute_name(zone, b.service)})
+       {understudy::dns::absolute_name(zone, b.name), b.srv + "." + understudy::dns::absolute_name(zone, b.service)})
     if (name.size() > 253) from.fail("name", "\"" + name + "\" is longer than a name may be (253)");
-  auto address = us::parse_endpoint(from.string("address"));
+  auto address = understudy::parse_endpoint(from.string("address"));
   if (!address) from.fail("address", address.error().text);
   if (!is_ip_address(address->host))
     from.fail("address",
@@ -119,20 +119,20 @@ us::dns::backend read_backend(const us::toml_reader& from, const us::dns::zone& 
   return b;
 }
 
-us::check_config with_target(us::check_config check, const us::dns::backend& b) {
+understudy::check_config with_target(understudy::check_config check, const understudy::dns::backend& b) {
   check.probe.address = {b.address, b.port};
   return check;
 }
 
-void read_backends(const us::toml_reader& file, config& out) {
-  us::check_config fallback;
-  if (auto from = file.table("check")) fallback = us::read_check(*from, fallback);
+void read_backends(const understudy::toml_reader& file, config& out) {
+  understudy::check_config fallback;
+  if (auto from = file.table("check")) fallback = understudy::read_check(*from, fallback);
   backend_validator validator{out.zone};
   for (const auto& from : file.elements_of("backend")) {
     auto b = read_backend(from, out.zone);
     validator.add(from, b);
     auto check = with_target(fallback, b);
-    if (auto check_table = from.table("check")) check = us::read_check(*check_table, check);
+    if (auto check_table = from.table("check")) check = understudy::read_check(*check_table, check);
     out.checks.push_back({b.name, check});
     out.zone.backends.push_back(std::move(b));
     if (out.checks.size() > backends_max)
@@ -147,7 +147,7 @@ std::vector<std::string> config_table_names() {
   return {"zone", "check", "backend", "limits"};
 }
 
-config read_config(const us::toml_reader& file, const us::cluster_config& cluster) {
+config read_config(const understudy::toml_reader& file, const understudy::cluster_config& cluster) {
   config result;
   read_zone(file, result.zone);
   read_name_servers(file, cluster, result.zone);

@@ -12,8 +12,8 @@
 namespace balance {
 
 struct config {
-  us::dns::zone zone;
-  std::vector<us::check_target> checks;         ///< one per backend, in its order
+  understudy::dns::zone zone;
+  std::vector<understudy::check_target> checks;         ///< one per backend, in its order
   std::uint32_t responses_per_second = 10'000;  ///< to one network over UDP; 0: no limit
   std::size_t tcp_connections_max = 256;
 };
@@ -21,7 +21,7 @@ struct config {
 /// The names of its tables.
 std::vector<std::string> config_table_names();
 
-/// Throws us::config_error.
-config read_config(const us::toml_reader& file, const us::cluster_config& cluster);
+/// Throws understudy::config_error.
+config read_config(const understudy::toml_reader& file, const understudy::cluster_config& cluster);
 
 }  // namespace balance

@@ -18,43 +18,43 @@ namespace {
 struct shared_state {
   config settings;
   std::mutex mutex;
-  std::map<us::node_id, std::shared_ptr<us::dns::backend_table>> tables;
+  std::map<understudy::node_id, std::shared_ptr<understudy::dns::backend_table>> tables;
 
-  std::shared_ptr<us::dns::backend_table> table_of(us::node_id node) {
+  std::shared_ptr<understudy::dns::backend_table> table_of(understudy::node_id node) {
     const std::lock_guard lock{mutex};
     auto& table = tables[node];
-    if (!table) table = std::make_shared<us::dns::backend_table>();
+    if (!table) table = std::make_shared<understudy::dns::backend_table>();
     return table;
   }
 };
 using shared_state_ptr = std::shared_ptr<shared_state>;
 
 struct responders {
-  std::unique_ptr<us::dns_udp> udp;
-  std::unique_ptr<us::dns_tcp> tcp;
+  std::unique_ptr<understudy::dns_udp> udp;
+  std::unique_ptr<understudy::dns_tcp> tcp;
 };
 
-us::result<caf::actor> start_frontend(const shared_state_ptr& app, caf::actor_system& system,
-                             const us::node_ptr& node, const us::endpoint& address) {
+understudy::result<caf::actor> start_frontend(const shared_state_ptr& app, caf::actor_system& system,
+                             const understudy::node_ptr& node, const understudy::endpoint& address) {
   const auto& settings = app->settings;
-  const auto answers = std::make_shared<us::dns::answer_table_holder>();
-  const us::dns_udp_options udp_options{settings.responses_per_second, node->ports.random->next()};
-  auto udp = us::dns_udp::open(address, udp_options, answers, node->metrics);
+  const auto answers = std::make_shared<understudy::dns::answer_table_holder>();
+  const understudy::dns_udp_options udp_options{settings.responses_per_second, node->ports.random->next()};
+  auto udp = understudy::dns_udp::open(address, udp_options, answers, node->metrics);
   if (!udp) return udp.error();
-  const us::dns_tcp_options tcp_options{.connections_max = settings.tcp_connections_max};
-  auto tcp = us::dns_tcp::open(address, tcp_options, answers, node->metrics);
+  const understudy::dns_tcp_options tcp_options{.connections_max = settings.tcp_connections_max};
+  auto tcp = understudy::dns_tcp::open(address, tcp_options, answers, node->metrics);
   if (!tcp) return tcp.error();
   auto listeners = std::make_shared<responders>(std::move(*udp), std::move(*tcp));
-  node->ports.log->write(us::severity::info, "dns_listens",
-                         {{"at", us::to_string(address)}, {"zone", settings.zone.name}});
-  return us::dns::spawn_zone_actor(
+  node->ports.log->write(understudy::severity::info, "dns_listens",
+                         {{"at", understudy::to_string(address)}, {"zone", settings.zone.name}});
+  return understudy::dns::spawn_zone_actor(
       system, node,
-      {settings.zone, settings.checks, std::make_shared<us::live_prober>(), answers,
+      {settings.zone, settings.checks, std::make_shared<understudy::live_prober>(), answers,
        app->table_of(node->id), std::move(listeners)});
 }
 
-void add_status(const shared_state_ptr& app, const us::node_context& node,
-                us::message::NodeStatus::Builder out) {
+void add_status(const shared_state_ptr& app, const understudy::node_context& node,
+                understudy::message::NodeStatus::Builder out) {
   const auto backends = app->table_of(node.id)->snapshot();
   auto list = out.initBackends(static_cast<unsigned>(backends.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
@@ -70,19 +70,19 @@ void add_status(const shared_state_ptr& app, const us::node_context& node,
 
 }  // namespace
 
-us::app make_app() {
+understudy::app make_app() {
   auto app = std::make_shared<shared_state>();
-  us::frontend dns{"dns", "",
-               [app](caf::actor_system& system, const us::node_ptr& node, const us::endpoint& address,
-                     const us::service_config&) { return start_frontend(app, system, node, address); },
+  understudy::frontend dns{"dns", "",
+               [app](caf::actor_system& system, const understudy::node_ptr& node, const understudy::endpoint& address,
+                     const understudy::service_config&) { return start_frontend(app, system, node, address); },
                true};
-  us::app result{"balance", {}, {std::move(dns)}};
+  understudy::app result{"balance", {}, {std::move(dns)}};
   result.description = "a DNS zone for any servers, which names only those that live";
   result.config_tables = config_table_names();
-  result.read_config = [app](const us::toml_reader& file, const us::cluster_config& cluster) {
+  result.read_config = [app](const understudy::toml_reader& file, const understudy::cluster_config& cluster) {
     app->settings = read_config(file, cluster);
   };
-  result.add_status = [app](const us::node_context& node, us::message::NodeStatus::Builder out) {
+  result.add_status = [app](const understudy::node_context& node, understudy::message::NodeStatus::Builder out) {
     add_status(app, node, out);
   };
   return result;

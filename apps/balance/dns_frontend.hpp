@@ -5,6 +5,6 @@
 
 namespace balance {
 
-us::app make_app();
+understudy::app make_app();
 
 }  // namespace balance

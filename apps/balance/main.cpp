@@ -2,5 +2,5 @@
 #include "apps/balance/dns_frontend.hpp"
 
 int main(int argc, char** argv) {
-  return us::main(argc, argv, balance::make_app());
+  return understudy::main(argc, argv, balance::make_app());
 }

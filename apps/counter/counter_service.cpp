@@ -6,15 +6,15 @@ using counter::Add;
 using counter::Get;
 using counter::Total;
 
-us::service counter_service() {
-  us::service s{"counter"};
+understudy::service counter_service() {
+  understudy::service s{"counter"};
   s.on<Add, Total>([](Add::Reader add) { return add.getName(); },  // which record it is about
-                   [](us::record<Total>& total, Add::Reader add, Total::Builder reply) {
+                   [](understudy::record<Total>& total, Add::Reader add, Total::Builder reply) {
                      total.edit().setValue(total.read().getValue() + add.getAmount());
                      reply.setValue(total.read().getValue());
                    });
   s.on<Get, Total>([](Get::Reader get) { return get.getName(); },
-                   [](us::record<Total>& total, Get::Reader, Total::Builder reply) {
+                   [](understudy::record<Total>& total, Get::Reader, Total::Builder reply) {
                      total.read_only();
                      reply.setValue(total.read().getValue());
                    });

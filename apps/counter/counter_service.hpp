@@ -3,4 +3,4 @@
 
 #include "runtime/service/service.hpp"
 
-us::service counter_service();
+understudy::service counter_service();

@@ -2,5 +2,5 @@
 #include "apps/counter/counter_service.hpp"
 
 int main(int argc, char** argv) {
-  return us::main(argc, argv, counter_service);
+  return understudy::main(argc, argv, counter_service);
 }

@@ -10,12 +10,12 @@
 
 namespace guard {
 
-using us::exit_failed;
-using us::exit_ok;
-using us::exit_usage;
+using understudy::exit_failed;
+using understudy::exit_ok;
+using understudy::exit_usage;
 
 /// Runs a node until a signal, or until it gives up.
-int run(const config& settings, const std::string& node, us::log_style style);
+int run(const config& settings, const std::string& node, understudy::log_style style);
 /// Prints what each node says of itself; exit_failed when nobody is active.
 int show_status(const config& settings, bool json);
 /// Has the active hand over to the best passive.

@@ -13,12 +13,12 @@ namespace {
 
 using std::chrono::milliseconds;
 using std::chrono::seconds;
-using us::toml_reader;
-using us::active_passive::safety;
+using understudy::toml_reader;
+using understudy::active_passive::safety;
 
 constexpr std::int64_t day_ms = 86'400'000;
 
-milliseconds read_ms(const toml_reader& from, const char* key, us::duration fallback,
+milliseconds read_ms(const toml_reader& from, const char* key, understudy::duration fallback,
                      std::int64_t low = 1) {
   return milliseconds{from.integer_or(key, low, day_ms,
                                       std::chrono::duration_cast<milliseconds>(fallback).count())};
@@ -28,20 +28,20 @@ std::vector<std::string> read_command(const toml_reader& from, const char* key) 
   return from.has(key) ? from.strings(key) : std::vector<std::string>{};
 }
 
-void read_cluster(const toml_reader& file, us::cluster_config& out) {
+void read_cluster(const toml_reader& file, understudy::cluster_config& out) {
   const auto from = file.table("cluster");
   if (!from) file.fail("cluster", "missing; a configuration begins with [cluster]");
   from->allow_only({"name", "profile", "insecure"});
   out.name = from->string("name");
-  us::check_name(from->location("name"), out.name);
+  understudy::check_name(from->location("name"), out.name);
   out.profile = from->choice_or("profile", {"local", "lan", "wan"}, out.profile);
-  out.timing = *us::timing::profile(out.profile);
+  out.timing = *understudy::timing::profile(out.profile);
   out.insecure = from->boolean_or("insecure", false);
 }
 
 /// The profile's heartbeat, by which an active is replaced within 100 ms, 600 ms or 3 s.
-us::active_passive::group_timing profile_timing(const std::string& profile) {
-  us::active_passive::group_timing timing;
+understudy::active_passive::group_timing profile_timing(const std::string& profile) {
+  understudy::active_passive::group_timing timing;
   if (profile == "lan") timing.heartbeat = milliseconds{150};
   if (profile == "wan") timing.heartbeat = milliseconds{800};
   return timing;
@@ -53,7 +53,7 @@ void read_vip(const toml_reader& file, config& out) {
   from->allow_only({"addresses", "safety", "heartbeat_ms", "missed", "lease_ms", "drift_ppm", "preempt",
                "preempt_delay_ms", "announce_every_s", "kernel_lifetime_s", "flap_max",
                "flap_window_s"});
-  out.addresses = us::read_addresses(*from);
+  out.addresses = understudy::read_addresses(*from);
   out.safety = from->choice_or("safety", {"heartbeat", "lease"}, "heartbeat") == "lease"
                     ? safety::lease
                     : safety::heartbeat;
@@ -77,12 +77,12 @@ void read_vip(const toml_reader& file, config& out) {
 void read_servers(const toml_reader& file, config& out) {
   for (const auto& [name, from] : file.tables_of("server")) {
     from.allow_only({"address", "check"});
-    us::check_config fallback;
+    understudy::check_config fallback;
     if (from.has("address"))
-      fallback.probe.address = us::read_endpoint(from.location("address"), from.string("address"));
+      fallback.probe.address = understudy::read_endpoint(from.location("address"), from.string("address"));
     const auto check_table = from.table("check");
-    const auto check = check_table ? us::read_check(*check_table, fallback) : fallback;
-    if (check.probe.kind != us::probe_kind::command && !from.has("address"))
+    const auto check = check_table ? understudy::read_check(*check_table, fallback) : fallback;
+    if (check.probe.kind != understudy::probe_kind::command && !from.has("address"))
       from.fail("address", "missing; the check asks there");
     out.checks.push_back({name, check});
   }
@@ -99,21 +99,21 @@ void read_hooks(const toml_reader& file, hook_settings& out) {
   out.timeout = read_ms(*from, "timeout_ms", out.timeout);
 }
 
-void read_node(const toml_reader& from, us::node_validator& checks, config& out) {
+void read_node(const toml_reader& from, understudy::node_validator& checks, config& out) {
   from.allow_only(
       {"name", "address", "second_address", "admin", "data", "interface", "priority", "witness"});
-  us::node_config node;
+  understudy::node_config node;
   node.name = from.string("name");
-  us::check_name(from.location("name"), node.name);
-  node.address = us::read_endpoint(from.location("address"), from.string("address"));
-  if (from.has("admin")) node.admin = us::read_endpoint(from.location("admin"), from.string("admin"));
+  understudy::check_name(from.location("name"), node.name);
+  node.address = understudy::read_endpoint(from.location("address"), from.string("address"));
+  if (from.has("admin")) node.admin = understudy::read_endpoint(from.location("admin"), from.string("admin"));
   node.data = from.string("data");
   if (node.data.empty()) from.fail("data", "must be a directory, is empty");
   node_settings local;
   local.paths.push_back(node.address);
   if (from.has("second_address")) {
     node.frontends["second_address"] =
-        us::read_endpoint(from.location("second_address"), from.string("second_address"));
+        understudy::read_endpoint(from.location("second_address"), from.string("second_address"));
     local.paths.push_back(node.frontends["second_address"]);
   }
   checks.add(from, node);
@@ -145,21 +145,21 @@ config read_file(const toml_reader& from, const std::string& file) {
   read_vip(from, parsed);
   read_servers(from, parsed);
   read_hooks(from, parsed.hooks);
-  us::node_validator checks{parsed.cluster.insecure, {}};
+  understudy::node_validator checks{parsed.cluster.insecure, {}};
   for (const auto& node : from.elements_of("node")) read_node(node, checks, parsed);
   validate_nodes(from, parsed);
-  us::check_not_node_address(*from.table("vip"), parsed.addresses, parsed.cluster.nodes);
+  understudy::check_not_node_address(*from.table("vip"), parsed.addresses, parsed.cluster.nodes);
   return parsed;
 }
 
 }  // namespace
 
-us::result<config> parse(std::string_view text, const std::string& file) {
-  return us::read_toml(text, file, [&](const toml_reader& from) { return read_file(from, file); });
+understudy::result<config> parse(std::string_view text, const std::string& file) {
+  return understudy::read_toml(text, file, [&](const toml_reader& from) { return read_file(from, file); });
 }
 
-us::result<config> load(const std::string& file) {
-  return us::load_toml(file, [&](const toml_reader& from) { return read_file(from, file); });
+understudy::result<config> load(const std::string& file) {
+  return understudy::load_toml(file, [&](const toml_reader& from) { return read_file(from, file); });
 }
 
 }  // namespace guard

@@ -20,7 +20,7 @@ struct node_settings {
   std::string interface;  ///< holds the addresses; empty: witness
   unsigned priority = 100;
   bool witness = false;
-  std::vector<us::endpoint> paths;  ///< heartbeats: `address`, then the second path
+  std::vector<understudy::endpoint> paths;  ///< heartbeats: `address`, then the second path
 };
 
 struct hook_settings {
@@ -32,18 +32,18 @@ struct hook_settings {
 };
 
 struct config {
-  us::cluster_config cluster;
-  std::vector<us::ip_prefix> addresses;
-  us::active_passive::safety safety = us::active_passive::safety::heartbeat;
-  us::active_passive::group_timing timing;
+  understudy::cluster_config cluster;
+  std::vector<understudy::ip_prefix> addresses;
+  understudy::active_passive::safety safety = understudy::active_passive::safety::heartbeat;
+  understudy::active_passive::group_timing timing;
   bool preempt = false;
   unsigned kernel_lifetime_s = 2;
-  std::vector<us::check_target> checks;
+  std::vector<understudy::check_target> checks;
   hook_settings hooks;
   std::map<std::string, node_settings> nodes;  ///< by name
 };
 
-us::result<config> load(const std::string& file);
-us::result<config> parse(std::string_view text, const std::string& file);
+understudy::result<config> load(const std::string& file);
+understudy::result<config> parse(std::string_view text, const std::string& file);
 
 }  // namespace guard

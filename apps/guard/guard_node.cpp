@@ -12,56 +12,56 @@
 
 namespace guard {
 
-us::result<std::unique_ptr<guard_node>> guard_node::open(us::live_system& system,
+understudy::result<std::unique_ptr<guard_node>> guard_node::open(understudy::live_system& system,
                                                          const config& settings,
                                                          const std::string& name,
-                                                         us::log_style style) {
+                                                         understudy::log_style style) {
   std::unique_ptr<guard_node> result{new guard_node{system, settings, name}};
   if (auto prepared = result->prepare(std::move(style)); !prepared) return prepared.error();
   return result;
 }
 
-us::status guard_node::prepare(us::log_style style) {
+understudy::status guard_node::prepare(understudy::log_style style) {
   const auto& local = *settings_.cluster.find_node(name_);
   if (local.admin.port != 0) {
-    auto bound = us::http_server::bind(local.admin, {local.address.host});
+    auto bound = understudy::http_server::bind(local.admin, {local.address.host});
     if (!bound) return bound.error();
     admin_ = std::move(*bound);
   }
   if (auto opened = open_network(); !opened) return opened;
-  us::live_node_options options;
+  understudy::live_node_options options;
   options.style = std::move(style);
   options.network = network_;
-  auto live = us::make_live_node(system_, settings_.cluster, local, options);
+  auto live = understudy::make_live_node(system_, settings_.cluster, local, options);
   if (!live) return live.error();
   live_ = std::move(*live);
   return open_vip_manager();
 }
 
-us::status guard_node::open_network() {
+understudy::status guard_node::open_network() {
   const auto& local = settings_.nodes.at(name_);
-  std::vector<us::datagram_path> paths;
+  std::vector<understudy::datagram_path> paths;
   for (std::size_t i = 0; i < local.paths.size(); ++i) {
-    us::datagram_path path{local.paths[i], {}};
+    understudy::datagram_path path{local.paths[i], {}};
     for (const auto& [other, peer_settings] : settings_.nodes)
       if (other != name_ && i < peer_settings.paths.size())
-        path.peers[us::node_id_of(other)] = peer_settings.paths[i];
+        path.peers[understudy::node_id_of(other)] = peer_settings.paths[i];
     paths.push_back(std::move(path));
   }
-  auto opened = us::datagram_network::open(paths);
+  auto opened = understudy::datagram_network::open(paths);
   if (!opened) return opened.error();
   network_ = *opened;
-  return us::done{};
+  return understudy::done{};
 }
 
-us::status guard_node::open_vip_manager() {
+understudy::status guard_node::open_vip_manager() {
   const auto& local = settings_.nodes.at(name_);
-  if (local.witness) return us::done{};
-  auto opened = us::open_vip_manager(
+  if (local.witness) return understudy::done{};
+  auto opened = understudy::open_vip_manager(
       *node(), {local.interface, settings_.addresses, settings_.kernel_lifetime_s});
   if (!opened) return opened.error();
   vip_ = *opened;
-  return us::done{};
+  return understudy::done{};
 }
 
 guard_node::~guard_node() {
@@ -69,15 +69,15 @@ guard_node::~guard_node() {
 }
 
 caf::actor guard_node::start() {
-  network_->start(node(), [node = node()](us::node_id peer) {
-    if (auto group_supervisor = node->registry->find(us::replica_key(group_name)))
-      us::post(group_supervisor, us::active_passive::peer_connection_refused{peer});
+  network_->start(node(), [node = node()](understudy::node_id peer) {
+    if (auto group_supervisor = node->registry->find(understudy::replica_key(group_name)))
+      understudy::post(group_supervisor, understudy::active_passive::peer_connection_refused{peer});
   });
-  auto root = make_program(settings_, name_, {vip_, hook_executor_, std::make_shared<us::live_prober>()})(
+  auto root = make_program(settings_, name_, {vip_, hook_executor_, std::make_shared<understudy::live_prober>()})(
       system_.actors(), node());
-  api_ = std::make_unique<us::admin_api>(node(), std::vector{us::service{group_name}});
+  api_ = std::make_unique<understudy::admin_api>(node(), std::vector{understudy::service{group_name}});
   if (admin_)
-    admin_->serve([this](us::http_request request, const us::http_reply& reply) {
+    admin_->serve([this](understudy::http_request request, const understudy::http_reply& reply) {
       handle_http(std::move(request), reply);
     });
   return root;
@@ -92,24 +92,24 @@ void guard_node::stop() {
   if (live_) live_->stop();
 }
 
-void guard_node::handle_http(us::http_request request, const us::http_reply& reply) const {
+void guard_node::handle_http(understudy::http_request request, const understudy::http_reply& reply) const {
   if (request.method != "POST") return api_->handle(std::move(request), reply);
-  const auto rejection = us::reject_if_misdirected(*node(), request);
+  const auto rejection = understudy::reject_if_misdirected(*node(), request);
   reply.send(rejection ? *rejection : handle_post(request.path));
 }
 
-us::http_response guard_node::handle_post(const std::string& path) const {
-  namespace ap = us::active_passive;
-  const auto group_supervisor = node()->registry->find(us::replica_key(group_name));
-  if (!group_supervisor) return us::error_response(503, "the node is not serving");
+understudy::http_response guard_node::handle_post(const std::string& path) const {
+  namespace ap = understudy::active_passive;
+  const auto group_supervisor = node()->registry->find(understudy::replica_key(group_name));
+  if (!group_supervisor) return understudy::error_response(503, "the node is not serving");
   if (path == "/api/v1/handover")
-    us::post(group_supervisor, ap::handover_command{});
+    understudy::post(group_supervisor, ap::handover_command{});
   else if (path == "/api/v1/maintenance/on")
-    us::post(group_supervisor, ap::maintenance_changed{true});
+    understudy::post(group_supervisor, ap::maintenance_changed{true});
   else if (path == "/api/v1/maintenance/off")
-    us::post(group_supervisor, ap::maintenance_changed{false});
+    understudy::post(group_supervisor, ap::maintenance_changed{false});
   else
-    return us::error_response(404, "no such path");
+    return understudy::error_response(404, "no such path");
   return {202, "{\"status\":\"asked\"}"};
 }
 

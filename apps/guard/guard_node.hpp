@@ -24,46 +24,46 @@ namespace guard {
 class guard_node {
  public:
   /// Errors are one line for a person: a missing capability, interface or address.
-  static us::result<std::unique_ptr<guard_node>> open(us::live_system& system,
+  static understudy::result<std::unique_ptr<guard_node>> open(understudy::live_system& system,
                                                       const config& settings,
-                                                      const std::string& name, us::log_style style);
+                                                      const std::string& name, understudy::log_style style);
   ~guard_node();
 
-  const us::node_ptr& node() const { return live_->node(); }
+  const understudy::node_ptr& node() const { return live_->node(); }
   /// Starts the actors and the HTTP interface; returns their root.
   caf::actor start();
   /// Once the root has ended.
   void stop();
 
  private:
-  guard_node(us::live_system& system, const config& settings, std::string name)
+  guard_node(understudy::live_system& system, const config& settings, std::string name)
       : system_(system), settings_(settings), name_(std::move(name)) {}
-  us::status prepare(us::log_style style);
-  us::status open_network();
-  us::status open_vip_manager();
-  void handle_http(us::http_request request, const us::http_reply& reply) const;
+  understudy::status prepare(understudy::log_style style);
+  understudy::status open_network();
+  understudy::status open_vip_manager();
+  void handle_http(understudy::http_request request, const understudy::http_reply& reply) const;
   /// `path`: POST.
-  us::http_response handle_post(const std::string& path) const;
+  understudy::http_response handle_post(const std::string& path) const;
 
-  us::live_system& system_;
+  understudy::live_system& system_;
   const config& settings_;
   std::string name_;
-  std::unique_ptr<us::http_server> admin_;
-  std::shared_ptr<us::datagram_network> network_;
-  std::shared_ptr<us::live_vip_manager> vip_;
-  std::shared_ptr<us::live_executor> hook_executor_ = std::make_shared<us::live_executor>();
-  std::unique_ptr<us::live_node> live_;
-  std::unique_ptr<us::admin_api> api_;
+  std::unique_ptr<understudy::http_server> admin_;
+  std::shared_ptr<understudy::datagram_network> network_;
+  std::shared_ptr<understudy::live_vip_manager> vip_;
+  std::shared_ptr<understudy::live_executor> hook_executor_ = std::make_shared<understudy::live_executor>();
+  std::unique_ptr<understudy::live_node> live_;
+  std::unique_ptr<understudy::admin_api> api_;
 };
 
 /// What a node is made from, beside its configuration.
 struct node_dependencies {
-  std::shared_ptr<us::vip_manager> vip;  ///< null: witness
-  std::shared_ptr<us::executor> hook_executor;
-  std::shared_ptr<us::prober> prober;
+  std::shared_ptr<understudy::vip_manager> vip;  ///< null: witness
+  std::shared_ptr<understudy::executor> hook_executor;
+  std::shared_ptr<understudy::prober> prober;
 };
 
 /// What the node runs: checker, guardian, seat and status, under one supervisor.
-us::node_program make_program(const config& settings, const std::string& name, node_dependencies dependencies);
+understudy::node_program make_program(const config& settings, const std::string& name, node_dependencies dependencies);
 
 }  // namespace guard

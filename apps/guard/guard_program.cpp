@@ -15,19 +15,19 @@ namespace guard {
 
 namespace {
 
-using namespace us::active_passive;
+using namespace understudy::active_passive;
 
 /// What the actors of the node are made from.
 struct node_plan {
   config settings;
   std::string name;
   node_dependencies dependencies;
-  std::shared_ptr<us::node_status_table> node_table = std::make_shared<us::node_status_table>();
+  std::shared_ptr<understudy::node_status_table> node_table = std::make_shared<understudy::node_status_table>();
   caf::actor hook_runner;  ///< the current one: who depends on it is started after it
 };
 using plan_ptr = std::shared_ptr<node_plan>;
 
-group make_vip_group(const us::node_ptr& node, const node_plan& from) {
+group make_vip_group(const understudy::node_ptr& node, const node_plan& from) {
   const auto& local = from.settings.nodes.at(from.name);
   group result;
   result.name = group_name;
@@ -43,10 +43,10 @@ group make_vip_group(const us::node_ptr& node, const node_plan& from) {
   return result;
 }
 
-us::supervisor_spec root_spec(const us::node_ptr& node, const plan_ptr& plan) {
-  us::supervisor_spec spec;
+understudy::supervisor_spec root_spec(const understudy::node_ptr& node, const plan_ptr& plan) {
+  understudy::supervisor_spec spec;
   spec.name = "node " + node->name;
-  spec.strategy = us::strategy::rest_for_one;
+  spec.strategy = understudy::strategy::rest_for_one;
   spec.children.push_back({.name = "guardian", .start = [node, plan](caf::actor_system& system) {
                              plan->hook_runner = spawn_hook_runner(system, node, plan->settings,
                                                              plan->dependencies.hook_executor);
@@ -54,17 +54,17 @@ us::supervisor_spec root_spec(const us::node_ptr& node, const plan_ptr& plan) {
                            }});
   if (!plan->settings.checks.empty())
     spec.children.push_back({.name = "checker", .start = [node, plan](caf::actor_system& system) {
-                               return us::spawn_checker(system, node, plan->dependencies.prober,
+                               return understudy::spawn_checker(system, node, plan->dependencies.prober,
                                                         plan->settings.checks, plan->hook_runner);
                              }});
   spec.children.push_back({.name = "seat", .start = [node, plan](caf::actor_system& system) {
                              return spawn_role_supervisor(system, node, make_vip_group(node, *plan));
                            }});
   spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
-                             return us::spawn_cluster_id_actor(system, node);
+                             return understudy::spawn_cluster_id_actor(system, node);
                            }});
   spec.children.push_back({.name = "admin", .start = [node, plan](caf::actor_system& system) {
-                             return us::spawn_admin(system, node, {us::reported_service{group_name}},
+                             return understudy::spawn_admin(system, node, {understudy::reported_service{group_name}},
                                                     plan->node_table);
                            }});
   return spec;
@@ -72,15 +72,15 @@ us::supervisor_spec root_spec(const us::node_ptr& node, const plan_ptr& plan) {
 
 }  // namespace
 
-us::node_program make_program(const config& settings, const std::string& name, node_dependencies dependencies) {
+understudy::node_program make_program(const config& settings, const std::string& name, node_dependencies dependencies) {
   auto plan = std::make_shared<node_plan>();
   plan->settings = settings;
   plan->name = name;
   plan->dependencies = std::move(dependencies);
   // A witness checks nothing: it holds no address.
   if (settings.nodes.at(name).witness) plan->settings.checks.clear();
-  return [plan](caf::actor_system& system, const us::node_ptr& node) {
-    return us::spawn_supervisor(system, node, root_spec(node, plan)).root;
+  return [plan](caf::actor_system& system, const understudy::node_ptr& node) {
+    return understudy::spawn_supervisor(system, node, root_spec(node, plan)).root;
   };
 }
 

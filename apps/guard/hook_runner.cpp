@@ -15,17 +15,17 @@ namespace guard {
 
 namespace {
 
-using us::active_passive::role_changed;
-using us::active_passive::role;
+using understudy::active_passive::role_changed;
+using understudy::active_passive::role;
 
 /// What a hook is told, as arguments and as environment: event, group, epoch, reason.
-us::command_line hook_command(const us::node_context& node, const config& settings,
+understudy::command_line hook_command(const understudy::node_context& node, const config& settings,
                            std::vector<std::string> argv, const std::string& event,
-                           us::epoch epoch, const std::string& reason) {
+                           understudy::epoch epoch, const std::string& reason) {
   std::string addresses;
   for (const auto& address : settings.addresses)
-    addresses += (addresses.empty() ? "" : " ") + us::address_text(address);
-  us::command_line command;
+    addresses += (addresses.empty() ? "" : " ") + understudy::address_text(address);
+  understudy::command_line command;
   command.environment = {"UNDERSTUDY_EVENT=" + event,    "UNDERSTUDY_GROUP=" + std::string{group_name},
                       "UNDERSTUDY_NODE=" + node.name, "UNDERSTUDY_EPOCH=" + to_string(epoch),
                       "UNDERSTUDY_REASON=" + reason,     "UNDERSTUDY_ADDRESSES=" + addresses};
@@ -35,10 +35,10 @@ us::command_line hook_command(const us::node_context& node, const config& settin
   return command;
 }
 
-class hook_runner final : public us::node_actor {
+class hook_runner final : public understudy::node_actor {
  public:
-  hook_runner(caf::actor_config& system, us::node_ptr node, const guard::config& settings,
-           std::shared_ptr<us::executor> hook_executor)
+  hook_runner(caf::actor_config& system, understudy::node_ptr node, const guard::config& settings,
+           std::shared_ptr<understudy::executor> hook_executor)
       : node_actor(system, std::move(node)), settings_(settings), hook_executor_(std::move(hook_executor)) {
     for (const auto& check : settings_.checks) failing_checks_[check.name] = "no result yet";
   }
@@ -46,16 +46,16 @@ class hook_runner final : public us::node_actor {
   const char* name() const override { return "guardian"; }
 
   caf::behavior make_behavior() override {
-    return serve({}, {[this](const us::check_changed& change) { on_check_changed(change); },
+    return serve({}, {[this](const understudy::check_changed& change) { on_check_changed(change); },
                       [this](const role_changed& transition) { on_role_changed(transition); }});
   }
 
  private:
-  void on_check_changed(const us::check_changed& change) {
-    node().ports.log->write(us::severity::event, "check " + change.target + " is " +
-                                                     us::to_string(change.state) +
+  void on_check_changed(const understudy::check_changed& change) {
+    node().ports.log->write(understudy::severity::event, "check " + change.target + " is " +
+                                                     understudy::to_string(change.state) +
                                                      (change.reason.empty() ? "" : ": " + change.reason));
-    if (change.state == us::check_state::up)
+    if (change.state == understudy::check_state::up)
       failing_checks_.erase(change.target);
     else
       failing_checks_[change.target] = change.reason;
@@ -63,11 +63,11 @@ class hook_runner final : public us::node_actor {
   }
 
   void report_health() {
-    us::active_passive::health_changed health;
+    understudy::active_passive::health_changed health;
     if (!failing_checks_.empty())
       health.health_error = "check " + failing_checks_.begin()->first + ": " + failing_checks_.begin()->second;
-    if (auto group_supervisor = node().registry->find(us::replica_key(group_name)))
-      us::post(group_supervisor, std::move(health));
+    if (auto group_supervisor = node().registry->find(understudy::replica_key(group_name)))
+      understudy::post(group_supervisor, std::move(health));
   }
 
   void on_role_changed(const role_changed& transition) {
@@ -88,43 +88,43 @@ class hook_runner final : public us::node_actor {
     auto command = hook_command(node(), settings_, argv, event, transition.epoch, transition.reason);
     auto log = node().ports.log;
     hook_executor_->run(
-        us::lane::log,
+        understudy::lane::log,
         [command = std::move(command), event, log] {
-          if (auto result = us::run_command(command); !result.succeeded)
-            log->write(us::severity::warning, "hook_failed", {{"hook", event}, {"why", result.reason}});
+          if (auto result = understudy::run_command(command); !result.succeeded)
+            log->write(understudy::severity::warning, "hook_failed", {{"hook", event}, {"why", result.reason}});
         },
         {}, {});
   }
 
   guard::config settings_;
-  std::shared_ptr<us::executor> hook_executor_;
+  std::shared_ptr<understudy::executor> hook_executor_;
   std::map<std::string, std::string> failing_checks_;  ///< why, by check
   std::optional<role> last_hook_role_;
 };
 
 }  // namespace
 
-caf::actor spawn_hook_runner(caf::actor_system& system, us::node_ptr node, const config& settings,
-                          std::shared_ptr<us::executor> hook_executor) {
+caf::actor spawn_hook_runner(caf::actor_system& system, understudy::node_ptr node, const config& settings,
+                          std::shared_ptr<understudy::executor> hook_executor) {
   return system.spawn<hook_runner>(std::move(node), settings, std::move(hook_executor));
 }
 
-us::active_passive::fence_function make_fence(const us::node_ptr& node, const config& settings,
-                                              std::shared_ptr<us::executor> hook_executor) {
+understudy::active_passive::fence_function make_fence(const understudy::node_ptr& node, const config& settings,
+                                              std::shared_ptr<understudy::executor> hook_executor) {
   if (settings.hooks.fence.empty()) return {};
   return [node, settings, hook_executor = std::move(hook_executor)](
-             const us::active_passive::fence_request& request, caf::actor receiver,
-             us::active_passive::fence_callback callback) {
+             const understudy::active_passive::fence_request& request, caf::actor receiver,
+             understudy::active_passive::fence_callback callback) {
     auto argv = settings.hooks.fence;
     argv.push_back(request.victim);
     auto command = hook_command(*node, settings, std::move(argv), "fence", request.epoch, request.reason);
     command.environment.push_back("UNDERSTUDY_VICTIM=" + request.victim);
-    auto result = std::make_shared<us::command_result>();
+    auto result = std::make_shared<understudy::command_result>();
     // Not behind a hook that takes its time.
     hook_executor->run(
-        us::lane::bulk, [command = std::move(command), result] { *result = us::run_command(command); },
+        understudy::lane::bulk, [command = std::move(command), result] { *result = understudy::run_command(command); },
         std::move(receiver),
-        us::task{[result, callback = std::move(callback)] { callback(result->succeeded, result->reason); }});
+        understudy::task{[result, callback = std::move(callback)] { callback(result->succeeded, result->reason); }});
   };
 }
 

@@ -51,12 +51,12 @@ void add_commands(CLI::App& parser, cli_options& cli) {
 
 int dispatch(const CLI::App& parser, const cli_options& cli) {
   const auto settings = guard::load(cli.config);
-  if (!settings) return us::usage_error(settings.error().text);
+  if (!settings) return understudy::usage_error(settings.error().text);
   if (parser.got_subcommand("run"))
     return guard::run(
         *settings, cli.node,
         {cli.log_format == "json",
-         us::severity_of(cli.log_level).value_or(us::severity::info), cli.node});
+         understudy::severity_of(cli.log_level).value_or(understudy::severity::info), cli.node});
   if (parser.got_subcommand("status")) return guard::show_status(*settings, cli.json);
   if (parser.got_subcommand("handover")) return guard::hand_over(*settings);
   if (parser.got_subcommand("maintenance"))
@@ -67,11 +67,11 @@ int dispatch(const CLI::App& parser, const cli_options& cli) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  us::reserve_standard_descriptors();
+  understudy::reserve_standard_descriptors();
   cli_options cli;
-  cli.config = us::default_config_file("guard");
+  cli.config = understudy::default_config_file("guard");
   CLI::App parser{"guard: keeps a virtual IP address on a living server; made with understudy " +
-                std::string{us::version()}};
+                std::string{understudy::version()}};
   parser.name("guard");
   parser.footer(
       "On each machine, with the same file:\n"
@@ -80,7 +80,7 @@ int main(int argc, char** argv) {
       "UNDERSTUDY_CONFIG names.\n"
       "It needs CAP_NET_ADMIN and CAP_NET_RAW: run it as root or with these capabilities.\n"
       "Exit codes: 0 well, 1 failed at run time, 2 wrong usage or configuration.");
-  parser.set_version_flag("--version", std::string{us::version()});
+  parser.set_version_flag("--version", std::string{understudy::version()});
   parser.require_subcommand(1);
   add_commands(parser, cli);
   try {
@@ -91,6 +91,6 @@ int main(int argc, char** argv) {
   try {
     return dispatch(parser, cli);
   } catch (const std::exception& e) {
-    return us::report_failure(std::string{"guard: "} + e.what());
+    return understudy::report_failure(std::string{"guard: "} + e.what());
   }
 }

@@ -23,12 +23,12 @@ constexpr std::chrono::milliseconds admin_timeout{2500};
 constexpr std::chrono::milliseconds handover_timeout{3000};
 constexpr std::chrono::milliseconds handover_poll_interval{50};
 
-us::result<std::string> fetch_status(const config& settings, const us::node_config& node) {
-  if (node.admin.port == 0) return us::failure{us::errc::not_found, "it has no admin address"};
-  auto response = us::call_node(settings.cluster, node, {"GET", "/api/v1/status", ""}, admin_timeout);
+understudy::result<std::string> fetch_status(const config& settings, const understudy::node_config& node) {
+  if (node.admin.port == 0) return understudy::failure{understudy::errc::not_found, "it has no admin address"};
+  auto response = understudy::call_node(settings.cluster, node, {"GET", "/api/v1/status", ""}, admin_timeout);
   if (!response) return response.error();
   if (response->status != 200)
-    return us::failure{us::errc::unreachable, "it answers " + response->body};
+    return understudy::failure{understudy::errc::unreachable, "it answers " + response->body};
   return response->body;
 }
 
@@ -39,21 +39,21 @@ struct group_row {
   std::string active;
 };
 
-us::result<std::vector<group_row>> parse_groups(const us::node_config& node, const std::string& body) {
+understudy::result<std::vector<group_row>> parse_groups(const understudy::node_config& node, const std::string& body) {
   capnp::MallocMessageBuilder arena;
-  auto status = arena.initRoot<us::message::NodeStatus>();
-  if (auto parsed = us::from_json(body, status, us::unknown_fields::skip); !parsed)
+  auto status = arena.initRoot<understudy::message::NodeStatus>();
+  if (auto parsed = understudy::from_json(body, status, understudy::unknown_fields::skip); !parsed)
     return parsed.error();
   const std::string responder = status.asReader().getNode();
   if (responder != node.name)
-    return us::failure{us::errc::unreachable, "node " + responder + " answers at its address"};
+    return understudy::failure{understudy::errc::unreachable, "node " + responder + " answers at its address"};
   std::vector<group_row> rows;
   for (auto group : status.asReader().getServices())
     rows.push_back({group.getRole().cStr(), group.getEpoch(), group.getLeader().cStr()});
   return rows;
 }
 
-us::result<std::vector<group_row>> fetch_groups(const config& settings, const us::node_config& node) {
+understudy::result<std::vector<group_row>> fetch_groups(const config& settings, const understudy::node_config& node) {
   const auto body = fetch_status(settings, node);
   if (!body) return body.error();
   return parse_groups(node, *body);
@@ -64,7 +64,7 @@ bool has_active(const std::vector<group_row>& rows) {
 }
 
 /// True when the node says that it is active.
-bool print_rows(const std::string& name, const us::result<std::vector<group_row>>& rows) {
+bool print_rows(const std::string& name, const understudy::result<std::vector<group_row>>& rows) {
   if (!rows) {
     std::printf("%-12s  unreachable  %s\n", name.c_str(), rows.error().text.c_str());
     return false;
@@ -77,7 +77,7 @@ bool print_rows(const std::string& name, const us::result<std::vector<group_row>
 }
 
 /// The node that is active now; null when none says so.
-const us::node_config* find_active_node(const config& settings) {
+const understudy::node_config* find_active_node(const config& settings) {
   for (const auto& node : settings.cluster.nodes)
     if (const auto rows = fetch_groups(settings, node); rows && has_active(*rows)) return &node;
   return nullptr;
@@ -92,12 +92,12 @@ int show_status(const config& settings, bool json) {
   for (const auto& node : settings.cluster.nodes) {
     const auto body = fetch_status(settings, node);
     const auto rows =
-        body ? parse_groups(node, *body) : us::result<std::vector<group_row>>{body.error()};
+        body ? parse_groups(node, *body) : understudy::result<std::vector<group_row>>{body.error()};
     if (json) {
       objects += (objects.empty() ? "" : ",") +
                  (rows ? *body
-                       : "{\"node\":" + us::to_json(node.name) +
-                             ",\"error\":" + us::to_json(rows.error().text) + "}");
+                       : "{\"node\":" + understudy::to_json(node.name) +
+                             ",\"error\":" + understudy::to_json(rows.error().text) + "}");
       active = active || (rows && has_active(*rows));
     } else {
       active = print_rows(node.name, rows) || active;
@@ -110,7 +110,7 @@ int show_status(const config& settings, bool json) {
 // Only the active is asked: its successor, asked in its turn, would hand back.
 int hand_over(const config& settings) {
   const auto* previous = find_active_node(settings);
-  if (previous == nullptr) return us::report_failure("no node says that it is active");
+  if (previous == nullptr) return understudy::report_failure("no node says that it is active");
   if (const auto exit_code = post_to_node(settings, previous->name, "/api/v1/handover"); exit_code != exit_ok)
     return exit_code;
   const auto deadline = std::chrono::steady_clock::now() + handover_timeout;
@@ -121,19 +121,19 @@ int hand_over(const config& settings) {
     }
     std::this_thread::sleep_for(handover_poll_interval);
   }
-  return us::report_failure("nobody took over from " + previous->name +
+  return understudy::report_failure("nobody took over from " + previous->name +
                     "; guard status tells what the others are");
 }
 
 int post_to_node(const config& settings, const std::string& name, const std::string& path) {
   const auto* node = settings.cluster.find_node(name);
-  if (node == nullptr) return us::usage_error(us::unknown_node_message(settings.cluster, name));
+  if (node == nullptr) return understudy::usage_error(understudy::unknown_node_message(settings.cluster, name));
   if (node->admin.port == 0)
-    return us::usage_error(settings.cluster.file + ": node " + name +
+    return understudy::usage_error(settings.cluster.file + ": node " + name +
                            " has no admin address, so it cannot be asked for anything");
-  auto response = us::call_node(settings.cluster, *node, {"POST", path, "{}"}, admin_timeout);
+  auto response = understudy::call_node(settings.cluster, *node, {"POST", path, "{}"}, admin_timeout);
   if (response && response->status == 202) return exit_ok;
-  return us::report_failure(name + ": " + (response ? response->body : response.error().text));
+  return understudy::report_failure(name + ": " + (response ? response->body : response.error().text));
 }
 
 int print_config_summary(const config& settings) {

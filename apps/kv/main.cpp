@@ -4,8 +4,8 @@
 #include "apps/kv/frontend/redis_frontend.hpp"
 
 int main(int argc, char** argv) {
-  return us::main(argc, argv, [] {
-    return us::app{.name = "kv",
+  return understudy::main(argc, argv, [] {
+    return understudy::app{.name = "kv",
                    .services = {kv::make_service()},
                    .frontends = {kv::redis_frontend()},
                    .description = "a store for Redis clients that keeps answering when a node dies"};

@@ -29,8 +29,8 @@ struct check_options {
   double seconds = 0;
 };
 
-us::checkers::search_limits limits_of(const check_options& options) {
-  us::checkers::search_limits limits;
+understudy::checkers::search_limits limits_of(const check_options& options) {
+  understudy::checkers::search_limits limits;
   limits.memory_bytes = options.memory_mib << 20u;
   if (options.seconds > 0) {
     using clock = std::chrono::steady_clock;
@@ -41,31 +41,31 @@ us::checkers::search_limits limits_of(const check_options& options) {
   return limits;
 }
 
-us::result<us::checkers::history> load_history(const check_options& options,
-                                       us::checkers::object_model model) {
-  const auto format = options.format == "porcupine" ? us::checkers::history_format::porcupine
-                                                   : us::checkers::history_format::json_lines;
+understudy::result<understudy::checkers::history> load_history(const check_options& options,
+                                       understudy::checkers::object_model model) {
+  const auto format = options.format == "porcupine" ? understudy::checkers::history_format::porcupine
+                                                   : understudy::checkers::history_format::json_lines;
   if (options.file == "-")
-    return us::checkers::read_history(std::cin, "standard input", model, format);
+    return understudy::checkers::read_history(std::cin, "standard input", model, format);
   std::error_code error;
   if (std::filesystem::is_directory(options.file, error))
-    return us::failure{us::errc::invalid_input, options.file + ": is a directory, not a history"};
+    return understudy::failure{understudy::errc::invalid_input, options.file + ": is a directory, not a history"};
   std::ifstream in{options.file, std::ios::binary};
   if (!in)
-    return us::failure{us::errc::invalid_input, options.file + ": cannot be opened for reading"};
-  return us::checkers::read_history(in, options.file, model, format);
+    return understudy::failure{understudy::errc::invalid_input, options.file + ": cannot be opened for reading"};
+  return understudy::checkers::read_history(in, options.file, model, format);
 }
 
-int print_verdict(const us::checkers::linearizability_result& result) {
+int print_verdict(const understudy::checkers::linearizability_result& result) {
   switch (result.verdict) {
-    case us::checkers::verdict::linearizable:
+    case understudy::checkers::verdict::linearizable:
       std::cout << "linearizable: true" << std::endl;
       return exit_linearizable;
-    case us::checkers::verdict::not_linearizable:
+    case understudy::checkers::verdict::not_linearizable:
       std::cout << "linearizable: false" << std::endl;
       std::cerr << result.explanation;
       return exit_not_linearizable;
-    case us::checkers::verdict::undecided: break;
+    case understudy::checkers::verdict::undecided: break;
   }
   std::cout << "linearizable: undecided" << std::endl;
   std::cerr << result.explanation << "give it more with --memory or --seconds\n";
@@ -73,7 +73,7 @@ int print_verdict(const us::checkers::linearizability_result& result) {
 }
 
 int run_check(const check_options& options) {
-  const auto model = *us::checkers::parse_object_model(options.model);
+  const auto model = *understudy::checkers::parse_object_model(options.model);
   const auto loaded = load_history(options, model);
   if (!loaded) {
     std::cerr << loaded.error().text << std::endl;
@@ -83,7 +83,7 @@ int run_check(const check_options& options) {
     std::cerr << options.file << ": has no operation, so there is nothing to check" << std::endl;
     return exit_unreadable;
   }
-  return print_verdict(us::checkers::check_linearizable(*loaded, model, limits_of(options)));
+  return print_verdict(understudy::checkers::check_linearizable(*loaded, model, limits_of(options)));
 }
 
 int check_within_memory(const check_options& options) {

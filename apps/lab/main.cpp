@@ -15,12 +15,12 @@ constexpr int exit_usage = 2;
 
 int run(int argc, char** argv) {
   const auto notes = lab::notes_experiment();
-  if (const auto code = us::compare::run_as_node(argc, argv, notes)) return *code;
+  if (const auto code = understudy::compare::run_as_node(argc, argv, notes)) return *code;
   CLI::App app{"lab: does a cluster keep what it promises?"};
   app.require_subcommand(1);
   app.footer("lab COMMAND --help tells more of a command.");
   int exit_code = 0;
-  us::compare::add_options(
+  understudy::compare::add_options(
       *app.add_subcommand(
           "compare",
           "What does each way to keep a service available give under the same faults, and cost?"),

@@ -6,6 +6,6 @@
 
 namespace lab {
 
-us::compare::experiment notes_experiment();
+understudy::compare::experiment notes_experiment();
 
 }  // namespace lab

@@ -6,7 +6,7 @@
 
 namespace lab {
 
-using us::checkers::operation_outcome;
+using understudy::checkers::operation_outcome;
 
 load_counts& load_counts::operator+=(const load_counts& other) {
   done += other.done;
@@ -15,11 +15,11 @@ load_counts& load_counts::operator+=(const load_counts& other) {
   return *this;
 }
 
-register_load::register_load(us::simulated_cluster& cluster, load_options options)
+register_load::register_load(understudy::simulated_cluster& cluster, load_options options)
     : cluster_(cluster), options_(options), busy_(options.clients) {}
 
 void register_load::start() {
-  cluster_.run_every(us::duration{std::chrono::seconds{1}} / options_.requests_per_second,
+  cluster_.run_every(understudy::duration{std::chrono::seconds{1}} / options_.requests_per_second,
                  [this] { return issue_request(); });
 }
 
@@ -40,7 +40,7 @@ bool register_load::issue_request() {
   return true;
 }
 
-us::simulated_client& register_load::connection(std::uint32_t client) {
+understudy::simulated_client& register_load::connection(std::uint32_t client) {
   // Its own node, or the next one that runs: a client that is refused a connection tries another.
   const auto& nodes = cluster_.nodes();
   auto node_index = client % nodes.size();
@@ -49,13 +49,13 @@ us::simulated_client& register_load::connection(std::uint32_t client) {
   return cluster_.client_at(nodes[node_index], client);
 }
 
-us::checkers::history::index register_load::record_invocation(std::uint32_t client, const char* f,
+understudy::checkers::history::index register_load::record_invocation(std::uint32_t client, const char* f,
                                                   const std::string& key,
-                                                  us::checkers::history_value input,
-                                                  us::checkers::history_value expected) {
+                                                  understudy::checkers::history_value input,
+                                                  understudy::checkers::history_value expected) {
   busy_[client] = true;
   ++issued_;
-  us::checkers::invocation call;
+  understudy::checkers::invocation call;
   call.process = client;
   call.f = f;
   call.key = key;
@@ -65,17 +65,17 @@ us::checkers::history::index register_load::record_invocation(std::uint32_t clie
   return history_.invoke(std::move(call));
 }
 
-void register_load::record_completion(std::uint32_t client, us::checkers::history::index op_index, us::outcome_kind outcome,
-                        us::checkers::completion result) {
+void register_load::record_completion(std::uint32_t client, understudy::checkers::history::index op_index, understudy::outcome_kind outcome,
+                        understudy::checkers::completion result) {
   busy_[client] = false;
   result.time_ns = cluster_.now().count();
   switch (outcome) {
-    case us::outcome_kind::done: ++counts_.done; break;
-    case us::outcome_kind::unknown:
+    case understudy::outcome_kind::done: ++counts_.done; break;
+    case understudy::outcome_kind::unknown:
       ++counts_.unknown;
       result.outcome = operation_outcome::open;
       break;
-    case us::outcome_kind::rejected:
+    case understudy::outcome_kind::rejected:
       ++counts_.rejected;
       // A failed cas would be an observation, and this one saw nothing.
       result.outcome =
@@ -89,8 +89,8 @@ void register_load::read(std::uint32_t client, const std::string& key) {
   const auto op_index = record_invocation(client, "read", key, {});
   connection(client)
       .call<message::Read, message::Register>([&](message::Read::Builder request) { request.setKey(key); })
-      .then([this, client, op_index](const us::simulated_call<message::Register>& call) {
-        us::checkers::completion result;
+      .then([this, client, op_index](const understudy::simulated_call<message::Register>& call) {
+        understudy::checkers::completion result;
         if (call.done() && call.reply().getWritten())
           result.output = std::int64_t{call.reply().getValue()};
         record_completion(client, op_index, *call.outcome(), std::move(result));
@@ -105,7 +105,7 @@ void register_load::write(std::uint32_t client, const std::string& key) {
         request.setKey(key);
         request.setValue(value);
       })
-      .then([this, client, op_index](const us::simulated_call<message::Register>& call) {
+      .then([this, client, op_index](const understudy::simulated_call<message::Register>& call) {
         record_completion(client, op_index, *call.outcome(), {});
       });
 }
@@ -123,8 +123,8 @@ void register_load::cas(std::uint32_t client, const std::string& key) {
         request.setExpected(expected);
         request.setValue(value);
       })
-      .then([this, client, op_index](const us::simulated_call<message::CasReply>& call) {
-        us::checkers::completion result;
+      .then([this, client, op_index](const understudy::simulated_call<message::CasReply>& call) {
+        understudy::checkers::completion result;
         if (call.done() && !call.reply().getMatched()) result.outcome = operation_outcome::failed;
         record_completion(client, op_index, *call.outcome(), std::move(result));
       });

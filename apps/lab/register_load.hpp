@@ -33,7 +33,7 @@ struct load_counts {
 class register_load {
  public:
   /// The cluster outlives this.
-  register_load(us::simulated_cluster& cluster, load_options options);
+  register_load(understudy::simulated_cluster& cluster, load_options options);
 
   /// Requests begin from now on, evenly.
   void start();
@@ -41,7 +41,7 @@ class register_load {
   /// Whether every request has ended.
   bool is_idle() const { return counts_.total() == issued_; }
 
-  const us::checkers::history& history() const { return history_; }
+  const understudy::checkers::history& history() const { return history_; }
   const load_counts& counts() const { return counts_; }
 
  private:
@@ -49,16 +49,16 @@ class register_load {
   void read(std::uint32_t client, const std::string& key);
   void write(std::uint32_t client, const std::string& key);
   void cas(std::uint32_t client, const std::string& key);
-  us::simulated_client& connection(std::uint32_t client);
-  us::checkers::history::index record_invocation(std::uint32_t client, const char* f, const std::string& key,
-                                     us::checkers::history_value input,
-                                     us::checkers::history_value expected = {});
-  void record_completion(std::uint32_t client, us::checkers::history::index op_index, us::outcome_kind outcome,
-           us::checkers::completion result);
+  understudy::simulated_client& connection(std::uint32_t client);
+  understudy::checkers::history::index record_invocation(std::uint32_t client, const char* f, const std::string& key,
+                                     understudy::checkers::history_value input,
+                                     understudy::checkers::history_value expected = {});
+  void record_completion(std::uint32_t client, understudy::checkers::history::index op_index, understudy::outcome_kind outcome,
+           understudy::checkers::completion result);
 
-  us::simulated_cluster& cluster_;
+  understudy::simulated_cluster& cluster_;
   load_options options_;
-  us::checkers::history history_;
+  understudy::checkers::history history_;
   load_counts counts_;
   std::vector<bool> busy_;  ///< by client
   std::uint64_t issued_ = 0;

@@ -9,18 +9,18 @@ namespace {
 
 using namespace std::chrono_literals;
 
-void check_history(us::simulated_cluster& cluster, const us::checkers::history& history) {
-  us::checkers::search_limits limits;
+void check_history(understudy::simulated_cluster& cluster, const understudy::checkers::history& history) {
+  understudy::checkers::search_limits limits;
   limits.memory_bytes = std::size_t{1} << 30u;
   const auto result =
-      us::checkers::check_linearizable(history, us::checkers::object_model::cas_register, limits);
-  if (result.verdict == us::checkers::verdict::not_linearizable)
+      understudy::checkers::check_linearizable(history, understudy::checkers::object_model::cas_register, limits);
+  if (result.verdict == understudy::checkers::verdict::not_linearizable)
     cluster.world().fail("not linearizable: " + result.explanation);
-  if (result.verdict == us::checkers::verdict::undecided)
+  if (result.verdict == understudy::checkers::verdict::undecided)
     cluster.world().fail("cannot decide whether it is linearizable: " + result.explanation);
 }
 
-void run_phases(us::simulated_cluster& cluster, register_load& load) {
+void run_phases(understudy::simulated_cluster& cluster, register_load& load) {
   load.start();
   cluster.run_safety_phase();
   cluster.run_liveness_phase();
@@ -34,7 +34,7 @@ void run_phases(us::simulated_cluster& cluster, register_load& load) {
 }  // namespace
 
 run_result run_register(const run_options& options, const run_hooks& hooks) {
-  us::simulated_cluster cluster{options.cluster, register_service};
+  understudy::simulated_cluster cluster{options.cluster, register_service};
   if (hooks.on_start) hooks.on_start(cluster);
   register_load load{cluster, options.load};
   try {

@@ -5,6 +5,6 @@
 
 namespace lab {
 
-us::service register_service();
+understudy::service register_service();
 
 }  // namespace lab

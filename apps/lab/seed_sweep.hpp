@@ -13,7 +13,7 @@ namespace lab {
 struct sweep_result {
   std::uint64_t seeds = 0;  ///< that ran
   load_counts requests;
-  us::duration length{0};  ///< of all runs, virtual
+  understudy::duration length{0};  ///< of all runs, virtual
   std::uint64_t events = 0;
   std::map<std::uint64_t, std::string> failures;  ///< what was wrong, by seed
 };

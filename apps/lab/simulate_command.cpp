@@ -37,11 +37,11 @@ struct simulate_options {
 
 using real_clock = std::chrono::steady_clock;
 
-double seconds(us::duration d) {
+double seconds(understudy::duration d) {
   return std::chrono::duration<double>(d).count();
 }
 
-void print_totals(const load_counts& requests, us::duration length, std::uint64_t events,
+void print_totals(const load_counts& requests, understudy::duration length, std::uint64_t events,
                   real_clock::time_point started_at) {
   const std::chrono::duration<double> elapsed = real_clock::now() - started_at;
   const auto total = std::max<std::uint64_t>(requests.total(), 1);
@@ -77,14 +77,14 @@ void print_failure(const simulate_options& args, run_options options, std::uint6
   std::fprintf(stderr, "looking for the shortest fault plan with which seed %llu fails\n",
                static_cast<unsigned long long>(seed));
   options.cluster.seed = seed;
-  const auto failure = us::run_seed(options.cluster, [&](const us::cluster_options& cluster) {
+  const auto failure = understudy::run_seed(options.cluster, [&](const understudy::cluster_options& cluster) {
     auto rerun = options;
     rerun.cluster = cluster;
-    return us::run_scenario([&](const us::cluster_options&) { (void)run_register(rerun); }, cluster);
+    return understudy::run_scenario([&](const understudy::cluster_options&) { (void)run_register(rerun); }, cluster);
   });
   if (!failure) throw std::runtime_error{"seed " + std::to_string(seed) + " failed and then held"};
   const auto file = "seed-" + std::to_string(seed) + ".toml";
-  const bool saved = static_cast<bool>(std::ofstream{file} << us::to_toml(failure->plan));
+  const bool saved = static_cast<bool>(std::ofstream{file} << understudy::to_toml(failure->plan));
   std::cout << failure->report(replay_command_line(args, seed, saved ? file : "")) << std::flush;
 }
 
@@ -117,32 +117,32 @@ bool write_file(const std::string& file, const std::string& content) {
 int run_one(const simulate_options& args, run_options options) {
   const auto started_at = real_clock::now();
   options.cluster.seed = *args.seed;
-  std::unique_ptr<us::trace_recorder> recorder;
-  std::optional<us::trace_record> trace;
+  std::unique_ptr<understudy::trace_recorder> recorder;
+  std::optional<understudy::trace_record> trace;
   std::string error;
   bool saved = true;
   run_hooks hooks;
-  hooks.on_start = [&](us::simulated_cluster& cluster) {
-    if (!args.trace.empty()) recorder = std::make_unique<us::trace_recorder>(cluster);
+  hooks.on_start = [&](understudy::simulated_cluster& cluster) {
+    if (!args.trace.empty()) recorder = std::make_unique<understudy::trace_recorder>(cluster);
   };
-  hooks.on_finish = [&](const us::checkers::history& history) {
+  hooks.on_finish = [&](const understudy::checkers::history& history) {
     if (recorder) trace = recorder->record("");
     if (args.history.empty()) return;
     std::ofstream out{args.history, std::ios::binary};
-    const auto written = us::checkers::write_history(out, history);
+    const auto written = understudy::checkers::write_history(out, history);
     if (!written) std::cerr << args.history << ": " << written.error().text << std::endl;
     saved = saved && written;
   };
   run_result run;
   try {
     run = run_register(options, hooks);
-  } catch (const us::simulation_failure& e) {
+  } catch (const understudy::simulation_failure& e) {
     error = e.what();
   }
   if (trace) {
     trace->failure = error;
     saved =
-        write_file(args.trace, us::trace_page(*trace, "seed " + std::to_string(*args.seed))) && saved;
+        write_file(args.trace, understudy::trace_page(*trace, "seed " + std::to_string(*args.seed))) && saved;
   }
   if (!error.empty()) {
     std::cout << error << std::endl;
@@ -166,7 +166,7 @@ int simulate(const simulate_options& args) {
     options = std::move(*loaded);
   }
   if (!args.plan.empty()) {
-    auto plan = us::load_fault_plan(args.plan);
+    auto plan = understudy::load_fault_plan(args.plan);
     if (!plan) {
       std::cerr << plan.error().text << std::endl;
       return exit_usage;

@@ -9,12 +9,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::uint32_t read_count(const us::toml_reader& reader, const char* key, std::int64_t maximum,
+std::uint32_t read_count(const understudy::toml_reader& reader, const char* key, std::int64_t maximum,
                      std::uint32_t default_value) {
   return static_cast<std::uint32_t>(reader.integer_or(key, 1, maximum, default_value));
 }
 
-run_options read_run(const us::toml_reader& reader) {
+run_options read_run(const understudy::toml_reader& reader) {
   reader.allow_only({"simulation", "length", "fault", "generate"});
   auto run = default_run_options();
   if (const auto table = reader.table("simulation")) {
@@ -27,7 +27,7 @@ run_options read_run(const us::toml_reader& reader) {
     run.load.keys = read_count(*table, "keys", 1'000'000, run.load.keys);
   }
   if (reader.has("length") || reader.has("fault") || reader.has("generate"))
-    run.cluster.plan = us::read_plan(reader);
+    run.cluster.plan = understudy::read_plan(reader);
   return run;
 }
 
@@ -36,13 +36,13 @@ run_options read_run(const us::toml_reader& reader) {
 run_options default_run_options() {
   run_options run;
   run.cluster.nodes = 5;
-  run.cluster.fault_intensity = us::intensity::rough;
+  run.cluster.fault_intensity = understudy::intensity::rough;
   run.cluster.fault_duration = 10s;
   return run;
 }
 
-us::result<run_options> load_run_options(const std::string& file) {
-  return us::load_toml(file, read_run);
+understudy::result<run_options> load_run_options(const std::string& file) {
+  return understudy::load_toml(file, read_run);
 }
 
 }  // namespace lab

@@ -24,6 +24,6 @@ namespace lab {
 /// What runs without a file: five nodes, 200 requests a second, ten seconds of rough faults.
 run_options default_run_options();
 
-us::result<run_options> load_run_options(const std::string& file);
+understudy::result<run_options> load_run_options(const std::string& file);
 
 }  // namespace lab

@@ -2,5 +2,5 @@
 #include "apps/tags/tags_service.hpp"
 
 int main(int argc, char** argv) {
-  return us::main(argc, argv, tags_service);
+  return understudy::main(argc, argv, tags_service);
 }

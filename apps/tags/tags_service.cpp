@@ -19,10 +19,10 @@ void set_tags(Item::Builder item, const std::set<std::string>& tag_set) {
 
 }  // namespace
 
-us::service tags_service() {
-  us::service s{"tags"};
+understudy::service tags_service() {
+  understudy::service s{"tags"};
   s.on<Tag, Item>([](Tag::Reader change) { return change.getName(); },
-                  [](us::record<Item>& item, Tag::Reader change, Item::Builder reply) {
+                  [](understudy::record<Item>& item, Tag::Reader change, Item::Builder reply) {
                     std::set<std::string> tag_set;
                     for (const auto tag : item.read().getTags()) tag_set.insert(tag.cStr());
                     for (const auto tag : change.getAdd()) tag_set.insert(tag.cStr());
@@ -31,7 +31,7 @@ us::service tags_service() {
                     set_tags(reply, tag_set);
                   });
   s.on<Look, Item>([](Look::Reader look) { return look.getName(); },
-                   [](us::record<Item>& item, Look::Reader, Item::Builder reply) {
+                   [](understudy::record<Item>& item, Look::Reader, Item::Builder reply) {
                      item.read_only();
                      reply.setTags(item.read().getTags());
                    });

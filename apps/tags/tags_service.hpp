@@ -4,4 +4,4 @@
 
 #include "runtime/service/service.hpp"
 
-us::service tags_service();
+understudy::service tags_service();

@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 
-namespace us {
+namespace understudy {
 
 class counted_broker : public caf::io::broker {
  public:
@@ -25,4 +25,4 @@ class counted_broker : public caf::io::broker {
   std::uint64_t iterations_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

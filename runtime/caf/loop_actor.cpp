@@ -1,6 +1,6 @@
 #include "runtime/caf/loop_actor.hpp"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -42,4 +42,4 @@ caf::resumable::subtype_t loop_actor::subtype() const {
   return loop_ != nullptr ? resumable::io_actor : resumable::scheduled_actor;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -16,7 +16,7 @@
 #include <functional>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 class loop_actor : public caf::event_based_actor {
  public:
@@ -47,4 +47,4 @@ class loop_actor : public caf::event_based_actor {
   std::function<void()> message_hook_;
 };
 
-}  // namespace us
+}  // namespace understudy

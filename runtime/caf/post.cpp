@@ -12,7 +12,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 void post(const caf::actor& to, frame msg) {
   caf::anon_send(to, std::move(msg));
@@ -40,4 +40,4 @@ void kill_now(const caf::actor& actor) {
                caf::make_message(caf::exit_msg{actor.address(), caf::exit_reason::kill}), nullptr);
 }
 
-}  // namespace us
+}  // namespace understudy

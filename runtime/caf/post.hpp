@@ -19,7 +19,7 @@
 #include <typeinfo>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// A value of any type. Copies share it.
 class local_message {
@@ -102,6 +102,6 @@ void post_after(std::chrono::nanoseconds delay, caf::actor_system& system, const
 /// Ends an actor at once, before anything else in its mailbox. It cannot refuse.
 void kill_now(const caf::actor& actor);
 
-}  // namespace us
+}  // namespace understudy
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(us::local_message)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(understudy::local_message)

@@ -11,7 +11,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -81,4 +81,4 @@ void stepped_system::deliver_now(const caf::actor& to, task msg) {
   handle_now(actors_->dummy_execution_unit(), to, std::move(msg));
 }
 
-}  // namespace us
+}  // namespace understudy

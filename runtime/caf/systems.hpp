@@ -10,7 +10,7 @@
 
 #include <memory>
 
-namespace us {
+namespace understudy {
 
 /// The thread on which the actors of a node run.
 using actor_loop = caf::execution_unit;
@@ -61,4 +61,4 @@ class stepped_system {
   caf::scheduler::test_coordinator* scheduler_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 #include <string>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 class task {
  public:
@@ -31,8 +31,8 @@ inline std::string to_string(const task&) {
   return "task";
 }
 
-}  // namespace us
+}  // namespace understudy
 
 // Neither leaves the process as a CAF message: links carry frames as bytes.
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(us::task)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(us::frame)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(understudy::task)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(understudy::frame)

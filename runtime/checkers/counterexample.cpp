@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <unordered_set>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -97,4 +97,4 @@ search_result find_counterexample(const history& hist, const std::vector<std::si
   return result;
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

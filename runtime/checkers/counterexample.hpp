@@ -9,10 +9,10 @@
 #include "runtime/checkers/models/object_model.hpp"
 #include "runtime/checkers/search/search_result.hpp"
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 /// `blocked`: the operation at whose end the search of the whole history had no candidate left.
 search_result find_counterexample(const history& hist, const std::vector<std::size_t>& subset,
                           object_model model, std::size_t blocked);
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -50,4 +50,4 @@ std::string explain(const history& hist, const std::string& key, const search_re
   return text;
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

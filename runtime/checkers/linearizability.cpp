@@ -5,7 +5,7 @@
 
 #include <map>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -39,4 +39,4 @@ linearizability_result check_linearizable(const history& hist, object_model mode
   });
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

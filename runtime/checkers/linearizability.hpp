@@ -16,7 +16,7 @@
 
 #include <string>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 struct linearizability_result {
   enum verdict verdict = verdict::linearizable;
@@ -61,4 +61,4 @@ linearizability_result check_linearizable(const history& hist, const Model& mode
   });
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

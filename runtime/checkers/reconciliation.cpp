@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -79,4 +79,4 @@ convergence_result check_convergence(const std::map<std::string, std::string>& d
   return {};
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 /// What became of the requests, as their clients were told.
 struct request_outcomes {
@@ -47,4 +47,4 @@ convergence_result check_convergence(const std::map<std::string, replica_content
 /// By one digest per replica.
 convergence_result check_convergence(const std::map<std::string, std::string>& digests);
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

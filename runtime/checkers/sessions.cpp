@@ -3,7 +3,7 @@
 #include <map>
 #include <utility>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -71,4 +71,4 @@ session_result check_sessions(const history& hist) {
   return session_checker{hist}.run();
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 struct session_violation {
   enum class guarantee { monotonic_reads, read_your_writes };
@@ -33,4 +33,4 @@ struct session_result {
 
 session_result check_sessions(const history& hist);
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

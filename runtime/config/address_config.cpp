@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -55,4 +55,4 @@ address_config read_address_group(const toml_reader& from, std::size_t nodes, co
   return config;
 }
 
-}  // namespace us
+}  // namespace understudy

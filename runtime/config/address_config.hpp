@@ -9,7 +9,7 @@
 #include <chrono>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct node_config;
 
@@ -36,4 +36,4 @@ void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix
 /// All of them but `interface`; throws config_error.
 address_config read_address_group(const toml_reader& from, std::size_t nodes, const timing& timings);
 
-}  // namespace us
+}  // namespace understudy

@@ -1,6 +1,6 @@
 #include "runtime/config/check_reader.hpp"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -83,4 +83,4 @@ check_config read_check(const toml_reader& from, const check_config& fallback) {
   return check;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -9,9 +9,9 @@
 #include "runtime/config/toml_reader.hpp"
 #include "runtime/health/check.hpp"
 
-namespace us {
+namespace understudy {
 
 /// `where` is what tcp and http ask; it stays as it is in `otherwise` when there is none.
 check_config read_check(const toml_reader& from, const check_config& fallback);
 
-}  // namespace us
+}  // namespace understudy

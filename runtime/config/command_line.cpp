@@ -4,7 +4,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -37,4 +37,4 @@ std::string unknown_service_message(const cluster_config& config, std::string_vi
   return unknown_name_message(config, "service", name, config.services);
 }
 
-}  // namespace us
+}  // namespace understudy

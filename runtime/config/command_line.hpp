@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// First of all in main(). A program may be started with standard descriptors closed (`kv run >&-`).
 /// The next files that it opens would take their numbers, and what is printed would be written into
@@ -24,4 +24,4 @@ std::string unknown_node_message(const cluster_config& config, std::string_view 
 /// The same of a service.
 std::string unknown_service_message(const cluster_config& config, std::string_view name);
 
-}  // namespace us
+}  // namespace understudy

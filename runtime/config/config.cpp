@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <set>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -368,4 +368,4 @@ result<cluster_config> load_config(const std::string& file, const config_schema&
   return load_toml(file, [&](const toml_reader& from) { return read_file(from, file, schema); });
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -21,7 +21,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct endpoint {
   std::string host;  ///< IPv4, IPv6 without brackets, or a DNS name
@@ -104,7 +104,7 @@ struct cluster_config {
   bool insecure = false;  ///< allows addresses beyond loopback without TLS
   /// The cluster has data: nodes that find none must not begin an empty one.
   bool existing = false;
-  us::timing timing;
+  understudy::timing timing;
   link_config link;
   log_config log;
   std::vector<service_config> services;
@@ -137,4 +137,4 @@ result<cluster_config> load_config(const std::string& file, const config_schema&
 result<cluster_config> parse_config(std::string_view text, const std::string& file,
                                     const config_schema& schema);
 
-}  // namespace us
+}  // namespace understudy

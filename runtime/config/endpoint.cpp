@@ -4,7 +4,7 @@
 #include <arpa/inet.h>
 #include <charconv>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -76,4 +76,4 @@ bool may_be_same_endpoint(const endpoint& x, const endpoint& y) {
   return x.host == y.host || is_address(x) != is_address(y);
 }
 
-}  // namespace us
+}  // namespace understudy

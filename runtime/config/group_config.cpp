@@ -2,7 +2,7 @@
 
 #include "runtime/config/toml_reader.hpp"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -38,4 +38,4 @@ void read_group(const toml_reader& from, std::size_t nodes, group_config& out) {
   out.drift_ppm = from.integer_or("drift_ppm", 0, 500'000, out.drift_ppm);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 #include <chrono>
 #include <cstdint>
 
-namespace us {
+namespace understudy {
 
 class toml_reader;
 
@@ -26,4 +26,4 @@ group_config default_group(std::size_t nodes, const timing& timings, unsigned le
 /// safety, heartbeat_ms, missed, lease_ms, drift_ppm, over what `into` has; throws config_error.
 void read_group(const toml_reader& from, std::size_t nodes, group_config& out);
 
-}  // namespace us
+}  // namespace understudy

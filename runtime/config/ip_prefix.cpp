@@ -5,7 +5,7 @@
 #include <charconv>
 #include <cstdio>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -62,4 +62,4 @@ std::string to_string(const hardware_address& address) {
   return text;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 struct ip_prefix {
   bool v6 = false;
@@ -37,4 +37,4 @@ using hardware_address = std::array<unsigned char, 6>;
 /// "02:42:ac:11:00:02"
 std::string to_string(const hardware_address& address);
 
-}  // namespace us
+}  // namespace understudy

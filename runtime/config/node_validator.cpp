@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -77,4 +77,4 @@ void node_validator::add_data_directory(const toml_reader& from, const node_conf
                           "'s directory; each node needs its own");
 }
 
-}  // namespace us
+}  // namespace understudy

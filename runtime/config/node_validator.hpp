@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// Names of clusters and nodes are 1 to 63 of a-z, 0-9 and '-': fit for DNS labels.
 void check_name(const config_location& place, const std::string& name);
@@ -41,4 +41,4 @@ class node_validator {
   std::map<std::pair<std::string, std::string>, std::string> data_directories_;  ///< (host, directory): node
 };
 
-}  // namespace us
+}  // namespace understudy

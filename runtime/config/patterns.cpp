@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -124,4 +124,4 @@ const pattern_traits& traits_of(replication_pattern pattern) {
   return *std::ranges::find(patterns, pattern, &pattern_traits::pattern);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 enum class replication_pattern : unsigned char { none, leader_follower, leader_leader, leaderless };
 
@@ -52,4 +52,4 @@ struct pattern_traits {
 std::span<const pattern_traits> all_patterns();
 const pattern_traits& traits_of(replication_pattern pattern);
 
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -33,4 +33,4 @@ singleton_config read_singleton(std::string name, const toml_reader& from, std::
   return config;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 struct singleton_config : group_config {
   std::string name{};
@@ -23,4 +23,4 @@ singleton_config default_singleton(std::string name, std::size_t nodes, const ti
 singleton_config read_singleton(std::string name, const toml_reader& from, std::size_t nodes,
                                 const timing& timings);
 
-}  // namespace us
+}  // namespace understudy

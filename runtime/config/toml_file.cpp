@@ -6,7 +6,7 @@
 #include <fstream>
 #include <sstream>
 
-namespace us {
+namespace understudy {
 
 result<std::string> load_text(const std::string& file) {
   const auto unreadable = [&file](const char* reason) {
@@ -36,4 +36,4 @@ std::optional<failure> parse_toml(std::string_view text, const std::string& file
   }
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <type_traits>
 
-namespace us {
+namespace understudy {
 
 result<std::string> load_text(const std::string& file);
 
@@ -39,4 +39,4 @@ auto load_toml(const std::string& file, Read read)
   return read_toml(*text, file, std::move(read));
 }
 
-}  // namespace us
+}  // namespace understudy

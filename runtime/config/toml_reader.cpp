@@ -4,7 +4,7 @@
 #include <cmath>
 #include <numeric>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -223,4 +223,4 @@ std::vector<toml_reader> toml_reader::elements_of(std::string_view key) const {
   return found;
 }
 
-}  // namespace us
+}  // namespace understudy

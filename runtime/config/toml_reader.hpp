@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 constexpr std::int64_t hour_ms = 3'600'000;  ///< the longest duration that a file may name in ms
 
@@ -86,4 +86,4 @@ std::string closest_match(std::string_view word, const std::vector<std::string>&
 /// "a, b or c"
 std::string join_with_or(const std::vector<std::string>& words);
 
-}  // namespace us
+}  // namespace understudy

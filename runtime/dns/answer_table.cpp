@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <map>
 
-namespace us::dns {
+namespace understudy::dns {
 
 namespace {
 
@@ -208,4 +208,4 @@ std::shared_ptr<const answer_table> answer_table::build(const zone& config,
   return table_builder{config, healthy, serial}.build();
 }
 
-}  // namespace us::dns
+}  // namespace understudy::dns

@@ -13,7 +13,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace us::dns {
+namespace understudy::dns {
 
 enum class record_type : std::uint16_t {
   a = 1,
@@ -78,4 +78,4 @@ class answer_table_holder {
   std::atomic<std::shared_ptr<const answer_table>> table_;
 };
 
-}  // namespace us::dns
+}  // namespace understudy::dns

@@ -4,7 +4,7 @@
 
 #include <memory>
 
-namespace us::dns {
+namespace understudy::dns {
 
 namespace {
 
@@ -82,4 +82,4 @@ parse_result read_query(packet_bytes packet, query& out) {
   return read_with_ldns(packet, out) ? parse_result::ok : parse_result::form_error;
 }
 
-}  // namespace us::dns
+}  // namespace understudy::dns

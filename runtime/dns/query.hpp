@@ -7,7 +7,7 @@
 #include <span>
 #include <string_view>
 
-namespace us::dns {
+namespace understudy::dns {
 
 using packet_bytes = std::span<const std::uint8_t>;
 
@@ -48,4 +48,4 @@ struct query {
 
 parse_result read_query(packet_bytes packet, query& out);
 
-}  // namespace us::dns
+}  // namespace understudy::dns

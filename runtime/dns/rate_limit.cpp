@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <string_view>
 
-namespace us::dns {
+namespace understudy::dns {
 
 namespace {
 
@@ -39,4 +39,4 @@ limit_action rate_limiter::check(std::span<const std::uint8_t> address, time now
   return b.slipped ? limit_action::truncate : limit_action::drop;
 }
 
-}  // namespace us::dns
+}  // namespace understudy::dns

@@ -12,7 +12,7 @@
 #include <span>
 #include <vector>
 
-namespace us::dns {
+namespace understudy::dns {
 
 enum class limit_action : unsigned char { send, truncate, drop };
 
@@ -40,4 +40,4 @@ class rate_limiter {
   std::vector<bucket> buckets_;
 };
 
-}  // namespace us::dns
+}  // namespace understudy::dns

@@ -7,7 +7,7 @@
 #include <cstdlib>
 #include <memory>
 
-namespace us::dns {
+namespace understudy::dns {
 
 namespace {
 
@@ -76,4 +76,4 @@ encoded_sections encode_authority(const std::string& record) {
   return {bytes_of(wire, size), 0, 1, 0};
 }
 
-}  // namespace us::dns
+}  // namespace understudy::dns

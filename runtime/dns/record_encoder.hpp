@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-namespace us::dns {
+namespace understudy::dns {
 
 /// Everything of a response behind the question, ready to be sent. Its names may point into the
 /// question, so it fits only behind the name that it was made for.
@@ -35,4 +35,4 @@ encoded_sections encode_authority(const std::string& record);
 /// A name in lower case as it stands in a question.
 std::string encode_name(const std::string& name);
 
-}  // namespace us::dns
+}  // namespace understudy::dns

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string_view>
 
-namespace us::dns {
+namespace understudy::dns {
 
 namespace {
 
@@ -177,4 +177,4 @@ response respond_truncated(packet_bytes packet, std::span<std::uint8_t> out) {
   return writer.finish(q, rcode::no_error, &never_fits, 0, true);
 }
 
-}  // namespace us::dns
+}  // namespace understudy::dns

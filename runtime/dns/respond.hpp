@@ -13,7 +13,7 @@
 #include <cstdint>
 #include <span>
 
-namespace us::dns {
+namespace understudy::dns {
 
 /// The largest datagram that is sent, whatever the client allows: it needs no fragments.
 constexpr std::size_t datagram_max = 1232;
@@ -36,4 +36,4 @@ response respond(const answer_table* table, packet_bytes packet, transport proto
 /// The truncated, empty response to a packet: "ask over TCP". Size 0 when there is no question.
 response respond_truncated(packet_bytes packet, std::span<std::uint8_t> out);
 
-}  // namespace us::dns
+}  // namespace understudy::dns

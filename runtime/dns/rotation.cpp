@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <numeric>
 
-namespace us::dns {
+namespace understudy::dns {
 
 namespace {
 
@@ -67,4 +67,4 @@ std::vector<std::vector<std::size_t>> make_rotations(const std::vector<std::uint
   return orders;
 }
 
-}  // namespace us::dns
+}  // namespace understudy::dns

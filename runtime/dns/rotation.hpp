@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <vector>
 
-namespace us::dns {
+namespace understudy::dns {
 
 /// One order per answer, to be used one after another and again from the start. Each order has
 /// at most `answers_max` members, all different: indexes into `weights`, which are from 1.
@@ -15,4 +15,4 @@ namespace us::dns {
 std::vector<std::vector<std::size_t>> make_rotations(const std::vector<std::uint16_t>& weights,
                                                 std::size_t answers_max);
 
-}  // namespace us::dns
+}  // namespace understudy::dns

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::dns {
+namespace understudy::dns {
 
 namespace {
 
@@ -25,4 +25,4 @@ bool is_valid_name(std::string_view name) {
   }
 }
 
-}  // namespace us::dns
+}  // namespace understudy::dns

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us::dns {
+namespace understudy::dns {
 
 /// At the zone's own name.
 constexpr std::string_view apex = "@";
@@ -57,4 +57,4 @@ inline std::string absolute_name(const zone& z, std::string_view relative) {
 /// Labels of 1 to 63 of a-z, 0-9, - and _, 253 characters in all; no wildcards.
 bool is_valid_name(std::string_view name);
 
-}  // namespace us::dns
+}  // namespace understudy::dns

@@ -1,6 +1,6 @@
 #include "runtime/health/check.hpp"
 
-namespace us {
+namespace understudy {
 
 std::string to_string(check_state state) {
   switch (state) {
@@ -24,4 +24,4 @@ bool check_history::record(bool healthy) {
   return true;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -12,12 +12,12 @@
 #include <cstdint>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 /// How a target is checked. Probes start every `interval`; timeout <= interval, so that there is
 /// never more than one of a target under way.
 struct check_config {
-  us::probe_request probe;
+  understudy::probe_request probe;
   std::chrono::milliseconds interval{1000};
   std::chrono::milliseconds timeout{500};
   std::uint32_t rise = 2;  ///< from 1
@@ -48,4 +48,4 @@ class check_history {
   std::uint32_t contrary_results_ = 0;  ///< results in a row that speak against the state
 };
 
-}  // namespace us
+}  // namespace understudy

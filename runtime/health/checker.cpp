@@ -6,7 +6,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -87,4 +87,4 @@ caf::actor spawn_checker(caf::actor_system& system, node_ptr node, std::shared_p
                                std::move(watcher));
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -18,7 +18,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// From the checker to its watcher.
 struct check_changed {
@@ -30,4 +30,4 @@ struct check_changed {
 caf::actor spawn_checker(caf::actor_system& system, node_ptr node, std::shared_ptr<prober> prober,
                          std::vector<check_target> targets, caf::actor watcher);
 
-}  // namespace us
+}  // namespace understudy

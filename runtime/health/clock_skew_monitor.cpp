@@ -3,7 +3,7 @@
 #include <cstdlib>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -41,4 +41,4 @@ void clock_skew_monitor::check(const peer& target) {
       severity::event, "the clock of " + target.name + " " + description + " (seen from " + node_.name + ")");
 }
 
-}  // namespace us
+}  // namespace understudy

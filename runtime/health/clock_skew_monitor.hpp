@@ -7,7 +7,7 @@
 #include <map>
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 class clock_skew_monitor {
  public:
@@ -28,4 +28,4 @@ class clock_skew_monitor {
   std::map<node_id, clock_state> clocks_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 
 #include "messages/link.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -114,13 +114,13 @@ caf::behavior heartbeat_monitor::make_behavior() {
   tick_due_ = grace_until_ = on_schedule_since_ = now();
   tick();
   dispatch_table table{{
-      on<message::Heartbeat>([this](message::Heartbeat::Reader heartbeat, const us::sender& from) {
+      on<message::Heartbeat>([this](message::Heartbeat::Reader heartbeat, const understudy::sender& from) {
         auto* other = find(from.node);
         if (other == nullptr) return;
         on_heartbeat(*other, heartbeat.getIncarnation());
         node().clocks->record(from.node, heartbeat.getWallMillis(), now());
       }),
-      on<message::Leave>([this](message::Leave::Reader leave, const us::sender& from) {
+      on<message::Leave>([this](message::Leave::Reader leave, const understudy::sender& from) {
         on_leave(from.node, leave.getIncarnation());
       }),
   }};
@@ -298,4 +298,4 @@ caf::actor spawn_heartbeat_monitor(caf::actor_system& system, node_ptr node,
   return system.spawn<heartbeat_monitor>(std::move(node), std::move(table));
 }
 
-}  // namespace us
+}  // namespace understudy

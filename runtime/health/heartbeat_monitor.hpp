@@ -21,10 +21,10 @@
 
 #include <memory>
 
-namespace us {
+namespace understudy {
 
 /// Starts it. `table` may be null.
 caf::actor spawn_heartbeat_monitor(caf::actor_system& system, node_ptr node,
                                    std::shared_ptr<node_status_table> table);
 
-}  // namespace us
+}  // namespace understudy

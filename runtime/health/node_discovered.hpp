@@ -7,7 +7,7 @@
 
 #include <string>
 
-namespace us {
+namespace understudy {
 
 struct node_discovered {
   node_id node;
@@ -20,4 +20,4 @@ inline actor_key links_key() {
   return actor_key_of("links");
 }
 
-}  // namespace us
+}  // namespace understudy

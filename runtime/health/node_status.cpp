@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 std::string to_string(node_state state) {
   switch (state) {
@@ -38,4 +38,4 @@ void node_status_table::record_contact(node_id node, time_point time) {
     if (entry.node == node) entry.last_contact = time;
 }
 
-}  // namespace us
+}  // namespace understudy

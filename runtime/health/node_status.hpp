@@ -18,7 +18,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 enum class node_state : unsigned char {
   unknown,    ///< never heard since this node started; or alive, and doubted (watch_members::early)
@@ -79,4 +79,4 @@ class node_status_table {
   std::vector<node_status> nodes_;
 };
 
-}  // namespace us
+}  // namespace understudy

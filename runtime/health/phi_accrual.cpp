@@ -4,7 +4,7 @@
 #include <cmath>
 #include <numbers>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -70,4 +70,4 @@ double phi_accrual::phi(time_point now) const {
   return -std::log10(std::erfc(distance / std::numbers::sqrt2) / 2);
 }
 
-}  // namespace us
+}  // namespace understudy

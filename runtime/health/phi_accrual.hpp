@@ -12,7 +12,7 @@
 #include <deque>
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 class phi_accrual {
  public:
@@ -48,4 +48,4 @@ class phi_accrual {
   double sum_of_squares_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -147,4 +147,4 @@ std::optional<http_response> read_response(std::string_view bytes) {
   return response;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// Of a request.
 constexpr std::size_t http_body_max = 1u << 20;
@@ -46,4 +46,4 @@ bool read_header(std::string_view line, http_headers& out);
 /// The answer that these bytes are, up to the connection's end; nullopt: it is cut off, or is none.
 std::optional<http_response> read_response(std::string_view bytes);
 
-}  // namespace us
+}  // namespace understudy

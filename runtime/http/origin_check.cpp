@@ -5,7 +5,7 @@
 #include <array>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -46,4 +46,4 @@ std::string check_origin(const http_headers& headers, const std::vector<std::str
          "configuration has";
 }
 
-}  // namespace us
+}  // namespace understudy

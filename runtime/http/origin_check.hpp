@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// Why it is refused; empty: it is not. A browser names the page's site in Origin and, of any
 /// request, the name under which it found this server in Host. That name may belong to the page's
@@ -15,4 +15,4 @@ namespace us {
 /// not.
 std::string check_origin(const http_headers& headers, const std::vector<std::string>& names);
 
-}  // namespace us
+}  // namespace understudy

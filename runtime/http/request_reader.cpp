@@ -4,7 +4,7 @@
 #include <charconv>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -210,4 +210,4 @@ bool request_reader::fill_body(part next) {
   return true;
 }
 
-}  // namespace us
+}  // namespace understudy

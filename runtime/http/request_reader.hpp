@@ -13,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 class request_reader {
  public:
@@ -64,4 +64,4 @@ class request_reader {
   http_response rejection_;
 };
 
-}  // namespace us
+}  // namespace understudy

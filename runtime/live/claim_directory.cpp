@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -64,4 +64,4 @@ status claim_directory(live_disk& storage, const std::string& cluster, const std
   return replace_file(storage, "identity", expected);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -14,7 +14,7 @@
 
 #include "messages/link.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -200,4 +200,4 @@ std::vector<node_id> live_busy_heartbeat::newly_unreachable(time_point now) {
   return found;
 }
 
-}  // namespace us
+}  // namespace understudy

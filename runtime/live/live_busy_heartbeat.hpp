@@ -23,7 +23,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 class live_busy_heartbeat final : public busy_heartbeat {
  public:
@@ -77,4 +77,4 @@ class live_busy_heartbeat final : public busy_heartbeat {
   std::thread thread_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 
 #include <ctime>
 
-namespace us {
+namespace understudy {
 
 time_point monotonic_now() {
   timespec since_boot{};
@@ -31,4 +31,4 @@ void live_clock::after(duration delay, caf::actor receiver, task work) {
   post_after(delay, system_, receiver, std::move(work));
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 
 #include <caf/fwd.hpp>
 
-namespace us {
+namespace understudy {
 
 /// What live_clock::now() tells. It goes on while the machine is suspended: a lease that ended
 /// meanwhile is over when the machine wakes, and a key has expired.
@@ -27,4 +27,4 @@ class live_clock final : public clock {
   caf::actor_system& system_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -14,7 +14,7 @@
 #include <unistd.h>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -274,4 +274,4 @@ std::uint64_t live_disk::boot_id() {
   return XXH3_64bits(id.data(), id.size()) | 1;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -12,7 +12,7 @@
 #include <mutex>
 #include <set>
 
-namespace us {
+namespace understudy {
 
 class live_disk final : public disk {
  public:
@@ -66,4 +66,4 @@ class live_disk final : public disk {
 /// else's files lie in it; the text says what to do.
 status claim_directory(live_disk& storage, const std::string& cluster, const std::string& node);
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include <system_error>
 #include <thread>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -197,4 +197,4 @@ void live_executor::try_run_inline(lane job_lane, std::function<void()> job, caf
   if (finished_at - started_at > inline_duration_max) inline_disabled_until_ = (finished_at + inline_backoff_).time_since_epoch().count();
 }
 
-}  // namespace us
+}  // namespace understudy

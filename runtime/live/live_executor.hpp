@@ -18,7 +18,7 @@
 #include <cstdint>
 #include <memory>
 
-namespace us {
+namespace understudy {
 
 class live_executor final : public executor {
  public:
@@ -53,4 +53,4 @@ class live_executor final : public executor {
   std::atomic<bool> running_inline_{false};
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -16,7 +16,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -135,10 +135,10 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->nodes = nodes_of(cluster);
   context->timing = cluster.timing;
   context->ports = std::move(owned->all);
-  context->metrics = std::make_shared<us::metrics>();
+  context->metrics = std::make_shared<understudy::metrics>();
   owned->disk->count_syncs(context->metrics->make_counter("understudy_disk_syncs_total",
                                                          "Syncs of files in the data directory"));
-  context->registry = std::make_shared<us::actor_registry>();
+  context->registry = std::make_shared<understudy::actor_registry>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   context->loop = system.loop();
   std::shared_ptr<live_busy_heartbeat> heartbeat;
@@ -167,4 +167,4 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   return live;
 }
 
-}  // namespace us
+}  // namespace understudy

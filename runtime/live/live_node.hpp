@@ -13,7 +13,7 @@
 #include <memory>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 class dialer;
 class live_disk;
@@ -24,7 +24,7 @@ struct live_node_options {
   /// The other nodes are in this process too: frames do not go over sockets. Null: links.
   std::shared_ptr<local_network> local;
   /// Frames go over this network; no links are made. Null: links, unless `local`.
-  std::shared_ptr<us::network> network;
+  std::shared_ptr<understudy::network> network;
   /// Null: one to stderr and stdout, made from `style`.
   std::shared_ptr<log_sink> log;
   log_style style;
@@ -67,4 +67,4 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
                                                   const node_config& self_config,
                                                   live_node_options options = {});
 
-}  // namespace us
+}  // namespace understudy

@@ -1,6 +1,6 @@
 #include "runtime/live/live_random.hpp"
 
-namespace us {
+namespace understudy {
 
 live_random::live_random() {
   std::random_device machine;
@@ -13,4 +13,4 @@ std::uint64_t live_random::next() {
   return engine_();
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 #include <mutex>
 #include <random>
 
-namespace us {
+namespace understudy {
 
 class live_random final : public random_source {
  public:
@@ -18,4 +18,4 @@ class live_random final : public random_source {
   std::mt19937_64 engine_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -14,7 +14,7 @@
 #pragma weak mi_reserve_os_memory
 #endif
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -62,4 +62,4 @@ live_system::live_system() {
   std::signal(SIGPIPE, SIG_IGN);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 
 #include "runtime/caf/systems.hpp"
 
-namespace us {
+namespace understudy {
 
 class live_system : public loop_system {
  public:
@@ -14,4 +14,4 @@ class live_system : public loop_system {
   live_system();
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <system_error>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -22,4 +22,4 @@ failure posix_failure(std::string_view action, std::string_view path, int error_
                                std::generic_category().message(error_number)};
 }
 
-}  // namespace us
+}  // namespace understudy

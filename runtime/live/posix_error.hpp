@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// "cannot write data/a/log/1: No space left on device"; code by errno `number`.
 failure posix_failure(std::string_view action, std::string_view path, int error_number);
@@ -15,12 +15,12 @@ failure posix_failure(std::string_view action, std::string_view path, int error_
 template <class F>
 auto retry_interrupted(F f) -> decltype(f());
 
-}  // namespace us
+}  // namespace understudy
 
 #include <cerrno>
 
 template <class F>
-auto us::retry_interrupted(F f) -> decltype(f()) {
+auto understudy::retry_interrupted(F f) -> decltype(f()) {
   for (;;) {
     auto outcome = f();
     if (outcome != -1 || errno != EINTR) return outcome;

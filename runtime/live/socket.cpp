@@ -9,7 +9,7 @@
 #include <system_error>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -106,4 +106,4 @@ std::string address_text(const sockaddr_storage& socket_address) {
   return std::string{host} + ":" + port;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 /// Closes its descriptor.
 class owned_socket {
@@ -42,4 +42,4 @@ std::uint16_t bound_port(const owned_socket& s);
 std::string peer_address_text(int descriptor);
 std::string address_text(const sockaddr_storage& socket_address);
 
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -89,4 +89,4 @@ void stall_detector::report_stall(const node_context& node, milliseconds busy) {
                                              " ms: nothing else goes on there meanwhile");
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include <atomic>
 #include <chrono>
 
-namespace us {
+namespace understudy {
 
 class stall_detector {
  public:
@@ -59,4 +59,4 @@ class stall_detector {
   std::chrono::milliseconds next_report_{0};
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -32,7 +32,7 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// One entry's bytes (a Cap'n Proto stream message, 8-byte aligned), shared between the log, the
 /// links and the overlay without copying. Whoever owns the memory is kept with them: a string, or
@@ -57,13 +57,13 @@ class entry_bytes {
 
 struct log_entry {
   log_index index;
-  us::epoch epoch;
+  understudy::epoch epoch;
   entry_bytes bytes;
 };
 
 /// What must survive a restart so that no epoch has two votes of one replica.
 struct vote {
-  us::epoch epoch;
+  understudy::epoch epoch;
   node_id candidate;  ///< 0: none in this epoch yet
 };
 
@@ -106,13 +106,13 @@ class change_log {
   // -- what is in it (durable or not yet)
   virtual log_index first_index() const = 0;  ///< 1 unless compacted
   virtual log_index last_index() const = 0;
-  virtual us::epoch last_epoch() const = 0;
+  virtual understudy::epoch last_epoch() const = 0;
   /// The epoch of an entry; nullopt outside [first - 1, last]. Index 0 has epoch 0.
-  virtual std::optional<us::epoch> epoch_at(log_index index) const = 0;
+  virtual std::optional<understudy::epoch> epoch_at(log_index index) const = 0;
   virtual log_index durable_index() const = 0;
   /// Up to here a power loss takes nothing; durable_index() or less.
   virtual log_index synced_index() const = 0;
-  virtual us::vote vote() const = 0;
+  virtual understudy::vote vote() const = 0;
   /// The newest commit index that was stored with the entries: a lower bound after a restart.
   virtual log_index stored_commit_index() const = 0;
   virtual bool is_full() const = 0;
@@ -138,9 +138,9 @@ class change_log {
   virtual void compact(log_index up_to, const log_retention& retention) = 0;
   /// Drops every entry and goes on after `last`, which a durable snapshot of `epoch` covers. Takes
   /// effect at once, durable with the next callback; the vote stays.
-  virtual void reset_after(log_index last, us::epoch epoch) = 0;
+  virtual void reset_after(log_index last, understudy::epoch epoch) = 0;
   /// Never goes back to a smaller epoch. Calls `then` once it is durable.
-  virtual void store_vote(us::vote new_vote, std::function<void()> callback) = 0;
+  virtual void store_vote(understudy::vote new_vote, std::function<void()> callback) = 0;
 
   // -- reading it
   /// Reads every entry of [first, last] from the disk in order, blocking, while the log is idle:
@@ -170,4 +170,4 @@ result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> sto
 /// Holds until something is written, which goes to a segment of its own.
 result<bool> is_log_copied(disk& storage, const std::string& directory);
 
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 #include "runtime/log/log_jobs.hpp"
 #include "runtime/log/recovery.hpp"
 
-namespace us {
+namespace understudy {
 
 status quarantine_directory(disk& storage, const std::string& directory) {
   const auto quarantine_path = directory + ".damaged";
@@ -38,4 +38,4 @@ result<std::optional<std::vector<entry_bytes>>> salvage_entries(disk& storage,
   return std::optional{std::move(entries)};
 }
 
-}  // namespace us
+}  // namespace understudy

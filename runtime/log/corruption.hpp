@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// io_failed: the same place was read twice, and other bytes came.
 inline failure inconsistent_reads_error(const std::string& location) {
@@ -41,4 +41,4 @@ result<std::optional<std::vector<entry_bytes>>> salvage_entries(disk& storage,
                                                                  const std::string& directory,
                                                                  std::size_t segment_position);
 
-}  // namespace us
+}  // namespace understudy

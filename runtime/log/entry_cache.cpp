@@ -1,6 +1,6 @@
 #include "runtime/log/entry_cache.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 constexpr std::uint64_t overhead_bytes = 64;  // an entry's own, so that empty ones are bounded too
@@ -58,4 +58,4 @@ bool entry_cache::contains(log_index index) const {
   return !entries_.empty() && index >= entries_.front().index && index <= entries_.back().index;
 }
 
-}  // namespace us
+}  // namespace understudy

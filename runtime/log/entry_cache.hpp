@@ -10,7 +10,7 @@
 #include <deque>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 class entry_cache {
  public:
@@ -33,4 +33,4 @@ class entry_cache {
   std::deque<log_entry> entries_;
 };
 
-}  // namespace us
+}  // namespace understudy

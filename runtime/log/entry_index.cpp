@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <iterator>
 
-namespace us {
+namespace understudy {
 namespace {
 
 /// The last run that begins at or before `index`.
@@ -18,20 +18,20 @@ auto find_run(const Runs& runs, log_index index) {
 
 }  // namespace
 
-void entry_epochs::reset(log_index base_index, us::epoch epoch) {
+void entry_epochs::reset(log_index base_index, understudy::epoch epoch) {
   base_index_ = base_index;
   base_epoch_ = epoch;
   last_ = base_index;
   runs_.clear();
 }
 
-void entry_epochs::push(us::epoch epoch) {
+void entry_epochs::push(understudy::epoch epoch) {
   ensure(epoch >= last_epoch(), epoch.value, last_epoch().value);
   last_ = last_.next();
   if (runs_.empty() || runs_.back().epoch != epoch) runs_.push_back({last_, epoch});
 }
 
-void entry_epochs::truncate_after(log_index last, us::epoch epoch_of_last) {
+void entry_epochs::truncate_after(log_index last, understudy::epoch epoch_of_last) {
   if (last < base_index_) return reset(last, epoch_of_last);
   if (last >= last_) return;
   while (!runs_.empty() && runs_.back().first > last) runs_.pop_back();
@@ -49,7 +49,7 @@ void entry_epochs::compact_through(log_index index) {
   runs_.front().first = index.next();
 }
 
-std::optional<us::epoch> entry_epochs::at(log_index index) const {
+std::optional<understudy::epoch> entry_epochs::at(log_index index) const {
   if (index < base_index_ || index > last_) return std::nullopt;
   if (index == base_index_) return base_epoch_;
   return find_run(runs_, index)->epoch;
@@ -118,4 +118,4 @@ std::uint64_t entry_locations::offset_of(log_index index) const {
   return std::uint64_t{offsets_[index.value - base_index_.value - 1]} * 8;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -12,32 +12,32 @@
 #include <optional>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 class entry_epochs {
  public:
   /// Empties it: the next entry comes after `before`, whose epoch is `epoch`.
-  void reset(log_index base_index, us::epoch epoch);
-  void push(us::epoch epoch);
+  void reset(log_index base_index, understudy::epoch epoch);
+  void push(understudy::epoch epoch);
   /// `last` below the first entry resets it to begin after `last` with `epoch_of_last`.
-  void truncate_after(log_index last, us::epoch epoch_of_last);
+  void truncate_after(log_index last, understudy::epoch epoch_of_last);
 
   /// Forgets entries up to `index`, which is in [first() - 1, last()].
   void compact_through(log_index index);
 
   log_index first() const { return base_index_.next(); }
   log_index last() const { return last_; }
-  us::epoch last_epoch() const { return runs_.empty() ? base_epoch_ : runs_.back().epoch; }
+  understudy::epoch last_epoch() const { return runs_.empty() ? base_epoch_ : runs_.back().epoch; }
   /// nullopt outside [first() - 1, last()].
-  std::optional<us::epoch> at(log_index index) const;
+  std::optional<understudy::epoch> at(log_index index) const;
 
  private:
   struct run {
     log_index first;
-    us::epoch epoch;
+    understudy::epoch epoch;
   };
   log_index base_index_;
-  us::epoch base_epoch_;
+  understudy::epoch base_epoch_;
   log_index last_;
   std::vector<run> runs_;
 };
@@ -77,4 +77,4 @@ class entry_locations {
   std::vector<run> runs_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include <optional>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 class job_gate {
  public:
@@ -59,4 +59,4 @@ struct log_files {
 /// Makes the caller the only user of a directory of a disk in this process.
 std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std::string directory);
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <new>
 #include <utility>
 
-namespace us {
+namespace understudy {
 namespace {
 
 constexpr std::size_t retained_buffer_bytes_max = 8u << 20;  // a larger one is given back after use
@@ -201,4 +201,4 @@ failure read_job::corruption_error(std::uint64_t offset) const {
                                std::to_string(offset) + ": an entry is damaged"};
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -16,7 +16,7 @@
 #include <span>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// Copies an entry's record out of a buffer.
 log_entry to_entry(const log_record& record);
@@ -25,7 +25,7 @@ log_entry to_entry(const log_record& record);
 struct pending_record {
   record_kind kind = record_kind::entry;
   std::uint64_t index = 0;
-  us::epoch epoch;
+  understudy::epoch epoch;
   log_index commit;
   entry_bytes bytes;            ///< entries only
   std::uint64_t operation = 0;  ///< counts what was asked of the log
@@ -104,4 +104,4 @@ struct read_job {
   failure corruption_error(std::uint64_t offset) const;
 };
 
-}  // namespace us
+}  // namespace understudy

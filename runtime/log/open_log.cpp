@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -44,4 +44,4 @@ result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> sto
   return std::unique_ptr<change_log>{std::move(log)};
 }
 
-}  // namespace us
+}  // namespace understudy

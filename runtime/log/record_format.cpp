@@ -6,7 +6,7 @@
 
 #include <cstring>
 
-namespace us {
+namespace understudy {
 namespace {
 
 constexpr std::uint64_t segment_magic = 0x474f4c5453444e55;  // "UNDSTLOG"
@@ -126,4 +126,4 @@ std::optional<std::uint32_t> peek_format_version(std::span<const std::byte> file
   return load_le<std::uint32_t>(payload + 8);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -30,7 +30,7 @@
 #include <optional>
 #include <span>
 
-namespace us {
+namespace understudy {
 
 /// Covers the layout of the records and the encoding of the entries in their payloads.
 constexpr std::uint32_t log_format_version = 1;
@@ -41,7 +41,7 @@ enum class record_kind : std::uint8_t { entry = 1, vote = 2, truncate = 3, segme
 struct log_record {
   record_kind kind = record_kind::entry;
   std::uint64_t index = 0;
-  us::epoch epoch;
+  understudy::epoch epoch;
   log_index commit;
   std::span<const std::byte> payload;
 };
@@ -86,7 +86,7 @@ std::optional<record_header> decode_record(std::span<const std::byte> bytes, std
 struct segment_header {
   std::uint64_t number = 0;        ///< 1, 2, 3, ...
   std::uint64_t previous_end = 0;  ///< where the records of segment `number - 1` end
-  us::epoch vote_epoch;
+  understudy::epoch vote_epoch;
   node_id vote_candidate;
   std::uint32_t version = log_format_version;
   std::uint32_t file_id = 0;  ///< of the file that it was written to, by its head, see made_of()
@@ -101,4 +101,4 @@ std::optional<segment_header> decode_segment_header(std::span<const std::byte> p
 /// later version may change; nullopt when the file does not begin as a segment.
 std::optional<std::uint32_t> peek_format_version(std::span<const std::byte> file_start);
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 namespace {
 
 /// Puts records together to what the log holds.
@@ -198,4 +198,4 @@ status repair_log(disk& storage, const std::string& directory, const recovered_l
   return log.unused_segments.empty() ? status{done{}} : storage.sync_directory(directory);
 }
 
-}  // namespace us
+}  // namespace understudy

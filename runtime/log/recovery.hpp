@@ -21,7 +21,7 @@
 #include <functional>
 #include <memory>
 
-namespace us {
+namespace understudy {
 
 /// What one segment's bytes hold.
 struct scanned_segment {
@@ -48,7 +48,7 @@ struct recovered_segment {
 struct recovered_log {
   entry_epochs epochs;
   entry_locations locations;
-  us::vote vote{};
+  understudy::vote vote{};
   log_index commit;
   std::vector<recovered_segment> segments;  ///< by number, without gaps
   std::vector<segment_name> unused_segments;
@@ -80,4 +80,4 @@ constexpr std::uint64_t end_of_file = UINT64_MAX;
 result<file_bytes> read_segment(disk& storage, const std::string& path, std::uint64_t from = 0,
                                 std::uint64_t to = end_of_file);
 
-}  // namespace us
+}  // namespace understudy

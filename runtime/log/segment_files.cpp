@@ -6,7 +6,7 @@
 #include <array>
 #include <charconv>
 
-namespace us {
+namespace understudy {
 namespace {
 
 constexpr std::string_view suffix = ".log";
@@ -105,7 +105,7 @@ result<segment_file> create_segment(disk& storage, const std::string& directory,
     [[maybe_unused]] auto removed = storage.remove(path);
     return created.error();
   }
-  return segment_file{name, std::shared_ptr<us::file>{std::move(*opened)}, bytes};
+  return segment_file{name, std::shared_ptr<understudy::file>{std::move(*opened)}, bytes};
 }
 
 status extend_segment(segment_file& segment, std::uint64_t bytes, preallocation mode) {
@@ -147,4 +147,4 @@ result<std::size_t> read_fully(file& source, std::uint64_t offset, std::span<std
   return bytes_read;
 }
 
-}  // namespace us
+}  // namespace understudy

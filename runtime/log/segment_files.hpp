@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// nullopt: `text` is not a hexadecimal number as a whole.
 std::optional<std::uint64_t> parse_hexadecimal(std::string_view text);
@@ -38,7 +38,7 @@ std::string path_in(const std::string& directory, const segment_name& name);
 /// A segment that is open for writing. `capacity`: bytes from its start that are reserved.
 struct segment_file {
   segment_name name;
-  std::shared_ptr<us::file> handle;
+  std::shared_ptr<understudy::file> handle;
   std::uint64_t capacity = 0;
   std::uint64_t seed = name.seed();  ///< of its records' checks
 };
@@ -70,4 +70,4 @@ status write_zeros(file& target, std::uint64_t from, std::uint64_t to);
 /// Reads `into.size()` bytes or up to the end of the file, whatever the port returns at a time.
 result<std::size_t> read_fully(file& source, std::uint64_t offset, std::span<std::byte> buffer);
 
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 #include <array>
 #include <cstring>
 
-namespace us {
+namespace understudy {
 namespace {
 
 failure corrupted_at(const std::string& path, std::uint64_t offset, const std::string& message) {
@@ -80,4 +80,4 @@ result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const seg
   return scanned;
 }
 
-}  // namespace us
+}  // namespace understudy

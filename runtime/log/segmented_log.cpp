@@ -9,7 +9,7 @@
 #include <limits>
 #include <utility>
 
-namespace us {
+namespace understudy {
 namespace {
 
 /// The segment that replay_segment() reads.
@@ -176,7 +176,7 @@ void segmented_log::truncate_after(log_index last) {
   write_next_group();
 }
 
-void segmented_log::reset_after(log_index last, us::epoch epoch) {
+void segmented_log::reset_after(log_index last, understudy::epoch epoch) {
   epochs_.reset(last, epoch);
   cache_.clear();
   durable_ = synced_ = writing_up_to_ = syncing_up_to_ = last;  // as durable as the snapshot is
@@ -212,7 +212,7 @@ void segmented_log::compact(log_index up_to, const log_retention& retention) {
   remove_obsolete_segments();
 }
 
-void segmented_log::store_vote(us::vote new_vote, std::function<void()> callback) {
+void segmented_log::store_vote(understudy::vote new_vote, std::function<void()> callback) {
   ensure(new_vote.epoch >= vote_.epoch, new_vote.epoch.value, vote_.epoch.value);
   ensure(new_vote.epoch > vote_.epoch || vote_.candidate.is_none() || new_vote.candidate == vote_.candidate,
          new_vote.epoch.value, new_vote.candidate.value, vote_.candidate.value);
@@ -223,7 +223,7 @@ void segmented_log::store_vote(us::vote new_vote, std::function<void()> callback
   write_next_group();
 }
 
-void segmented_log::enqueue(record_kind kind, std::uint64_t index, us::epoch epoch, log_index commit,
+void segmented_log::enqueue(record_kind kind, std::uint64_t index, understudy::epoch epoch, log_index commit,
                          entry_bytes bytes) {
   if (failure_) return;
   pending_.push_back({kind, index, epoch, commit, std::move(bytes), ++last_operation_});
@@ -557,4 +557,4 @@ void segmented_log::notify_failure() {
   if (attached->handlers.on_failure) attached->handlers.on_failure(*failure_);
 }
 
-}  // namespace us
+}  // namespace understudy

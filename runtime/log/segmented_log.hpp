@@ -28,7 +28,7 @@
 #include <atomic>
 #include <deque>
 
-namespace us {
+namespace understudy {
 
 class segmented_log final : public change_log {
  public:
@@ -44,11 +44,11 @@ class segmented_log final : public change_log {
   void attach(caf::actor owner, callbacks handlers) override;
   log_index first_index() const override { return epochs_.first(); }
   log_index last_index() const override { return epochs_.last(); }
-  us::epoch last_epoch() const override { return epochs_.last_epoch(); }
-  std::optional<us::epoch> epoch_at(log_index index) const override { return epochs_.at(index); }
+  understudy::epoch last_epoch() const override { return epochs_.last_epoch(); }
+  std::optional<understudy::epoch> epoch_at(log_index index) const override { return epochs_.at(index); }
   log_index durable_index() const override { return durable_; }
   log_index synced_index() const override { return synced_; }
-  us::vote vote() const override { return vote_; }
+  understudy::vote vote() const override { return vote_; }
   log_index stored_commit_index() const override { return commit_; }
   bool is_full() const override { return full_; }
   bool has_room(std::uint64_t bytes) const override;
@@ -57,9 +57,9 @@ class segmented_log final : public change_log {
   std::uint64_t sealed_bytes() const override { return sealed_bytes_; }
   void append(log_entry entry, log_index commit) override;
   void truncate_after(log_index last) override;
-  void store_vote(us::vote new_vote, std::function<void()> callback) override;
+  void store_vote(understudy::vote new_vote, std::function<void()> callback) override;
   void compact(log_index up_to, const log_retention& retention) override;
-  void reset_after(log_index last, us::epoch epoch) override;
+  void reset_after(log_index last, understudy::epoch epoch) override;
   status replay(log_index first, log_index last,
                 const std::function<void(const log_entry&)>& visit) const override;
   std::vector<log_entry> read_cached(log_index first, std::size_t bytes_max) const override;
@@ -92,7 +92,7 @@ class segmented_log final : public change_log {
       if (auto* log = attached->log.load(std::memory_order_acquire)) f(*log);
     }};
   }
-  void enqueue(record_kind kind, std::uint64_t index, us::epoch epoch, log_index commit = {},
+  void enqueue(record_kind kind, std::uint64_t index, understudy::epoch epoch, log_index commit = {},
             entry_bytes bytes = {});
 
   void write_next_group();
@@ -127,7 +127,7 @@ class segmented_log final : public change_log {
   entry_epochs epochs_;  ///< of all appended entries
   entry_locations locations_;  ///< of the entries that were assigned to a group
   entry_cache cache_;
-  us::vote vote_{};
+  understudy::vote vote_{};
   log_index commit_;
   log_index durable_;
   log_index synced_;
@@ -148,9 +148,9 @@ class segmented_log final : public change_log {
   std::uint64_t last_durable_operation_ = 0;     ///< last operation that was written
   std::uint64_t last_truncation_ = 0;     ///< last operation that removed entries
   std::deque<pending_vote> pending_votes_;
-  us::vote grouped_vote_{};  ///< last grouped vote, for the next segment's header
+  understudy::vote grouped_vote_{};  ///< last grouped vote, for the next segment's header
   log_index grouped_commit_;
-  us::epoch grouped_epoch_;  ///< of the entry places_.last()
+  understudy::epoch grouped_epoch_;  ///< of the entry places_.last()
   bool has_unsynced_data_ = false;    ///< written records exist for which no sync has started
   bool sync_timer_armed_ = false;
   bool sync_due_ = false;  ///< the sync starts once no write or sync is running
@@ -166,4 +166,4 @@ class segmented_log final : public change_log {
   bool removing_ = false;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -15,7 +15,7 @@
 
 #include "messages/loss.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -92,4 +92,4 @@ result<conflict_list> read_conflict_list(disk& storage, const std::string& direc
   }
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct conflict_list {
   struct record {
@@ -49,4 +49,4 @@ status write_conflict_list(disk& storage, const std::string& directory, const co
 /// Empty where there is none. Errors: corrupted; what the disk reports.
 result<conflict_list> read_conflict_list(disk& storage, const std::string& directory);
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <capnp/serialize.h>
 #include <kj/exception.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -120,4 +120,4 @@ bool decode_loss_entry(std::string_view bytes, const loss_visitor& visit) {
   return true;  // of a newer program: left alone
 }
 
-}  // namespace us
+}  // namespace understudy

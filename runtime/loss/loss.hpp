@@ -17,13 +17,13 @@
 
 #include "messages/loss.capnp.h"
 
-namespace us {
+namespace understudy {
 
 using loss_kind = message::LossKind;
 using loss_state = message::LossState;
 
 struct loss_key {
-  us::epoch epoch;
+  understudy::epoch epoch;
   log_index index;             ///< of the entry
   std::uint32_t position = 0;  ///< of the request in it
   friend constexpr auto operator<=>(const loss_key&, const loss_key&) = default;
@@ -83,4 +83,4 @@ struct loss_visitor {
 /// The message of a loss, for printing.
 void fill(message::Loss::Builder to, const loss& from);
 
-}  // namespace us
+}  // namespace understudy

@@ -12,7 +12,7 @@
 #include <charconv>
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -63,7 +63,7 @@ std::uint64_t record_checksum(std::string_view payload, std::uint64_t number, st
 
 /// One file in memory.
 struct loss_file {
-  std::optional<us::loss_file_header> header;  ///< nullopt: damaged, or a crash left it so
+  std::optional<understudy::loss_file_header> header;  ///< nullopt: damaged, or a crash left it so
   std::string bytes;
   bool is_copied = false;
 };
@@ -279,4 +279,4 @@ status loss_writer::write(std::span<const std::string> entries) {
   return done{};
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -20,7 +20,7 @@
 #include <memory>
 #include <span>
 
-namespace us {
+namespace understudy {
 
 enum class loss_file_kind : unsigned char { losses, replays };
 
@@ -87,4 +87,4 @@ class loss_writer {
   std::uint64_t end_offset_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

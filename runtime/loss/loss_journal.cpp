@@ -7,7 +7,7 @@
 #include <chrono>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -154,7 +154,7 @@ void loss_journal::publish_updates() {
   write_updates();
 }
 
-void loss_journal::on_entry_survived(us::epoch epoch, log_index index) {
+void loss_journal::on_entry_survived(understudy::epoch epoch, log_index index) {
   if (mutant(bug::survivor_not_settled)) return;
   const auto lost_before = lost_count_;
   for (auto it = losses_.lower_bound({epoch, index, 0});
@@ -251,4 +251,4 @@ void loss_journal::schedule_update_retry() {
                 }});
 }
 
-}  // namespace us
+}  // namespace understudy

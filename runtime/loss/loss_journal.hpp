@@ -22,7 +22,7 @@
 #include <deque>
 #include <map>
 
-namespace us {
+namespace understudy {
 
 class loss_journal {
  public:
@@ -48,7 +48,7 @@ class loss_journal {
   /// Whether anything that was noted may yet turn out not to be lost.
   bool has_open_losses() const { return lost_count_ > 0; }
   /// This entry is committed after all: nothing of it is lost.
-  void on_entry_survived(us::epoch epoch, log_index index);
+  void on_entry_survived(understudy::epoch epoch, log_index index);
   /// This request was executed by a committed entry, and changed something, or nothing.
   void on_request_executed(session_id session, request_sequence sequence, bool changed);
   /// Asks for each loss what has become of it. Nothing changes for those that are still lost.
@@ -123,4 +123,4 @@ class loss_journal {
   bool poll_scheduled_ = false;
 };
 
-}  // namespace us
+}  // namespace understudy

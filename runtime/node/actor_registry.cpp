@@ -5,7 +5,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 // An actor that is let go may end, and look itself up here: so that is done after the lock.
 
@@ -59,4 +59,4 @@ bool actor_registry::deliver(const frame& f) const {
   return true;
 }
 
-}  // namespace us
+}  // namespace understudy

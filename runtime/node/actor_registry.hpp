@@ -8,7 +8,7 @@
 #include <mutex>
 #include <unordered_map>
 
-namespace us {
+namespace understudy {
 
 class actor_registry {
  public:
@@ -37,4 +37,4 @@ class actor_registry {
   std::unordered_map<actor_key, entry> actors_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 
 #include "messages/link.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -29,13 +29,13 @@ class cluster_id_actor final : public node_actor {
     else
       persist(known_id());  // the data directory may have been deleted since the node's start
     return serve(dispatch_table{{
-        on<message::ClusterIdQuery>([this](auto query, const us::sender& from) {
+        on<message::ClusterIdQuery>([this](auto query, const understudy::sender& from) {
           (void)send_frame<message::ClusterIdReply>(from.reply_address(), {}, [&](auto reply) {
             reply.setRound(query.getRound());
             reply.setId(known_id().value);
           });
         }),
-        on<message::ClusterIdReply>([this](auto reply, const us::sender& from) {
+        on<message::ClusterIdReply>([this](auto reply, const understudy::sender& from) {
           on_reply(from.node, {reply.getId()}, reply.getRound());
         }),
     }});
@@ -75,7 +75,7 @@ class cluster_id_actor final : public node_actor {
     run_job(
         lane::bulk,
         [id, disk = node().ports.disk] {
-          return load_cluster_id(*disk) == id ? status{us::done{}} : store_cluster_id(*disk, id);
+          return load_cluster_id(*disk) == id ? status{understudy::done{}} : store_cluster_id(*disk, id);
         },
         [this, id](const status& stored) {
           storing_ = false;  // after a failure the next round or start tries again
@@ -99,4 +99,4 @@ caf::actor spawn_cluster_id_actor(caf::actor_system& system, const node_ptr& nod
   return system.spawn<cluster_id_actor>(node);
 }
 
-}  // namespace us
+}  // namespace understudy

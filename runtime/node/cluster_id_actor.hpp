@@ -16,11 +16,11 @@
 
 #include <string>
 
-namespace us {
+namespace understudy {
 
 caf::actor spawn_cluster_id_actor(caf::actor_system& system, const node_ptr& node);
 
 /// To the links: who is linked and said another id is a stranger.
 struct cluster_id_known {};
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 #include <cstdio>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -76,4 +76,4 @@ std::string check_same_cluster(const std::string& cluster, const node_identity& 
 }
 
 }  // namespace rules
-}  // namespace us
+}  // namespace understudy

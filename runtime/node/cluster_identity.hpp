@@ -20,7 +20,7 @@
 #include <mutex>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 /// What a node knows of its own cluster, and of strangers that it met.
 class cluster_identity {
@@ -67,4 +67,4 @@ std::string check_same_cluster(const std::string& cluster, const node_identity& 
                      const node_identity& other, const endpoint& expected_address);
 
 }  // namespace rules
-}  // namespace us
+}  // namespace understudy

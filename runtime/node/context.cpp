@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
-namespace us {
+namespace understudy {
 
 std::string node_context::name_of(node_id node) const {
   for (const auto& entry : nodes)
@@ -31,4 +31,4 @@ errc node_context::send(node_id to, const frame& f) const {
   return registry->deliver(f) ? errc::none : errc::unreachable;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -22,16 +22,16 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct ports {
-  std::shared_ptr<us::clock> clock;
+  std::shared_ptr<understudy::clock> clock;
   std::shared_ptr<random_source> random;
-  std::shared_ptr<us::disk> disk;
-  std::shared_ptr<us::executor> executor;
-  std::shared_ptr<us::network> network;
+  std::shared_ptr<understudy::disk> disk;
+  std::shared_ptr<understudy::executor> executor;
+  std::shared_ptr<understudy::network> network;
   std::shared_ptr<log_sink> log;
-  std::shared_ptr<us::busy_heartbeat> busy_heartbeat = std::make_shared<us::busy_heartbeat>();
+  std::shared_ptr<understudy::busy_heartbeat> busy_heartbeat = std::make_shared<understudy::busy_heartbeat>();
 };
 
 struct peer {
@@ -45,12 +45,12 @@ struct node_context {
   node_id id;
   std::uint64_t incarnation = 0;  ///< new at each start, never 0
   std::vector<peer> nodes;      ///< every node of the cluster, this one too, sorted by name
-  us::timing timing;
-  us::ports ports;
-  std::shared_ptr<us::metrics> metrics;
-  std::shared_ptr<us::actor_registry> registry;
+  understudy::timing timing;
+  understudy::ports ports;
+  std::shared_ptr<understudy::metrics> metrics;
+  std::shared_ptr<understudy::actor_registry> registry;
   std::shared_ptr<wall_clocks> clocks = std::make_shared<wall_clocks>();  ///< all nodes'
-  std::shared_ptr<us::replica_inspector> inspector;  ///< null: nobody looks (live)
+  std::shared_ptr<understudy::replica_inspector> inspector;  ///< null: nobody looks (live)
   std::shared_ptr<cluster_identity> identity = std::make_shared<cluster_identity>();
   /// Where this node's actors run: the loop thread of the live family, so that a request
   /// crosses no thread between its socket and its role. Null: CAF's scheduler (simulation).
@@ -70,4 +70,4 @@ struct node_context {
 
 using node_ptr = std::shared_ptr<const node_context>;
 
-}  // namespace us
+}  // namespace understudy

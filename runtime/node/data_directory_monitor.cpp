@@ -6,7 +6,7 @@
 #include <memory>
 #include <stdexcept>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -51,4 +51,4 @@ caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_pt
   return system.spawn<data_directory_monitor>(node);
 }
 
-}  // namespace us
+}  // namespace understudy

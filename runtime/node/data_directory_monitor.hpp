@@ -7,10 +7,10 @@
 
 #include "runtime/node/node_actor.hpp"
 
-namespace us {
+namespace understudy {
 
 /// If another directory is at that place now, this node first makes it its own. Throws when it
 /// cannot.
 caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_ptr& node);
 
-}  // namespace us
+}  // namespace understudy

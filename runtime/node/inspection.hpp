@@ -13,12 +13,12 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct replica_view {
   std::string_view service;
   std::string_view role;  ///< "leader", "follower", ...; "ending": about to be another
-  us::epoch epoch;
+  understudy::epoch epoch;
   node_id leader;  ///< whom it follows; 0: nobody
   log_index commit_index;
   log_index applied_index;
@@ -70,4 +70,4 @@ class replica_inspector {
   bool dirty_ = false;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 #include <bit>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 node_actor::node_actor(caf::actor_config& config, node_ptr node)
     : loop_actor(config, node->loop), node_(std::move(node)) {
@@ -101,4 +101,4 @@ void report_dropped(const node_context& node, const frame& f, std::string_view r
                          {"count", count}});
 }
 
-}  // namespace us
+}  // namespace understudy

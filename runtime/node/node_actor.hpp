@@ -14,7 +14,7 @@
 #include <type_traits>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 class node_actor : public loop_actor {
  public:
@@ -52,7 +52,7 @@ class node_actor : public loop_actor {
 
   /// Sends a frame of type Body to an actor of any node.
   template <class Body, class Fill>
-  errc send_frame(const us::address& to, us::epoch epoch, Fill&& fill,
+  errc send_frame(const understudy::address& to, understudy::epoch epoch, Fill&& fill,
                   std::size_t words_hint = 32) {
     return node_->send(to.node, make_frame<Body>({0, {node_->id, key_}, to.actor, epoch},
                                                  std::forward<Fill>(fill), words_hint));
@@ -106,4 +106,4 @@ class node_actor : public loop_actor {
 /// Counts and logs a frame that was dropped.
 void report_dropped(const node_context& node, const frame& f, std::string_view reason);
 
-}  // namespace us
+}  // namespace understudy

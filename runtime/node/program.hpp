@@ -9,10 +9,10 @@
 
 #include <functional>
 
-namespace us {
+namespace understudy {
 
 /// The returned root owns all other actors of the node: when it ends, they end. It ends in order
 /// (leadership handed over, requests drained) on exit_reason::user_shutdown, at once on kill.
 using node_program = std::function<caf::actor(caf::actor_system&, const node_ptr&)>;
 
-}  // namespace us
+}  // namespace understudy

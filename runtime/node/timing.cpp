@@ -1,6 +1,6 @@
 #include "runtime/node/timing.hpp"
 
-namespace us {
+namespace understudy {
 
 using std::chrono::milliseconds;
 
@@ -30,4 +30,4 @@ std::optional<timing> timing::profile(std::string_view name) {
   return std::nullopt;
 }
 
-}  // namespace us
+}  // namespace understudy

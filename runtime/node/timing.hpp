@@ -5,7 +5,7 @@
 #include <optional>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 struct timing {
   /// Between nodes: one beat per pair in each direction.
@@ -29,4 +29,4 @@ struct timing {
   static std::optional<timing> profile(std::string_view name);
 };
 
-}  // namespace us
+}  // namespace understudy

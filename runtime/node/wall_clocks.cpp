@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -64,4 +64,4 @@ std::int64_t wall_clocks::offset_ms(node_id node, const clock& local_clock) cons
   return *subject_ms - std::clamp(*subject_ms, median.low_ms, median.high_ms);
 }
 
-}  // namespace us
+}  // namespace understudy

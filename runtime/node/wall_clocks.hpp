@@ -15,7 +15,7 @@
 #include <mutex>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// A clock that is further from the others' is off, and people are told.
 constexpr std::int64_t clock_skew_max_ms = 1000;
@@ -52,4 +52,4 @@ class wall_clocks {
   std::map<node_id, clock_estimate> peers_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -12,7 +12,7 @@
 
 #include <cstdint>
 
-namespace us {
+namespace understudy {
 
 class busy_heartbeat {
  public:
@@ -48,4 +48,4 @@ class handler_scope {
   busy_heartbeat& heartbeat_;
 };
 
-}  // namespace us
+}  // namespace understudy

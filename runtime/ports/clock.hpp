@@ -9,7 +9,7 @@
 #include <chrono>
 #include <cstdint>
 
-namespace us {
+namespace understudy {
 
 using duration = std::chrono::nanoseconds;
 /// Monotonic; comparable only with others of the same node and incarnation.
@@ -26,4 +26,4 @@ class clock {
   virtual void after(duration delay, caf::actor receiver, task work) = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// The directory that `path` is in; "": the root of the disk.
 inline std::string parent_of(const std::string& path) {
@@ -75,4 +75,4 @@ class disk {
   }
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -10,7 +10,7 @@
 #include <functional>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 /// Jobs of a lane run one after another in the order given; lanes run beside each other.
 enum class lane : unsigned char {
@@ -46,4 +46,4 @@ class executor {
   }
 };
 
-}  // namespace us
+}  // namespace understudy

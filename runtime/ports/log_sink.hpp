@@ -12,7 +12,7 @@
 #include <string_view>
 #include <type_traits>
 
-namespace us {
+namespace understudy {
 
 enum class severity : unsigned char { debug, info, warning, error, event };
 
@@ -45,4 +45,4 @@ class log_sink {
                      std::initializer_list<log_field> fields = {}) = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

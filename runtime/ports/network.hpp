@@ -8,7 +8,7 @@
 #include "messages/frame.hpp"
 #include "runtime/error.hpp"
 
-namespace us {
+namespace understudy {
 
 class network {
  public:
@@ -18,4 +18,4 @@ class network {
   virtual errc send(node_id to, const frame& f) = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

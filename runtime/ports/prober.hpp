@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 enum class probe_kind : unsigned char {
   tcp,      ///< well: the port takes a connection
@@ -45,4 +45,4 @@ class prober {
                    caf::actor receiver, std::function<void(const probe_result&)> on_done) = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

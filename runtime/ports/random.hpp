@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-namespace us {
+namespace understudy {
 
 class random_source {
  public:
@@ -15,4 +15,4 @@ class random_source {
   }
 };
 
-}  // namespace us
+}  // namespace understudy

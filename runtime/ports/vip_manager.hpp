@@ -21,7 +21,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 enum class vip_event_kind : unsigned char {
   expired,    ///< not renewed in time: released
@@ -65,4 +65,4 @@ class vip_manager {
   virtual bool is_link_up() const = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 status replace_file(disk& storage, const std::string& path, std::string_view content) {
   return replace_file(storage, path, [content](const file&) { return std::string{content}; });
@@ -41,4 +41,4 @@ failure newer_format_error(const std::string& path, std::string_view description
                                   "; run the newer program"};
 }
 
-}  // namespace us
+}  // namespace understudy

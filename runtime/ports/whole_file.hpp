@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// Puts the new content in the place of the old one; durable on return. A crash leaves one of the
 /// two.
@@ -25,4 +25,4 @@ result<std::string> read_whole_file(disk& storage, const std::string& path, std:
 failure newer_format_error(const std::string& path, std::string_view description, std::uint64_t version,
                      std::uint64_t version_max);
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <fstream>
 
-namespace us::rocks {
+namespace understudy::rocks {
 
 namespace {
 
@@ -173,4 +173,4 @@ std::unique_ptr<record_cursor> database::open_cursor() {
   return std::make_unique<snapshot_cursor>(self_.lock(), scan);
 }
 
-}  // namespace us::rocks
+}  // namespace understudy::rocks

@@ -22,7 +22,7 @@
 #include <string>
 #include <string_view>
 
-namespace us::rocks {
+namespace understudy::rocks {
 
 constexpr std::string_view metadata_key{
     "\xff"
@@ -102,4 +102,4 @@ class database {
   std::list<scan_state> scans_;
 };
 
-}  // namespace us::rocks
+}  // namespace understudy::rocks

@@ -11,7 +11,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -113,4 +113,4 @@ engine_ptr rocks_engine(const rocks_limits& limits) {
   return std::make_shared<rocks_state_engine>(limits);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 
 #include <cstddef>
 
-namespace us {
+namespace understudy {
 
 struct rocks_limits {
   std::size_t memtable_bytes = 32u << 20;  ///< changes in memory before they are written out
@@ -25,4 +25,4 @@ struct rocks_limits {
 /// themselves (disk::real_path); elsewhere nothing can be made: invalid_config.
 engine_ptr rocks_engine(const rocks_limits& limits = {});
 
-}  // namespace us
+}  // namespace understudy

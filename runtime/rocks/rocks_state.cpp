@@ -13,7 +13,7 @@
 #include <tuple>
 #include <vector>
 
-namespace us::rocks {
+namespace understudy::rocks {
 
 namespace {
 
@@ -272,4 +272,4 @@ status rocks_state::flush_and_wait() {
   return done{};
 }
 
-}  // namespace us::rocks
+}  // namespace understudy::rocks

@@ -15,7 +15,7 @@
 #include <deque>
 #include <unordered_map>
 
-namespace us::rocks {
+namespace understudy::rocks {
 
 class rocks_state final : public state, public persistent_state {
  public:
@@ -77,4 +77,4 @@ class rocks_state final : public state, public persistent_state {
   mutable std::string key_buffer_;
 };
 
-}  // namespace us::rocks
+}  // namespace understudy::rocks

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 enum class acknowledgement : unsigned char {
   async,   ///< the leader's own disk has the change
@@ -27,4 +27,4 @@ constexpr std::optional<acknowledgement> parse_acknowledgement(std::string_view 
   return std::nullopt;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -2,11 +2,11 @@
 /// What a handler is shown of a record that several replicas wrote without knowing of each other.
 /// Which version replaces which: runtime/versions/records.hpp.
 
-namespace us {
+namespace understudy {
 
 enum class conflict_policy : unsigned char {
   newest,   ///< the newest; the others have no effect
   siblings  ///< all, when it asks for them: record::versions()
 };
 
-}  // namespace us
+}  // namespace understudy

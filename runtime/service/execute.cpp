@@ -7,7 +7,7 @@
 #include <exception>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 rejection rejection_from_exception() {
   try {
@@ -54,4 +54,4 @@ periodic_task_result execute(const service::periodic_task& periodic, record_view
   }
 }
 
-}  // namespace us
+}  // namespace understudy

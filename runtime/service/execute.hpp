@@ -14,7 +14,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// Why a request was not executed.
 struct rejection {
@@ -43,4 +43,4 @@ rejection rejection_from_exception();
 /// Why a request is refused whose outcome would not fit into a message.
 std::string too_large_message(std::size_t bytes, std::size_t bytes_max);
 
-}  // namespace us
+}  // namespace understudy

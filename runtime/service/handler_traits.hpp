@@ -6,7 +6,7 @@
 
 #include <type_traits>
 
-namespace us::detail {
+namespace understudy::detail {
 
 /// Of a function or a lambda: its first parameter. `typed`: its parameters have types.
 template <class F>
@@ -58,7 +58,7 @@ constexpr bool check_signature() {
   using shape = handler_traits<Handler>;
   static_assert(
       shape::is_typed,
-      "a handler names the types of its parameters, as in [](us::record<Total>& total, "
+      "a handler names the types of its parameters, as in [](understudy::record<Total>& total, "
       "Add::Reader add, Total::Builder reply) {...}: 'auto' does not say which records it "
       "is about");
   if constexpr (shape::is_typed) {
@@ -87,7 +87,7 @@ constexpr bool check_record_handler() {
         is_record<first> &&
         std::is_invocable_v<Handler, first&, typename Request::Reader, typename Reply::Builder>;
     static_assert(is_valid,
-                  "on<Request, Reply>(key, handler): the handler takes (us::record<T>&, "
+                  "on<Request, Reply>(key, handler): the handler takes (understudy::record<T>&, "
                   "Request::Reader, Reply::Builder)");
     return is_valid;
   }
@@ -104,9 +104,9 @@ constexpr bool check_records_handler() {
       is_records<first> &&
       std::is_invocable_v<Handler, first&, typename Request::Reader, typename Reply::Builder>;
   static_assert(is_valid || is_record<first>,
-                "on<Request, Reply>(handler): the handler takes (us::records<T>&, Request::Reader, "
+                "on<Request, Reply>(handler): the handler takes (understudy::records<T>&, Request::Reader, "
                 "Reply::Builder), or without records (Request::Reader, Reply::Builder)");
   return is_valid;
 }
 
-}  // namespace us::detail
+}  // namespace understudy::detail

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 namespace detail {
 
@@ -38,4 +38,4 @@ std::string composite_key(const First& first, const Rest&... rest) {
   return key;
 }
 
-}  // namespace us
+}  // namespace understudy

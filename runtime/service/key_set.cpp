@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
-namespace us {
+namespace understudy {
 
 void key_set::merge(key_set other) {
   std::ranges::move(other.keys, std::back_inserter(keys));
@@ -24,4 +24,4 @@ request_route route_of(const key_set& accessed, std::uint32_t partitions, partit
   return route_keys(partition_keys, partitions);
 }
 
-}  // namespace us
+}  // namespace understudy

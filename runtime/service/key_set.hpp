@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// One of these, or nothing.
 struct key_set {
@@ -30,4 +30,4 @@ using partition_key_function = std::string_view (*)(std::string_view key);
 
 request_route route_of(const key_set& accessed, std::uint32_t partitions, partition_key_function partition_key = nullptr);
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -42,4 +42,4 @@ request_route route_keys(std::span<const std::string_view> keys, std::uint32_t p
   return {.error = "its keys are in different partitions"};
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 constexpr std::uint32_t partitions_max = 4096;
 
@@ -53,4 +53,4 @@ struct request_route {
 /// Refused unless all are in one partition. Of none: the first.
 request_route route_keys(std::span<const std::string_view> keys, std::uint32_t partitions);
 
-}  // namespace us
+}  // namespace understudy

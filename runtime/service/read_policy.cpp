@@ -2,7 +2,7 @@
 
 #include <charconv>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -65,4 +65,4 @@ bool apply_read_token(std::string_view text, read_policy& policy) {
   return true;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 struct read_policy {
   enum class kind : unsigned char {
@@ -39,4 +39,4 @@ std::string format_read_token(log_index index, std::string_view vector);
 /// Requests under the policy see at least that. False: the text is none of seen_text().
 [[nodiscard]] bool apply_read_token(std::string_view text, read_policy& policy);
 
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstring>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -171,4 +171,4 @@ capnp::MessageBuilder& raw_record::new_builder(bool overwrites) {
   return builder_.emplace();
 }
 
-}  // namespace us
+}  // namespace understudy

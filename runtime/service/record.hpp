@@ -22,7 +22,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// The bytes behind records, given by the pattern: the state under what is not yet committed.
 class record_view {
@@ -289,4 +289,4 @@ class records {
   std::map<std::string, std::unique_ptr<record<T>>, std::less<>> open_;
 };
 
-}  // namespace us
+}  // namespace understudy

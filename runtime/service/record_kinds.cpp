@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <stdexcept>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -89,4 +89,4 @@ void kind_view::clear() {
   for (const auto& key : keys) erase(key);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// Makes one record of versions that were written without knowing of each other, the newest first.
 using record_merger = std::function<std::string(const std::vector<std::string_view>& versions)>;
@@ -97,4 +97,4 @@ void record_kinds::with_view(record_view& base, std::uint64_t type, F&& f) const
   f(view);
 }
 
-}  // namespace us
+}  // namespace understudy

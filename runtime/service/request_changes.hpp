@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct change {
   change_kind kind;
@@ -110,4 +110,4 @@ class request_changes {
   mutable std::size_t indexed_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

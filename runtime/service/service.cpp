@@ -3,7 +3,7 @@
 #include <mutex>
 #include <set>
 
-namespace us {
+namespace understudy {
 
 /// Kept for ever: threads that outlive the service may name it in the log. There are few.
 const char* service::intern_label(const std::string& subject) const {
@@ -69,4 +69,4 @@ partitioning make_partitioning(const service& target, std::uint32_t partitions) 
   return result;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -2,9 +2,9 @@
 /// A service as its user writes it: handlers for typed requests over typed records. How
 /// it stays available is not decided here but by configuration.
 ///
-///   us::service s{"counter"};
+///   understudy::service s{"counter"};
 ///   s.on<Add, Total>([](Add::Reader add) { return add.getName(); },
-///                    [](us::record<Total>& total, Add::Reader add, Total::Builder reply) {...});
+///                    [](understudy::record<Total>& total, Add::Reader add, Total::Builder reply) {...});
 ///
 /// Handlers run in one turn and need not be deterministic: what is replicated is the change. All
 /// else of their node waits for them, its other partitions and clients too: one that takes 100 ms
@@ -36,7 +36,7 @@
 #include <type_traits>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// Throw from a handler to reject its request with this text.
 struct rejected : std::runtime_error {
@@ -151,7 +151,7 @@ class service {
   }
 
   /// Of the requests added last, which are of type Request: what one touches, by
-  /// `what(Request::Reader)`, which returns a us::touched. Its handler touches nothing else.
+  /// `what(Request::Reader)`, which returns a understudy::touched. Its handler touches nothing else.
   template <class Request, class KeysOf>
   service& declare_keys(KeysOf keys_of) {
     if (requests_.empty() || requests_.back().id != capnp::typeId<Request>())
@@ -324,4 +324,4 @@ key_set all_partitions(Merge merge) {
   }};
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 struct submit_options {
   std::optional<acknowledgement> acknowledge = {};  ///< nullopt: as the client or service says
@@ -27,4 +27,4 @@ struct submit_options {
   friend bool operator==(const submit_options&, const submit_options&) = default;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::sim {
+namespace understudy::sim {
 
 void event_queue::push(duration time, event e) {
   std::uint32_t slot;
@@ -35,4 +35,4 @@ void event_queue::clear() {
   auto old = std::exchange(slots_, {});
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <vector>
 
-namespace us::sim {
+namespace understudy::sim {
 
 enum class event_kind : std::uint8_t {
   frame,          ///< arrives at node `to`
@@ -63,4 +63,4 @@ class event_queue {
   std::uint64_t next_sequence_ = 0;
 };
 
-}  // namespace us::sim
+}  // namespace understudy::sim

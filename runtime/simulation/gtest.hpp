@@ -13,7 +13,7 @@
 #include <optional>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 namespace sim {
 
@@ -85,4 +85,4 @@ class timeline_on_failure {
   std::size_t lines_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-namespace us::sim {
+namespace understudy::sim {
 
 class world;
 class executor_port;
@@ -40,4 +40,4 @@ class incarnation {
   std::string exit_reason;
 };
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -4,7 +4,7 @@
 
 #include <bit>
 
-namespace us::sim {
+namespace understudy::sim {
 
 namespace {
 
@@ -60,4 +60,4 @@ std::uint64_t seed_tree::derive(std::string_view name) const {
   return XXH3_64bits_withSeed(name.data(), name.size(), seed_);
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

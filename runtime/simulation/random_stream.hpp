@@ -12,7 +12,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace us::sim {
+namespace understudy::sim {
 
 class random_stream final : public random_source {
  public:
@@ -45,4 +45,4 @@ class seed_tree {
   std::uint64_t seed_;
 };
 
-}  // namespace us::sim
+}  // namespace understudy::sim

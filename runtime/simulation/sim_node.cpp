@@ -14,7 +14,7 @@
 #include <exception>
 #include <utility>
 
-namespace us::sim {
+namespace understudy::sim {
 
 node::node(world& sim, std::size_t index, std::string name, node_program program, bool is_member,
            std::optional<foreign_identity> identity)
@@ -75,9 +75,9 @@ std::shared_ptr<incarnation> node::make_incarnation() {
       make_network_port(process),
       make_log_port(process),
       make_busy_heartbeat_port(process)};
-  context->metrics = std::make_shared<us::metrics>();
-  context->registry = std::make_shared<us::actor_registry>();
-  context->inspector = std::make_shared<us::replica_inspector>();
+  context->metrics = std::make_shared<understudy::metrics>();
+  context->registry = std::make_shared<understudy::actor_registry>();
+  context->inspector = std::make_shared<understudy::replica_inspector>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   process->context = std::move(context);
   return process;
@@ -264,4 +264,4 @@ void node::terminate(exit_kind kind) {
     world_.fail(std::to_string(process->live_actors) + " actors of " + name_ + " survived its end");
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::sim {
+namespace understudy::sim {
 
 class world;
 class incarnation;
@@ -141,4 +141,4 @@ class node {
   std::string exit_message_;
 };
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -5,7 +5,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 simulation::simulation(simulation_options options, node_program program) {
   const auto names = options.nodes;
@@ -117,4 +117,4 @@ void simulation::fail(const std::string& message) const {
   world_->fail(message);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 /// in every run and build. Nothing is global: simulations may follow one another or lie
 /// side by side.
 ///
-///   us::simulation sim{{.nodes = {"a", "b", "c"}, .seed = test_seed()}, make_program(...)};
+///   understudy::simulation sim{{.nodes = {"a", "b", "c"}, .seed = test_seed()}, make_program(...)};
 ///   sim.run_for(1s);
 ///   sim.network().split({"a"}, {"b", "c"});
 ///   EXPECT_TRUE(sim.run_until([&] { return leader_of(sim) == "b"; }, 3s));
@@ -37,7 +37,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 namespace sim {
 class world;
@@ -47,7 +47,7 @@ struct simulation_options {
   std::vector<std::string> nodes{"a", "b", "c"};
   std::uint64_t seed = 1;
   std::string cluster = "simulated";
-  us::timing timing = {};
+  understudy::timing timing = {};
   /// Whether the constructor starts every node.
   bool auto_start = true;
   /// A node whose root ended by itself starts again after this long, as under a launcher.
@@ -123,4 +123,4 @@ class simulation {
   std::unique_ptr<sim::world> world_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -3,10 +3,10 @@
 
 #include <stdexcept>
 
-namespace us {
+namespace understudy {
 
 struct simulation_failure : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <xxhash.h>
 
-namespace us::sim {
+namespace understudy::sim {
 
 // With what came before as its seed, XXH3 is slow for all but short pieces; a stream would buffer
 // every one of them.
@@ -10,4 +10,4 @@ void trace_hash::add(std::span<const std::byte> bytes) {
   add(std::uint64_t{XXH3_64bits(bytes.data(), bytes.size())});
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

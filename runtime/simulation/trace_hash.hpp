@@ -7,7 +7,7 @@
 #include <span>
 #include <string_view>
 
-namespace us::sim {
+namespace understudy::sim {
 
 class trace_hash {
  public:
@@ -23,4 +23,4 @@ class trace_hash {
   std::uint64_t value_ = 0;
 };
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -12,7 +12,7 @@
 #include <cstdlib>
 #include <exception>
 
-namespace us::sim {
+namespace understudy::sim {
 
 namespace {
 
@@ -260,4 +260,4 @@ void world::fail(const std::string& message) {
   throw simulation_failure{prefix + message + "\n" + timeline_.text()};
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

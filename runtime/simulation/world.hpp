@@ -21,7 +21,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::sim {
+namespace understudy::sim {
 
 class world {
  public:
@@ -40,7 +40,7 @@ class world {
   const std::vector<std::string>& names() const { return names_; }
   node& add_node(const std::string& name, node_program program, bool is_member);
   node& add_foreign_node(const std::string& name, node_program program, foreign_identity identity);
-  us::sim::foreign_cluster& foreign() { return foreign_; }
+  understudy::sim::foreign_cluster& foreign() { return foreign_; }
   node& find(std::string_view name);
   node* find(node_id id);
   std::vector<peer> members() const;
@@ -115,7 +115,7 @@ class world {
   std::function<std::string()> leader_locator_;
   std::function<bool(const std::string&)> disk_loss_guard_;
   std::vector<std::string> names_;  ///< sorted
-  us::sim::foreign_cluster foreign_;
+  understudy::sim::foreign_cluster foreign_;
   sim_network network_;
   std::vector<std::pair<std::string, std::function<std::optional<std::string>()>>> checks_;
   std::vector<simulation::replica_check> replica_checks_;
@@ -125,4 +125,4 @@ class world {
   bool failed_ = false;
 };
 
-}  // namespace us::sim
+}  // namespace understudy::sim

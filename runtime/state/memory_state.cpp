@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 namespace {
 
 constexpr std::size_t length_max = std::numeric_limits<std::uint32_t>::max();
@@ -35,7 +35,7 @@ class slot_tables {
     return (*group)[slot % group_slots];
   }
   void prefetch(std::uint32_t slot) const {
-    if (const auto* table = find(slot)) us::prefetch(table);
+    if (const auto* table = find(slot)) understudy::prefetch(table);
   }
   /// The first slot at or after `slot` that may have records.
   std::uint32_t next_used_slot(std::uint32_t slot) const {
@@ -165,4 +165,4 @@ void prefetch_keys(const state& records, std::span<const std::uint64_t> hashes) 
   static_cast<const memory_state&>(records).prefetch(hashes);
 }
 
-}  // namespace us
+}  // namespace understudy

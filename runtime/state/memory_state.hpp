@@ -10,7 +10,7 @@
 #include <span>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 std::unique_ptr<state> make_memory_state();
 
@@ -18,4 +18,4 @@ std::unique_ptr<state> make_memory_state();
 /// lookup after another would wait for memory each time. `in`: made by make_memory_state().
 void prefetch_keys(const state& records, std::span<const std::uint64_t> hashes);
 
-}  // namespace us
+}  // namespace understudy

@@ -15,7 +15,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// Which records belong to a snapshot that has none: an engine's name, and the number that it gave
 /// them when they were made.
@@ -49,4 +49,4 @@ class persistent_state {
   virtual std::unique_ptr<record_cursor> open_cursor() = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

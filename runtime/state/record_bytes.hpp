@@ -8,7 +8,7 @@
 #include <optional>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 class record_bytes {
  public:
@@ -35,4 +35,4 @@ class record_bytes {
   std::unique_ptr<char[]> buffer_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 class records_digest {
  public:
@@ -23,4 +23,4 @@ class records_digest {
   std::uint64_t hash_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

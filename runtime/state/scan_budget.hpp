@@ -11,7 +11,7 @@
 #include <functional>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 class scan_budget {
  public:
@@ -30,4 +30,4 @@ class scan_budget {
 
 using record_callback = std::function<void(std::string_view key, std::string_view value)>;
 
-}  // namespace us
+}  // namespace understudy

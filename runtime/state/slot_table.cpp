@@ -9,7 +9,7 @@
 #include <new>
 #include <utility>
 
-namespace us {
+namespace understudy {
 namespace {
 
 constexpr std::size_t block_header_bytes = 8;
@@ -181,4 +181,4 @@ void slot_table::grow() {
     if (old_blocks[i]) insert_block(old_blocks[i], key_hash(read(old_blocks[i]).key));
 }
 
-}  // namespace us
+}  // namespace understudy

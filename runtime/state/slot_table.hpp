@@ -12,7 +12,7 @@
 #include <memory>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// Asks for a line of memory ahead of its use. Without the empty statement the compiler takes a
 /// function that only asks for memory for one without effect, and drops its calls.
@@ -77,4 +77,4 @@ class slot_table {
   std::uint32_t count_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <array>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -214,4 +214,4 @@ result<std::uint64_t> verified_prefix_bytes(disk& storage, const std::string& pa
   }
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -15,7 +15,7 @@
 #include <memory>
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 enum class snapshot_kind : unsigned char { local, installed, partial, incoming };
 
@@ -82,4 +82,4 @@ result<snapshot_info> read_snapshot(disk& storage, const std::string& path,
 /// Where the last whole block of an unfinished snapshot ends; 0 when it is another one.
 result<std::uint64_t> verified_prefix_bytes(disk& storage, const std::string& path, const snapshot_id& id);
 
-}  // namespace us
+}  // namespace understudy

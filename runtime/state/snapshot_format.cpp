@@ -6,7 +6,7 @@
 
 #include <cstring>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -117,4 +117,4 @@ std::uint64_t chunk_checksum(const snapshot_id& id, std::uint64_t offset, std::s
                               id.salt ^ ((offset + 1) * snapshot_seed_multiplier));
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -29,7 +29,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 constexpr std::uint32_t snapshot_format_version = 1;
 constexpr std::size_t snapshot_header_bytes = 64;
@@ -38,7 +38,7 @@ constexpr std::size_t snapshot_block_header_bytes = 16;
 /// Two snapshots of the same index differ, so each has a number of its own.
 struct snapshot_id {
   log_index index;  ///< every entry up to here is in it
-  us::epoch epoch;  ///< of that entry
+  understudy::epoch epoch;  ///< of that entry
   std::uint64_t salt = 0;
   friend constexpr auto operator<=>(const snapshot_id&, const snapshot_id&) = default;
 };
@@ -111,4 +111,4 @@ std::optional<snapshot_footer> decode_footer(std::string_view payload);
 /// Of a part of a snapshot on its way to another node.
 std::uint64_t chunk_checksum(const snapshot_id& id, std::uint64_t offset, std::string_view bytes);
 
-}  // namespace us
+}  // namespace understudy

@@ -24,7 +24,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 class persistent_state;
 
@@ -39,7 +39,7 @@ struct state_change {
 
 struct entry_id {
   log_index index;
-  us::epoch epoch;
+  understudy::epoch epoch;
   friend constexpr bool operator==(const entry_id&, const entry_id&) = default;
 };
 
@@ -87,4 +87,4 @@ class state {
   virtual persistent_state* persistence() { return nullptr; }
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -63,4 +63,4 @@ failure engine_mismatch_error(const state_location& location, const store_name& 
               "others"};
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -14,7 +14,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// Where a replica keeps records.
 struct state_location {
@@ -47,4 +47,4 @@ status remove_states_except(const state_location& location, std::uint64_t kept_n
 /// The text of open() for a state that another engine has.
 failure engine_mismatch_error(const state_location& location, const store_name& store, std::string_view configured_engine);
 
-}  // namespace us
+}  // namespace understudy

@@ -1,6 +1,6 @@
 #include "runtime/supervision/child_registry.hpp"
 
-namespace us {
+namespace understudy {
 
 caf::actor child_registry::find(std::string_view name) const {
   std::lock_guard lock{mutex_};
@@ -37,4 +37,4 @@ void child_registry::kill_all() {
   for (const auto& actor : running) kill_now(actor);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 class child_registry {
  public:
@@ -34,4 +34,4 @@ class child_registry {
   std::map<std::string, entry, std::less<>> children_;
 };
 
-}  // namespace us
+}  // namespace understudy

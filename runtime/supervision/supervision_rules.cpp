@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::supervision {
+namespace understudy::supervision {
 
 bool should_restart(restart kind, bool clean_exit) {
   switch (kind) {
@@ -38,4 +38,4 @@ std::size_t failure_streak::record_failure(const restart_policy& policy, time_po
   return ++attempts_;
 }
 
-}  // namespace us::supervision
+}  // namespace understudy::supervision

@@ -13,7 +13,7 @@
 #include <deque>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// When a child that ended is started again.
 enum class restart : unsigned char {
@@ -76,4 +76,4 @@ class failure_streak {
 
 }  // namespace supervision
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <exception>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -209,4 +209,4 @@ void supervisor::log_restart(const child& entry, const caf::error& reason, std::
                            {"delay_ms", delay_ms.count()}});
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -26,20 +26,20 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct child_spec {
   std::string name;  ///< unique among its siblings
   /// Starts the child; runs in the supervisor's context, again for each restart. May throw.
   std::function<caf::actor(caf::actor_system&)> start;
-  us::restart restart = restart::permanent;
+  understudy::restart restart = restart::permanent;
   /// From user_shutdown to kill.
   duration drain_timeout = std::chrono::seconds{5};
 };
 
 struct supervisor_spec {
   std::string name;  ///< in logs, errors and metrics
-  us::strategy strategy = strategy::one_for_one;
+  understudy::strategy strategy = strategy::one_for_one;
   restart_policy policy;
   std::vector<child_spec> children;  ///< started in this order
 };
@@ -91,7 +91,7 @@ class supervisor final : public node_actor {
                    duration delay);
 
   std::string name_;
-  us::strategy strategy_;
+  understudy::strategy strategy_;
   restart_policy policy_;
   std::vector<child> children_;
   std::shared_ptr<child_registry> registry_;
@@ -105,4 +105,4 @@ class supervisor final : public node_actor {
   caf::error exit_reason_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <limits>
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 enum cell_flags : unsigned char { cell_resets = 1, cell_sets = 2, cell_increments = 4 };
@@ -256,4 +256,4 @@ std::optional<cell_map> cell_map::decode(std::string_view bytes) {
   return decoded;
 }
 
-}  // namespace us::versions
+}  // namespace understudy::versions

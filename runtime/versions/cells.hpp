@@ -19,7 +19,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 /// A version as it lies in a state. The value is a view of that: valid until the record is written.
 struct sibling {
@@ -146,4 +146,4 @@ std::vector<observed_total> observed_totals_of(const cell& observed, const cell_
 /// The origin's additions up to that entry, whose sum was `sum`, are taken.
 void reset_contribution(cell& target, const dot& until, std::int64_t total, const cell_map::tag_resolver& dot_of);
 
-}  // namespace us::versions
+}  // namespace understudy::versions

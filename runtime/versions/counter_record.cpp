@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <charconv>
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 /// What a counter stands at. nullopt: a text that is no number, or not as one is printed.
@@ -86,4 +86,4 @@ std::string apply_contributions(const merge_plan& plan, std::optional<std::strin
   return to_bytes(builder);
 }
 
-}  // namespace us::versions
+}  // namespace understudy::versions

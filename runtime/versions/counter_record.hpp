@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 /// The change of a handler that did nothing but add to counters, as a cells_change's bytes.
 /// nullopt: it did something else, and writes the record whole.
@@ -22,4 +22,4 @@ std::optional<std::string> encode_increments(const merge_plan& plan, const recor
 std::string apply_contributions(const merge_plan& plan, std::optional<std::string_view> base_record,
                        const cell_map& record_cells);
 
-}  // namespace us::versions
+}  // namespace understudy::versions

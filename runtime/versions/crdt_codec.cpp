@@ -13,7 +13,7 @@
 // nothing) and, in a set or a map, by the element's key behind it. The cell "" is the whole record
 // as one value: written before its type declared merges.
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 constexpr std::string_view whole_record_cell_id{};
@@ -259,4 +259,4 @@ std::string materialize(const merge_plan& plan, const cell_map& record_cells) {
   return to_bytes(builder);
 }
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -19,7 +19,7 @@
 #include <string>
 #include <string_view>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 struct record_write {
   origin_id origin;
@@ -51,4 +51,4 @@ std::string encode_delta(const merge_plan& plan, const record_write& update, con
 /// The record as handlers are shown it. The versions of each cell are in order, the newest first.
 std::string materialize(const merge_plan& plan, const cell_map& record_cells);
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -22,7 +22,7 @@
 //   previous notes (initially zeros), then those words. Notes over 512 bytes follow their length
 //   verbatim.
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 constexpr unsigned char bundle_format_version = 1;
@@ -276,4 +276,4 @@ result<bool> entry_batch_reader::next(entry& out) {
   return failure{errc::corrupted, "an entry in a bundle is malformed"};
 }
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -17,7 +17,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 /// `clear`: every record; it has neither key nor value. `merge`: of a record whose parts merge by
 /// themselves; the value is a cells_change. `landmark`: no record; others tell from now on what
@@ -112,4 +112,4 @@ class entry_batch_reader {
   metadata_words last_metadata_{};
 };
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 hlc_timestamp hybrid_clock::next(std::int64_t now_ms) {
   const auto ms_max = timestamp_max.ms();
@@ -18,4 +18,4 @@ void hybrid_clock::observe(hlc_timestamp timestamp) {
   last_ = std::max(last_, std::min(timestamp, timestamp_max));
 }
 
-}  // namespace us::versions
+}  // namespace understudy::versions

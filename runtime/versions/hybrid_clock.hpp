@@ -8,7 +8,7 @@
 #include <compare>
 #include <cstdint>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 /// Milliseconds since 1970 in the upper 48 bits, a counter in the lower 16.
 struct hlc_timestamp {
@@ -36,4 +36,4 @@ class hybrid_clock {
   hlc_timestamp last_;
 };
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -11,7 +11,7 @@
 // number and age; then the record's canonical bytes. An age is a stamp, or 0: this version changed
 // it. The members of a union count as one field.
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 using field = capnp::StructSchema::Field;
@@ -119,4 +119,4 @@ std::string encode_lww_cell(const merge_plan& plan, capnp::DynamicStruct::Reader
   return value + content;
 }
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -15,7 +15,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 /// A struct's content, in Cap'n Proto's canonical form: of equal content the same bytes.
 std::string canonical_bytes(capnp::DynamicStruct::Reader record);
@@ -61,4 +61,4 @@ std::string lww_bytes(const merge_plan& plan, capnp::DynamicStruct::Reader recor
 std::string encode_lww_cell(const merge_plan& plan, capnp::DynamicStruct::Reader before,
                         std::optional<field_timestamps> timestamps, capnp::DynamicStruct::Reader after);
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 using field = capnp::StructSchema::Field;
@@ -133,4 +133,4 @@ const merge_plan* merge_plans::find(std::string_view key) const {
   return nullptr;
 }
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 /// Whether it is a member of its struct's union: those count as one field.
 bool is_in_union(capnp::StructSchema::Field field);
@@ -68,4 +68,4 @@ class merge_plans {
   std::shared_ptr<const std::vector<prefixed_plan>> plans_;
 };
 
-}  // namespace us::versions
+}  // namespace understudy::versions

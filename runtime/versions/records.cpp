@@ -8,7 +8,7 @@
 #include <limits>
 #include <span>
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 conflict_kind classify_conflict(const change& record_change, bool has_sibling, bool unseen_clear) {
@@ -562,4 +562,4 @@ void record_store::finish_merge_if_complete() {
   ahead_union_ = {};
 }
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -19,7 +19,7 @@
 #include "runtime/versions/sibling_store.hpp"
 #include "runtime/versions/reset_log.hpp"
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 class varint_reader;
 
@@ -173,4 +173,4 @@ class record_store {
   version_vector ahead_union_;  ///< union of the vectors in ahead_
 };
 
-}  // namespace us::versions
+}  // namespace understudy::versions

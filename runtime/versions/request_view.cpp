@@ -7,7 +7,7 @@
 #include <limits>
 #include <stdexcept>
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 std::uint64_t hash_combine(std::uint64_t hash, std::uint64_t value) {
@@ -101,7 +101,7 @@ request_view::resolved_record request_view::resolve_siblings(std::string_view ke
 
 record_bytes request_view::get(std::string_view key) {
   if (const auto* buffered = write_set_.find(key)) {
-    if (buffered->kind != us::change_kind::put) return std::nullopt;
+    if (buffered->kind != understudy::change_kind::put) return std::nullopt;
     return std::string_view{buffered->value};
   }
   if (write_set_.is_cleared()) return std::nullopt;
@@ -125,7 +125,7 @@ std::vector<record_bytes> request_view::siblings(std::string_view key) {
 
 void request_view::erase(std::string_view key) {
   const auto* buffered = write_set_.find(key);
-  if (buffered != nullptr ? buffered->kind == us::change_kind::put : !write_set_.is_cleared() && records_.contains(key))
+  if (buffered != nullptr ? buffered->kind == understudy::change_kind::put : !write_set_.is_cleared() && records_.contains(key))
     write_set_.erase(key);
 }
 
@@ -133,7 +133,7 @@ std::uint64_t request_view::size() {
   auto count = write_set_.is_cleared() ? 0 : records_.size();
   write_set_.for_each_latest([&](const request_changes::value_type& each) {
     const bool existed = !write_set_.is_cleared() && records_.contains(each.key);
-    const bool exists = each.kind == us::change_kind::put;
+    const bool exists = each.kind == understudy::change_kind::put;
     count += static_cast<std::uint64_t>(exists) - static_cast<std::uint64_t>(existed);
   });
   return count;
@@ -147,7 +147,7 @@ std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget, 
     });
   write_set_.for_each_latest([&](const request_changes::value_type& each) {
     const auto slot = state::slot_of(each.key);
-    if (each.kind == us::change_kind::put && slot >= first_slot && (next == 0 || slot < next))
+    if (each.kind == understudy::change_kind::put && slot >= first_slot && (next == 0 || slot < next))
       visit(each.key, each.value);
   });
   return next;
@@ -206,7 +206,7 @@ void request_view::append_counter_resets(std::vector<change>& out) const {
 change request_view::make_change(const request_changes::value_type& buffered, const dot& entry_id) const {
   if (auto merge = make_delta(buffered, entry_id))
     return {change_kind::merge, buffered.key, retain(std::move(*merge)), {}};
-  const bool is_put = buffered.kind == us::change_kind::put;
+  const bool is_put = buffered.kind == understudy::change_kind::put;
   const auto found = records_.get(buffered.key);
   const auto recorded_base = read_bases_.find(buffered.key);
   const auto origin_base = recorded_base == read_bases_.end() ? read_base{found.id} : recorded_base->second;
@@ -220,7 +220,7 @@ change request_view::make_change(const request_changes::value_type& buffered, co
 std::optional<std::string> request_view::make_delta(const request_changes::value_type& buffered,
                                                   const dot& entry_id) const {
   const auto* plan = plans_.find(buffered.key);
-  const bool is_put = buffered.kind == us::change_kind::put;
+  const bool is_put = buffered.kind == understudy::change_kind::put;
   const bool is_update = is_put && !buffered.overwrites;
   if (plan == nullptr || (!plan->uses_cells && !(plan->is_counter_record && is_update))) return std::nullopt;
   const auto before = is_update ? resolve(buffered.key) : resolved_record{std::nullopt, {}};
@@ -232,4 +232,4 @@ std::optional<std::string> request_view::make_delta(const request_changes::value
   return encode_delta(*plan, write, record_cells, records_.tag_resolver());
 }
 
-}  // namespace us::versions
+}  // namespace understudy::versions

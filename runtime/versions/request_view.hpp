@@ -16,7 +16,7 @@
 #include <list>
 #include <map>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 class request_view : public request_view_base {
  public:
@@ -76,4 +76,4 @@ class request_view : public request_view_base {
   mutable std::list<std::string> retained_;            ///< what changes() gave views of
 };
 
-}  // namespace us::versions
+}  // namespace understudy::versions

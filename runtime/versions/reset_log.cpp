@@ -6,7 +6,7 @@
 #include <iterator>
 #include <utility>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 namespace {
 
@@ -47,4 +47,4 @@ void reset_log::evict_obsolete(std::size_t count, const version_vector& stable_v
   if (resets_.empty()) origin_contexts_.clear();
 }
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -19,7 +19,7 @@
 #include <string>
 #include <string_view>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 class reset_log {
  public:
@@ -69,4 +69,4 @@ class reset_log {
   location gc_cursor_;                           ///< to be looked at
 };
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -8,7 +8,7 @@
 #include <cstring>
 #include <tuple>
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 constexpr std::size_t writers_max = 0xfff0;
@@ -148,11 +148,11 @@ void sibling_store::write(std::string_view key, const sibling& version) {
   buffer_.clear();
   put_words({version.timestamp.value, version.tag}, buffer_);
   buffer_.append(version.value);
-  apply_change({us::change_kind::put, key, buffer_});
+  apply_change({understudy::change_kind::put, key, buffer_});
 }
 
 void sibling_store::write(std::string_view key, std::vector<sibling>& siblings) {
-  if (siblings.empty()) return apply_change({us::change_kind::erased, key, {}});
+  if (siblings.empty()) return apply_change({understudy::change_kind::erased, key, {}});
   if (siblings.size() == 1) return write(key, siblings.front());
   sort_newest_first(siblings);
   buffer_.clear();
@@ -162,12 +162,12 @@ void sibling_store::write(std::string_view key, std::vector<sibling>& siblings) 
     buffer_.append(each.value);
     buffer_.resize(padded_size(buffer_.size()));
   }
-  apply_change({us::change_kind::put, key, buffer_});
+  apply_change({understudy::change_kind::put, key, buffer_});
 }
 
 void sibling_store::write(std::string_view key, cell_map& record_cells) {
   record_cells.drop_empty();
-  if (record_cells.items().empty()) return apply_change({us::change_kind::erased, key, {}});
+  if (record_cells.items().empty()) return apply_change({understudy::change_kind::erased, key, {}});
   const auto& first = record_cells.items().front();
   if (record_cells.items().size() == 1 && first.id.empty() && first.contributions.empty())
     return write(key, record_cells.get_or_insert({}).siblings);
@@ -175,7 +175,7 @@ void sibling_store::write(std::string_view key, cell_map& record_cells) {
   buffer_.clear();
   put_words({0, cells_tag}, buffer_);
   record_cells.encode(buffer_);
-  apply_change({us::change_kind::put, key, buffer_});
+  apply_change({understudy::change_kind::put, key, buffer_});
 }
 
-}  // namespace us::versions
+}  // namespace understudy::versions

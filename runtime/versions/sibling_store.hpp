@@ -19,7 +19,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 enum class record_form : unsigned char {
   single,      ///< version
@@ -59,7 +59,7 @@ class sibling_store {
   void write(std::string_view key, std::vector<sibling>& siblings);
   void write(std::string_view key, const sibling& version);
   void write(std::string_view key, cell_map& record_cells);
-  void clear() { apply_change({us::change_kind::cleared, {}, {}}); }
+  void clear() { apply_change({understudy::change_kind::cleared, {}, {}}); }
 
   std::uint64_t size() const { return state_->size(); }
   /// See expect_lookups().
@@ -102,4 +102,4 @@ class sibling_store {
   std::string buffer_;                                        ///< of what is being written
 };
 
-}  // namespace us::versions
+}  // namespace understudy::versions

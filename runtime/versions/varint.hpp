@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 /// Of sums that run on for ever: only the difference of two of them counts, and that is right
 /// although they overflow.
@@ -149,4 +149,4 @@ class varint_reader {
   bool ok_ = true;
 };
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -6,7 +6,7 @@
 #include <iterator>
 #include <utility>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 bool version_vector::covers(const version_vector& other) const {
   if (base_ != other.base_) {
@@ -185,4 +185,4 @@ std::optional<base_vector_set> base_vector_set::decode(std::string_view& input) 
   return decoded;
 }
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -21,7 +21,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 /// 64 random bits, never 0. One that two starts share makes their entries one: draw it anew at the
 /// first write after a start, and after every doubt about the disk.
@@ -146,4 +146,4 @@ class base_vector_set {
   std::deque<base_vector_ptr> vectors_;  ///< in the order in which they were applied
 };
 
-}  // namespace us::versions
+}  // namespace understudy::versions

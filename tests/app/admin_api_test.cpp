@@ -1,7 +1,7 @@
 // What a node tells of itself over HTTP, and what its operators ask of it.
 #include "tests/app/admin_fixture.hpp"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 TEST_F(AdminApi, TellsTheStatusAsTheDesignHasIt) {
@@ -25,7 +25,7 @@ TEST_F(AdminApi, TellsTheStatusAsTheDesignHasIt) {
       "\"members\":[],\"members_committed\":false,\"sync_interval_ms\":0,\"partition\":0,"
       "\"partitions\":1,\"led\":0,\"leaderless\":0,\"disk_full\":false,\"others_full\":false}],"
       "\"version\":\"" +
-          std::string{us::version()} + "\"");
+          std::string{understudy::version()} + "\"");
 }
 
 TEST_F(AdminApi, LeavesOutASeatThatIsSilent) {
@@ -63,7 +63,7 @@ TEST_F(AdminApi, SaysForWhomAServiceWaits) {
 TEST_F(AdminApi, IsHealthyWhileTheLoopTurns) {
   EXPECT_EQ(get("/healthz").status, 200);
   caf::anon_send_exit(actors.back(), caf::exit_reason::kill);
-  while (node->registry->find(us::admin_key())) std::this_thread::yield();
+  while (node->registry->find(understudy::admin_key())) std::this_thread::yield();
   EXPECT_EQ(get("/healthz").status, 503);
   EXPECT_EQ(get("/api/v1/status").status, 503);
 }
@@ -111,11 +111,11 @@ TEST_F(AdminApi, LetsAMemberLeadThatTheConfigurationDoesNotName) {
 
 TEST_F(AdminApi, ChangesMembers) {
   const std::string add = R"({"action":"add","node":"d","address":"127.0.0.1:7104"})";
-  says->change = us::message::ConfChangeReply::Outcome::DONE;
+  says->change = understudy::message::ConfChangeReply::Outcome::DONE;
   auto response = post("things/members", add);
   EXPECT_EQ(response.status, 200);
   EXPECT_EQ(response.body, R"({"outcome":"done","text":"d at 127.0.0.1:7104"})");
-  says->change = us::message::ConfChangeReply::Outcome::REJECTED;
+  says->change = understudy::message::ConfChangeReply::Outcome::REJECTED;
   EXPECT_EQ(post("things/members", R"({"action":"promote","node":"d"})").status, 409);
   EXPECT_EQ(post("things/members", R"({"action":"promote"})").status, 400);
   EXPECT_EQ(post("things/members", R"({"action":"add","node":"d","address":"nowhere"})").status,
@@ -125,11 +125,11 @@ TEST_F(AdminApi, ChangesMembers) {
 
 // Asked again until the timeout: every answer says that it is not done, so that is certain.
 TEST_F(AdminApi, TellsAChangeThatIsNotDoneInTimeFromOneThatMayBe) {
-  says->change = us::message::ConfChangeReply::Outcome::RETRY_LATER;
+  says->change = understudy::message::ConfChangeReply::Outcome::RETRY_LATER;
   auto response = post("things/members", R"({"action":"remove","node":"b"})");
   EXPECT_EQ(response.status, 409) << response.body;
   EXPECT_THAT(response.body, HasSubstr("not done in time"));
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -24,15 +24,15 @@
 #include "messages/status.capnp.h"
 #include "tests/app/json_test.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 
 using json_test::Everything;
 using testing::HasSubstr;
 
 inline const std::string leaders = "/api/v1/leaders/";
 
-struct silent_log final : us::log_sink {
-  void write(us::severity, std::string_view, std::initializer_list<us::log_field>) override {}
+struct silent_log final : understudy::log_sink {
+  void write(understudy::severity, std::string_view, std::initializer_list<understudy::log_field>) override {}
 };
 
 /// What the seat says to every request.
@@ -41,52 +41,52 @@ struct script {
   std::string leader = "a";
   std::string why;
   bool disk_full = false;
-  us::message::Outcome outcome = us::message::Outcome::DONE;
-  us::message::Reason reason = us::message::Reason::DISK_FULL;  ///< unless done
+  understudy::message::Outcome outcome = understudy::message::Outcome::DONE;
+  understudy::message::Reason reason = understudy::message::Reason::DISK_FULL;  ///< unless done
   bool silent = false;
-  us::message::Acknowledge asked = us::message::Acknowledge::SERVICE;  ///< of the newest request
-  us::message::ReadMode reads = us::message::ReadMode::LEADER;
+  understudy::message::Acknowledge asked = understudy::message::Acknowledge::SERVICE;  ///< of the newest request
+  understudy::message::ReadMode reads = understudy::message::ReadMode::LEADER;
   std::uint64_t stale_us = 0, after = 0;
   std::string transfer_refused;
   bool successor_leads = true;  ///< after a transfer
   /// Of changes of members; nothing: it has no members.
-  std::optional<us::message::ConfChangeReply::Outcome> change;
+  std::optional<understudy::message::ConfChangeReply::Outcome> change;
   std::string added;                    ///< a member, if not empty
   bool mute = false;                    ///< answers no request
   std::atomic<std::uint64_t> heard{0};  ///< requests, once each
 };
 
-class fake_replica final : public us::node_actor {
+class fake_replica final : public understudy::node_actor {
  public:
-  fake_replica(caf::actor_config& config, us::node_ptr node, std::shared_ptr<script> says)
+  fake_replica(caf::actor_config& config, understudy::node_ptr node, std::shared_ptr<script> says)
       : node_actor(config, std::move(node)), says_(std::move(says)) {}
 
   caf::behavior make_behavior() override {
-    register_as(us::replica_key("things"));
-    us::dispatch_table table{{
-        us::on<us::message::StatusRequest>([this](auto, const us::sender& from) { tell(from); }),
-        us::on<us::message::OpenSession>(
-            [this](us::message::OpenSession::Reader open, const us::sender& from) {
-              send_frame<us::message::SessionOpened>(from.reply_address(), {}, [&](auto opened) {
+    register_as(understudy::replica_key("things"));
+    understudy::dispatch_table table{{
+        understudy::on<understudy::message::StatusRequest>([this](auto, const understudy::sender& from) { tell(from); }),
+        understudy::on<understudy::message::OpenSession>(
+            [this](understudy::message::OpenSession::Reader open, const understudy::sender& from) {
+              send_frame<understudy::message::SessionOpened>(from.reply_address(), {}, [&](auto opened) {
                 opened.setNonce(open.getNonce());
                 opened.setSession(7);
               });
             }),
-        us::on<us::message::SubmitBatch>([this](us::message::SubmitBatch::Reader batch,
-                                                const us::sender& from) { answer(batch, from); }),
-        us::on<us::message::WatchLeader>(
-            [this](auto, const us::sender& from) { tell_leader(from, us::node_id_of("b")); }),
-        us::on<us::message::TransferRequest>([this](auto request, const us::sender& from) {
-          send_frame<us::message::TransferReply>(from.reply_address(), {}, [&](auto answer) {
+        understudy::on<understudy::message::SubmitBatch>([this](understudy::message::SubmitBatch::Reader batch,
+                                                const understudy::sender& from) { answer(batch, from); }),
+        understudy::on<understudy::message::WatchLeader>(
+            [this](auto, const understudy::sender& from) { tell_leader(from, understudy::node_id_of("b")); }),
+        understudy::on<understudy::message::TransferRequest>([this](auto request, const understudy::sender& from) {
+          send_frame<understudy::message::TransferReply>(from.reply_address(), {}, [&](auto answer) {
             answer.setNonce(request.getNonce());
             answer.setStarted(says_->transfer_refused.empty());
             answer.setReason(says_->transfer_refused);
           });
           if (says_->successor_leads) tell_leader(from, {request.getNode()});
         }),
-        us::on<us::message::ConfChangeRequest>(
-            [this](us::message::ConfChangeRequest::Reader request, const us::sender& from) {
-              send_frame<us::message::ConfChangeReply>(from.reply_address(), {}, [&](auto answer) {
+        understudy::on<understudy::message::ConfChangeRequest>(
+            [this](understudy::message::ConfChangeRequest::Reader request, const understudy::sender& from) {
+              send_frame<understudy::message::ConfChangeReply>(from.reply_address(), {}, [&](auto answer) {
                 answer.setNonce(request.getNonce());
                 answer.setOutcome(*says_->change);
                 answer.setText(std::string{request.getNode()} + " at " +
@@ -98,14 +98,14 @@ class fake_replica final : public us::node_actor {
   }
 
  private:
-  void tell_leader(const us::sender& from, us::node_id leader) {
-    send_frame<us::message::LeaderChanged>(from.reply_address(), us::epoch{4},
+  void tell_leader(const understudy::sender& from, understudy::node_id leader) {
+    send_frame<understudy::message::LeaderChanged>(from.reply_address(), understudy::epoch{4},
                                            [&](auto changed) { changed.setLeader(leader.value); });
   }
 
-  void tell(const us::sender& from) {
+  void tell(const understudy::sender& from) {
     if (says_->silent) return;
-    send_frame<us::message::ServiceStatus>(from.reply_address(), {}, [this](auto status) {
+    send_frame<understudy::message::ServiceStatus>(from.reply_address(), {}, [this](auto status) {
       status.setName("things");
       status.setRole(says_->role);
       status.setEpoch(3);
@@ -125,7 +125,7 @@ class fake_replica final : public us::node_actor {
   }
 
   // The reply carries the request's own text.
-  void answer(us::message::SubmitBatch::Reader batch, const us::sender& from) {
+  void answer(understudy::message::SubmitBatch::Reader batch, const understudy::sender& from) {
     const auto last = batch.getRequests()[batch.getRequests().size() - 1].getSequence();
     says_->heard = std::max<std::uint64_t>(says_->heard, last);
     if (says_->mute) return;
@@ -138,18 +138,18 @@ class fake_replica final : public us::node_actor {
     auto made = memory.initRoot<Everything>();
     made.setText(asked.getBody().getAs<Everything>().getText());
     made.setSigned(-1);
-    auto bytes = us::to_bytes(memory);
-    send_frame<us::message::ReplyBatch>(from.reply_address(), {}, [&](auto replies) {
+    auto bytes = understudy::to_bytes(memory);
+    send_frame<understudy::message::ReplyBatch>(from.reply_address(), {}, [&](auto replies) {
       replies.setSession(batch.getSession());
       replies.setIndex(42);
-      replies.setStalenessKnown(batch.getReads() == us::message::ReadMode::BOUNDED);
+      replies.setStalenessKnown(batch.getReads() == understudy::message::ReadMode::BOUNDED);
       replies.setStalenessMicros(1500);
       auto reply = replies.initReplies(1)[0];
       reply.setSequence(asked.getSequence());
       reply.setOutcome(says_->outcome);
-      reply.setReason(says_->outcome == us::message::Outcome::DONE ? us::message::Reason::NONE
+      reply.setReason(says_->outcome == understudy::message::Outcome::DONE ? understudy::message::Reason::NONE
                                                                    : says_->reason);
-      reply.setText(says_->outcome == us::message::Outcome::DONE ? "" : "no space left");
+      reply.setText(says_->outcome == understudy::message::Outcome::DONE ? "" : "no space left");
       reply.setBody({reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()});
     });
   }
@@ -157,55 +157,55 @@ class fake_replica final : public us::node_actor {
   std::shared_ptr<script> says_;
 };
 
-inline us::service things() {
-  us::service s{"things"};
+inline understudy::service things() {
+  understudy::service s{"things"};
   s.on<Everything, Everything>(
       [](Everything::Reader request) { return request.getText(); },
-      [](us::record<Everything>&, Everything::Reader, Everything::Builder) {});
+      [](understudy::record<Everything>&, Everything::Reader, Everything::Builder) {});
   return s;
 }
 
 struct AdminApi : testing::Test {
   caf::actor_system_config config;
   caf::actor_system system{config};
-  std::shared_ptr<us::node_status_table> members = std::make_shared<us::node_status_table>();
+  std::shared_ptr<understudy::node_status_table> members = std::make_shared<understudy::node_status_table>();
   std::shared_ptr<script> says = std::make_shared<script>();
-  us::node_ptr node = make_node();
+  understudy::node_ptr node = make_node();
   std::vector<caf::actor> actors{
-      system.spawn<fake_replica>(node, says), us::spawn_gateway(system, node, "things"),
-      us::spawn_admin(system, node, {us::reported_service{"things"}}, members)};
-  us::admin_api api{node, {things()}, {us::service_config{.name = "things"}}};
-  std::unique_ptr<us::http_server> server;
-  us::endpoint where{"127.0.0.1", 0};
+      system.spawn<fake_replica>(node, says), understudy::spawn_gateway(system, node, "things"),
+      understudy::spawn_admin(system, node, {understudy::reported_service{"things"}}, members)};
+  understudy::admin_api api{node, {things()}, {understudy::service_config{.name = "things"}}};
+  std::unique_ptr<understudy::http_server> server;
+  understudy::endpoint where{"127.0.0.1", 0};
 
-  us::node_ptr make_node() {
-    auto made = std::make_shared<us::node_context>();
+  understudy::node_ptr make_node() {
+    auto made = std::make_shared<understudy::node_context>();
     made->cluster = "demo";
     made->name = "a";
-    made->id = us::node_id_of("a");
-    made->nodes = {{us::node_id_of("a"), "a"}, {us::node_id_of("b"), "b"}};
+    made->id = understudy::node_id_of("a");
+    made->nodes = {{understudy::node_id_of("a"), "a"}, {understudy::node_id_of("b"), "b"}};
     made->timing.request_timeout = std::chrono::milliseconds{200};
-    made->ports.clock = std::make_shared<us::live_clock>(system);
-    made->ports.random = std::make_shared<us::live_random>();
+    made->ports.clock = std::make_shared<understudy::live_clock>(system);
+    made->ports.random = std::make_shared<understudy::live_random>();
     made->ports.log = std::make_shared<silent_log>();
-    made->metrics = std::make_shared<us::metrics>();
-    made->registry = std::make_shared<us::actor_registry>();
+    made->metrics = std::make_shared<understudy::metrics>();
+    made->registry = std::make_shared<understudy::actor_registry>();
     return made;
   }
 
   // An actor is listed in its first turn.
   void SetUp() override {
     serve(api);
-    for (auto key : {us::replica_key("things"), us::gateway_key("things"), us::admin_key()})
+    for (auto key : {understudy::replica_key("things"), understudy::gateway_key("things"), understudy::admin_key()})
       while (!node->registry->find(key)) std::this_thread::yield();
   }
 
-  void serve(const us::admin_api& with) {
-    auto bound = us::http_server::bind({"127.0.0.1", 0});
+  void serve(const understudy::admin_api& with) {
+    auto bound = understudy::http_server::bind({"127.0.0.1", 0});
     ASSERT_TRUE(bound) << bound.error().text;
     server = std::move(*bound);
     where.port = server->port();
-    server->serve([&with](us::http_request request, const us::http_reply& reply) {
+    server->serve([&with](understudy::http_request request, const understudy::http_reply& reply) {
       with.handle(std::move(request), reply);
     });
   }
@@ -216,14 +216,14 @@ struct AdminApi : testing::Test {
     actors.clear();
   }
 
-  us::http_response ask(const us::http_request& request) {
-    auto answer = us::http_call(where, request, std::chrono::seconds{30});
-    return answer ? *answer : us::http_response{0, answer.error().text};
+  understudy::http_response ask(const understudy::http_request& request) {
+    auto answer = understudy::http_call(where, request, std::chrono::seconds{30});
+    return answer ? *answer : understudy::http_response{0, answer.error().text};
   }
-  us::http_response get(std::string path) { return ask({"GET", std::move(path), ""}); }
-  us::http_response post(std::string path, std::string body) {
+  understudy::http_response get(std::string path) { return ask({"GET", std::move(path), ""}); }
+  understudy::http_response post(std::string path, std::string body) {
     return ask({"POST", "/api/v1/services/" + std::move(path), std::move(body)});
   }
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

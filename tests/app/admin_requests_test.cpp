@@ -2,7 +2,7 @@
 #include "actors/app/commands/admin_client.hpp"
 #include "tests/app/admin_fixture.hpp"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 TEST_F(AdminApi, ExecutesARequestGivenAsJson) {
@@ -20,12 +20,12 @@ TEST_F(AdminApi, ExecutesARequestInTheModeThatItAsksFor) {
                           {{"acknowledge", mode}}});
   };
   EXPECT_EQ(ask("async").status, 200);
-  EXPECT_EQ(says->asked, us::message::Acknowledge::ASYNC);
+  EXPECT_EQ(says->asked, understudy::message::Acknowledge::ASYNC);
   EXPECT_EQ(ask("all").status, 200);
-  EXPECT_EQ(says->asked, us::message::Acknowledge::ALL);
+  EXPECT_EQ(says->asked, understudy::message::Acknowledge::ALL);
   EXPECT_EQ(ask("some").body, "{\"error\":\"acknowledge: async, quorum or all\"}");
   EXPECT_EQ(post("things/Everything", R"({"text":"hello"})").status, 200);
-  EXPECT_EQ(says->asked, us::message::Acknowledge::SERVICE);
+  EXPECT_EQ(says->asked, understudy::message::Acknowledge::SERVICE);
 }
 
 TEST_F(AdminApi, ExecutesAReadOfTheAgeThatItAsksFor) {
@@ -34,15 +34,15 @@ TEST_F(AdminApi, ExecutesAReadOfTheAgeThatItAsksFor) {
   };
   const auto bounded = ask({{"reads", "50ms"}, {"after", "41"}});
   EXPECT_EQ(bounded.status, 200);
-  EXPECT_EQ(says->reads, us::message::ReadMode::BOUNDED);
+  EXPECT_EQ(says->reads, understudy::message::ReadMode::BOUNDED);
   EXPECT_EQ(says->stale_us, 50'000u);
   EXPECT_EQ(says->after, 41u);
   EXPECT_EQ(bounded.headers.at("Understudy-Index"), "42");
   EXPECT_EQ(bounded.headers.at("Understudy-Age-Ms"), "2") << "rounded up";
   EXPECT_FALSE(ask({{"reads", "local"}}).headers.contains("Understudy-Age-Ms"));
-  EXPECT_EQ(says->reads, us::message::ReadMode::LOCAL);
+  EXPECT_EQ(says->reads, understudy::message::ReadMode::LOCAL);
   EXPECT_EQ(ask({{"reads", "linearizable"}}).status, 200);
-  EXPECT_EQ(says->reads, us::message::ReadMode::LEADER);
+  EXPECT_EQ(says->reads, understudy::message::ReadMode::LEADER);
   EXPECT_THAT(ask({{"reads", "soon"}}).body,
               HasSubstr("reads: linearizable, quorum, all, local, or"));
   EXPECT_THAT(ask({{"reads", "1s"}, {"after", "x"}}).body,
@@ -69,7 +69,7 @@ TEST_F(AdminApi, RefusesParametersThatItDoesNotKnow) {
 }
 
 TEST_F(AdminApi, HasNoMembersAndNoOptionsOfWhatNoLeaderReplicates) {
-  const us::admin_api plain{node, {things()}};
+  const understudy::admin_api plain{node, {things()}};
   serve(plain);
   EXPECT_EQ(post("things/members", R"({"action":"remove","node":"b"})").status, 409);
   EXPECT_EQ(
@@ -121,14 +121,14 @@ TEST_F(AdminApi, IsHealthyWhateverElseWaits) {
 }
 
 TEST_F(AdminApi, TellsRejectedFromUnknown) {
-  says->outcome = us::message::Outcome::REJECTED;
+  says->outcome = understudy::message::Outcome::REJECTED;
   auto rejected = post("things/Everything", R"({"text":"x"})");
   EXPECT_EQ(rejected.status, 503);
   EXPECT_EQ(rejected.body,
             "{\"outcome\":\"rejected\",\"reason\":\"diskFull\",\"text\":\"no space left\"}");
-  says->reason = us::message::Reason::FAILED;
+  says->reason = understudy::message::Reason::FAILED;
   EXPECT_EQ(post("things/Everything", R"({"text":"x"})").status, 422) << "by the service itself";
-  says->outcome = us::message::Outcome::UNKNOWN;
+  says->outcome = understudy::message::Outcome::UNKNOWN;
   auto unknown = post("things/Everything", R"({"text":"x"})");
   EXPECT_EQ(unknown.status, 504);
   EXPECT_THAT(unknown.body, HasSubstr("\"outcome\":\"unknown\""));
@@ -152,7 +152,7 @@ TEST_F(AdminApi, MayBeAskedAgainForAReadThatTimedOut) {
 
 TEST_F(AdminApi, RejectsWhenTheNodeDoesNotServe) {
   caf::anon_send_exit(actors[1], caf::exit_reason::kill);
-  while (node->registry->find(us::gateway_key("things"))) std::this_thread::yield();
+  while (node->registry->find(understudy::gateway_key("things"))) std::this_thread::yield();
   auto response = post("things/Everything", R"({"text":"x"})");
   EXPECT_EQ(response.status, 503);
   EXPECT_THAT(response.body, HasSubstr("\"outcome\":\"rejected\",\"reason\":\"stopping\""));
@@ -204,4 +204,4 @@ TEST(NodeCall, TakesNoOtherProgramForANode) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

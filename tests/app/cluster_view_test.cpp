@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using testing::ElementsAre;
@@ -56,4 +56,4 @@ TEST_F(Answers, OfOneClusterAreBelieved) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

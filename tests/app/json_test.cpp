@@ -14,10 +14,10 @@ using json_test::Everything;
 
 struct parsed {
   capnp::MallocMessageBuilder memory;
-  us::status outcome = us::done{};
+  understudy::status outcome = understudy::done{};
 
-  explicit parsed(std::string_view text, us::unknown_fields unknown = us::unknown_fields::reject)
-      : outcome(us::from_json(text, memory.initRoot<Everything>(), unknown)) {}
+  explicit parsed(std::string_view text, understudy::unknown_fields unknown = understudy::unknown_fields::reject)
+      : outcome(understudy::from_json(text, memory.initRoot<Everything>(), unknown)) {}
   Everything::Reader value() { return memory.getRoot<Everything>(); }
   std::string error() const { return outcome ? "accepted" : outcome.error().text; }
 };
@@ -31,7 +31,7 @@ TEST(Json, WritesSixtyFourBitIntegersAsExactNumbers) {
   list.set(0, 1'000'000'000'000'000);
   list.set(1, 9'007'199'254'740'993);
   value.initInner().setRenamed(7);
-  auto text = us::to_json(value.asReader());
+  auto text = understudy::to_json(value.asReader());
   EXPECT_NE(text.find("\"signed\":-9223372036854775808,"), std::string::npos) << text;
   EXPECT_NE(text.find("\"unsigned\":18446744073709551615,"), std::string::npos) << text;
   EXPECT_NE(text.find("\"list\":[1000000000000000,9007199254740993]"), std::string::npos) << text;
@@ -103,7 +103,7 @@ TEST(Json, CarriesDataAsTextOrBytes) {
   ASSERT_TRUE(p.outcome) << p.error();
   EXPECT_EQ(p.value().getData().size(), 3u);
   EXPECT_EQ(p.value().getBlobs()[1].size(), 2u);
-  auto text = us::to_json(p.value());
+  auto text = understudy::to_json(p.value());
   EXPECT_NE(text.find("\"blobs\":[\"SET\",[0,255]]"), std::string::npos) << text;
 }
 
@@ -118,7 +118,7 @@ TEST(Json, ReadsEscapedCharactersAsUtf8) {
 TEST(Json, RefusesUnknownMembersUnlessToldToSkipThem) {
   parsed refused{R"({"sined":1})"};
   EXPECT_NE(refused.error().find("sined"), std::string::npos) << refused.error();
-  parsed skipped{R"({"sined":1,"small":2})", us::unknown_fields::skip};
+  parsed skipped{R"({"sined":1,"small":2})", understudy::unknown_fields::skip};
   ASSERT_TRUE(skipped.outcome);
   EXPECT_EQ(skipped.value().getSmall(), 2);
 }
@@ -137,7 +137,7 @@ TEST(Json, RefusesNestingWithoutEnd) {
 }
 
 TEST(Json, QuotesText) {
-  EXPECT_EQ(us::to_json(std::string_view{"a\"b\n"}), R"("a\"b\n")");
+  EXPECT_EQ(understudy::to_json(std::string_view{"a\"b\n"}), R"("a\"b\n")");
 }
 
 }  // namespace

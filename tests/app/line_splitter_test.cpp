@@ -7,7 +7,7 @@
 namespace {
 
 TEST(LineSplitter, GivesWholeLinesOnly) {
-  us::line_splitter lines;
+  understudy::line_splitter lines;
   lines.buffer() += "one\ntw";
   EXPECT_EQ(lines.next(), "one");
   EXPECT_EQ(lines.next(), std::nullopt);
@@ -20,23 +20,23 @@ TEST(LineSplitter, GivesWholeLinesOnly) {
 }
 
 TEST(LineSplitter, CutsALineWithoutEnd) {
-  us::line_splitter lines;
-  lines.buffer().assign(us::line_splitter::line_max + 5, 'x');
-  EXPECT_EQ(lines.next()->size(), us::line_splitter::line_max);
+  understudy::line_splitter lines;
+  lines.buffer().assign(understudy::line_splitter::line_max + 5, 'x');
+  EXPECT_EQ(lines.next()->size(), understudy::line_splitter::line_max);
   EXPECT_EQ(lines.next(), std::nullopt);
   EXPECT_EQ(lines.take_remainder(), "xxxxx");
 }
 
 TEST(Terminal, HoldsABoundedAmountForASlowReader) {
-  us::terminal terminal;
+  understudy::terminal terminal;
   EXPECT_FALSE(terminal.has_pending_output());
-  for (int i = 0; i < 3; ++i) terminal.print_line(std::string(us::terminal::buffer_bytes_max / 2, 'x'));
+  for (int i = 0; i < 3; ++i) terminal.print_line(std::string(understudy::terminal::buffer_bytes_max / 2, 'x'));
   EXPECT_TRUE(terminal.has_pending_output());
 }
 
 TEST(ChildProcess, DescribesHowItEnded) {
-  EXPECT_EQ(us::describe_exit(0x0200), "exit code 2");
-  EXPECT_EQ(us::describe_exit(9), "signal 9 (Killed)");
+  EXPECT_EQ(understudy::describe_exit(0x0200), "exit code 2");
+  EXPECT_EQ(understudy::describe_exit(9), "signal 9 (Killed)");
 }
 
 }  // namespace

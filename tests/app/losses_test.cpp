@@ -67,13 +67,13 @@ class Losses : public testing::Test {
         << read.output;
     return total.empty() ? -1 : std::stoi(total[1]);
   }
-  us::endpoint admin(const std::string& node) const {
+  understudy::endpoint admin(const std::string& node) const {
     return {"127.0.0.1", ports_[3 + static_cast<unsigned>(node[0] - 'a')]};
   }
   /// The newest entry of a node's log; empty: it does not answer.
   std::string last_index(const std::string& node) const {
     const auto status =
-        us::http_call(admin(node), {"GET", "/api/v1/status", ""}, std::chrono::seconds{30});
+        understudy::http_call(admin(node), {"GET", "/api/v1/status", ""}, std::chrono::seconds{30});
     std::smatch match;
     if (!status || !std::regex_search((*status).body, match, std::regex{"\"last_index\":[0-9]+"}))
       return {};
@@ -127,19 +127,19 @@ class Losses : public testing::Test {
   std::map<std::string, std::unique_ptr<test::program>> nodes_;
 };
 
-us::loss lost_add(std::uint64_t index, int amount, const std::string& from) {
+understudy::loss lost_add(std::uint64_t index, int amount, const std::string& from) {
   capnp::MallocMessageBuilder memory;
   auto request = memory.initRoot<::counter::Add>();
   request.setName("x");
   request.setAmount(amount);
-  us::loss what;
+  understudy::loss what;
   what.key = {{9}, {index}, 0};
   what.service = "counter";
   what.origin_node = from;
   what.node = "a";
   what.keys = {"x"};
   what.type = capnp::typeId<::counter::Add>();
-  what.body = us::to_bytes(memory);
+  what.body = understudy::to_bytes(memory);
   return what;
 }
 
@@ -171,16 +171,16 @@ void Losses::replays_what_was_refused(const std::string& data) {
 void Losses::replays_copies_and_uncertain_ones_when_asked(const std::string& node) {
   const auto data = directory_.path() + "/old-disk";
   {
-    const auto disk = us::live_disk::open_directory(data);
+    const auto disk = understudy::live_disk::open_directory(data);
     ASSERT_TRUE(disk) << disk.error().text;
-    us::loss_writer journal{*disk, "counter/losses", us::loss_file_kind::losses, 1u << 20};
+    understudy::loss_writer journal{*disk, "counter/losses", understudy::loss_file_kind::losses, 1u << 20};
     const auto copy = lost_add(1, 1000, "gone");
     const auto uncertain = lost_add(2, 10'000, "a");
     const auto without_effect = lost_add(3, 100'000, "a");
     const std::vector<std::string> entries{
-        us::encode(copy), us::encode(uncertain), us::encode(without_effect),
-        us::encode(us::loss_update{uncertain.key, us::loss_state::UNCERTAIN}),
-        us::encode(us::loss_update{without_effect.key, us::loss_state::WITHOUT_EFFECT})};
+        understudy::encode(copy), understudy::encode(uncertain), understudy::encode(without_effect),
+        understudy::encode(understudy::loss_update{uncertain.key, understudy::loss_state::UNCERTAIN}),
+        understudy::encode(understudy::loss_update{without_effect.key, understudy::loss_state::WITHOUT_EFFECT})};
     ASSERT_TRUE(journal.append(entries));
   }
   EXPECT_THAT(losses({data}).output, HasSubstr("from gone at a (copy)"));
@@ -237,7 +237,7 @@ TEST_F(Losses, AreListedExportedAndReplayed) {
 
   EXPECT_THAT(run("status", {}).output,
               HasSubstr("the loss journal of " + old + " for counter: 3 acknowledged"));
-  const auto metrics = us::http_call(admin(old), {"GET", "/metrics", ""}, std::chrono::seconds{30});
+  const auto metrics = understudy::http_call(admin(old), {"GET", "/metrics", ""}, std::chrono::seconds{30});
   ASSERT_TRUE(metrics) << metrics.error().text;
   EXPECT_THAT((*metrics).body,
               HasSubstr("understudy_losses{kind=\"acknowledged\",service=\"counter\"} 3"));

@@ -53,7 +53,7 @@ program::program(const std::string& path, std::vector<std::string> arguments, pl
     _exit(127);
   }
   close(ends[1]);
-  output_end_ = us::unique_fd{ends[0]};
+  output_end_ = understudy::unique_fd{ends[0]};
 }
 
 program::~program() {
@@ -115,7 +115,7 @@ temporary_directory::~temporary_directory() {
 
 // All are bound at once, so that no port is given twice.
 std::vector<std::uint16_t> free_ports(std::size_t count) {
-  std::vector<us::unique_fd> held;
+  std::vector<understudy::unique_fd> held;
   std::vector<std::uint16_t> ports;
   for (std::size_t i = 0; i < count; ++i) {
     held.emplace_back(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
@@ -133,7 +133,7 @@ std::vector<std::uint16_t> free_ports(std::size_t count) {
 }
 
 bool gone(pid_t pid, milliseconds limit) {
-  us::unique_fd process{static_cast<int>(syscall(SYS_pidfd_open, pid, 0))};
+  understudy::unique_fd process{static_cast<int>(syscall(SYS_pidfd_open, pid, 0))};
   return !process || readable(process.get(), limit);
 }
 

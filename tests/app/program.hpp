@@ -39,8 +39,8 @@ class program {
 
   pid_t pid_ = -1;
   int status_ = 0;
-  us::unique_fd output_end_;
-  us::line_splitter lines_;
+  understudy::unique_fd output_end_;
+  understudy::line_splitter lines_;
   std::string output_;
 };
 

@@ -232,7 +232,7 @@ TEST_F(Balance, TheSerialGrowsAlthoughTheClockWasSetBack) {
     words >> server >> mail >> found;
     return found;
   };
-  const us::test::skewed_clock clock{directory.path() + "/clock"};
+  const understudy::test::skewed_clock clock{directory.path() + "/clock"};
   for (const auto& [name, value] : clock.environment()) setenv(name.c_str(), value.c_str(), 1);
   for (auto name : {"web1", "web2"}) serve(name);
   write(1, 2, "", fast_tcp);

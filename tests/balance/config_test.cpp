@@ -22,13 +22,13 @@ struct outcome {
 
 outcome read(const std::string& more, const std::string& begin = nodes) {
   outcome read;
-  us::config_schema language;
+  understudy::config_schema language;
   language.frontend_keys = language.public_frontend_keys = {"dns"};
   language.tables = config_table_names();
-  language.read_tables = [&](const us::toml_reader& file, const us::cluster_config& cluster) {
+  language.read_tables = [&](const understudy::toml_reader& file, const understudy::cluster_config& cluster) {
     read.made = read_config(file, cluster);
   };
-  auto parsed = us::parse_config(begin + more, "balance.toml", language);
+  auto parsed = understudy::parse_config(begin + more, "balance.toml", language);
   if (!parsed) read.error = parsed.error().text;
   return read;
 }
@@ -48,7 +48,7 @@ TEST(BalanceConfig, ReadsZoneBackendsAndChecks) {
   const auto& z = got.made.zone;
   EXPECT_EQ(z.name, "example.test");
   EXPECT_EQ(z.ttl_s, 2u);
-  EXPECT_EQ(z.all_down, us::dns::all_down_policy::servfail);
+  EXPECT_EQ(z.all_down, understudy::dns::all_down_policy::servfail);
   ASSERT_EQ(z.name_servers.size(), 1u);
   EXPECT_EQ(z.name_servers[0].name, "ns-a");
   EXPECT_EQ(z.name_servers[0].address, "192.0.2.53");
@@ -56,12 +56,12 @@ TEST(BalanceConfig, ReadsZoneBackendsAndChecks) {
   EXPECT_EQ(z.backends[0].weight, 3);
   EXPECT_EQ(z.backends[1].address, "fd00::2");
   const auto& first = got.made.checks[0].check;
-  EXPECT_EQ(first.probe.kind, us::probe_kind::http);
+  EXPECT_EQ(first.probe.kind, understudy::probe_kind::http);
   EXPECT_EQ(first.probe.path, "/up");
   EXPECT_EQ(first.probe.address.port, 80);
   EXPECT_EQ(first.timeout.count(), 50);
   const auto& second = got.made.checks[1].check;
-  EXPECT_EQ(second.probe.kind, us::probe_kind::command);
+  EXPECT_EQ(second.probe.kind, understudy::probe_kind::command);
   EXPECT_EQ(second.probe.command.size(), 2u);
   EXPECT_EQ(second.fall, 1u);
   EXPECT_EQ(second.interval.count(), 100);

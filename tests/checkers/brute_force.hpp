@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <vector>
 
-namespace us::checkers::test {
+namespace understudy::checkers::test {
 
 template <class Model>
 class brute_force {
@@ -44,4 +44,4 @@ class brute_force {
   std::vector<const operation*> rest_;
 };
 
-}  // namespace us::checkers::test
+}  // namespace understudy::checkers::test

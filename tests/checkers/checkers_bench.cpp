@@ -17,20 +17,20 @@ double seconds_since(clock_type::time_point start) {
   return std::chrono::duration<double>(clock_type::now() - start).count();
 }
 
-const char* name_of(us::checkers::verdict v) {
+const char* name_of(understudy::checkers::verdict v) {
   switch (v) {
-    case us::checkers::verdict::linearizable: return "true";
-    case us::checkers::verdict::not_linearizable: return "false";
-    case us::checkers::verdict::undecided: break;
+    case understudy::checkers::verdict::linearizable: return "true";
+    case understudy::checkers::verdict::not_linearizable: return "false";
+    case understudy::checkers::verdict::undecided: break;
   }
   return "undecided";
 }
 
-void decide(const us::checkers::history& h, us::checkers::object_model model, double seconds_max) {
+void decide(const understudy::checkers::history& h, understudy::checkers::object_model model, double seconds_max) {
   const auto start = clock_type::now();
-  us::checkers::search_limits limits;
+  understudy::checkers::search_limits limits;
   limits.should_stop = [&] { return seconds_since(start) > seconds_max; };
-  const auto checked = us::checkers::check_linearizable(h, model, limits);
+  const auto checked = understudy::checkers::check_linearizable(h, model, limits);
   rusage used{};
   getrusage(RUSAGE_SELF, &used);
   std::printf("  %-9s %7.3f s  %5ld MiB", name_of(checked.verdict), seconds_since(start),
@@ -38,21 +38,21 @@ void decide(const us::checkers::history& h, us::checkers::object_model model, do
   std::fflush(stdout);
 }
 
-void measure(const us::checkers::test::history_shape& shape, double seconds_max) {
+void measure(const understudy::checkers::test::history_shape& shape, double seconds_max) {
   std::printf("%-8s keys %2zu values %-6s open %2d%% cas %2d%%",
-              shape.model == us::checkers::object_model::key_value ? "kv" : "register", shape.keys,
+              shape.model == understudy::checkers::object_model::key_value ? "kv" : "register", shape.keys,
               shape.values == 0 ? "unique" : std::to_string(shape.values).c_str(),
               static_cast<int>(shape.open_percent), static_cast<int>(shape.cas_percent));
-  const auto good = us::checkers::test::random_history(shape, 1);
+  const auto good = understudy::checkers::test::random_history(shape, 1);
   decide(good, shape.model, seconds_max);
-  decide(us::checkers::test::with_one_wrong_read(good, 2), shape.model, seconds_max);
+  decide(understudy::checkers::test::with_one_wrong_read(good, 2), shape.model, seconds_max);
   std::printf("\n");
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  us::checkers::test::history_shape shape;
+  understudy::checkers::test::history_shape shape;
   shape.operations = argc > 1 ? std::strtoul(argv[1], nullptr, 10) : 4000;
   shape.clients = argc > 2 ? std::strtoul(argv[2], nullptr, 10) : 50;
   const double seconds_max = argc > 3 ? std::strtod(argv[3], nullptr) : 10;
@@ -66,9 +66,9 @@ int main(int argc, char** argv) {
           shape.values = values;
           shape.open_percent = open;
           shape.cas_percent = cas;
-          shape.model = us::checkers::object_model::cas_register;
+          shape.model = understudy::checkers::object_model::cas_register;
           measure(shape, seconds_max);
-          shape.model = us::checkers::object_model::key_value;
+          shape.model = understudy::checkers::object_model::key_value;
           if (cas == 0) measure(shape, seconds_max);
         }
   return 0;

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us::checkers {
+namespace understudy::checkers {
 namespace {
 
 using testing::ElementsAre;
@@ -50,4 +50,4 @@ TEST(Convergence, NamesTheFirstDifference) {
 }
 
 }  // namespace
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -9,7 +9,7 @@
 
 #include <sstream>
 
-namespace us::checkers::test {
+namespace understudy::checkers::test {
 namespace {
 
 std::string text_of(const history& h) {
@@ -93,4 +93,4 @@ TEST(Searches, AgreeOnLongerKeyValueObjects) {
 }
 
 }  // namespace
-}  // namespace us::checkers::test
+}  // namespace understudy::checkers::test

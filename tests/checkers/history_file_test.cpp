@@ -7,7 +7,7 @@
 
 #include <sstream>
 
-namespace us::checkers::test {
+namespace understudy::checkers::test {
 namespace {
 
 result<history> read(const std::string& text, object_model model = object_model::cas_register,
@@ -180,4 +180,4 @@ TEST(PorcupineFile, RefusesWhatIsNoMap) {
 }
 
 }  // namespace
-}  // namespace us::checkers::test
+}  // namespace understudy::checkers::test

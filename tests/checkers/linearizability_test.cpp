@@ -9,7 +9,7 @@
 #include <fstream>
 #include <sstream>
 
-namespace us::checkers::test {
+namespace understudy::checkers::test {
 namespace {
 
 using testing::HasSubstr;
@@ -212,4 +212,4 @@ TEST(LargeHistories, OfFiftyClientsWithOneWrongReadAreDecided) {
 }
 
 }  // namespace
-}  // namespace us::checkers::test
+}  // namespace understudy::checkers::test

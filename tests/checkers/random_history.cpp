@@ -4,7 +4,7 @@
 #include <random>
 #include <vector>
 
-namespace us::checkers::test {
+namespace understudy::checkers::test {
 
 namespace {
 
@@ -152,4 +152,4 @@ history with_one_wrong_read(const history& h, std::uint64_t seed) {
   return copy_with(h, changed, h[other].output);
 }
 
-}  // namespace us::checkers::test
+}  // namespace understudy::checkers::test

@@ -8,7 +8,7 @@
 
 #include <cstdint>
 
-namespace us::checkers::test {
+namespace understudy::checkers::test {
 
 struct history_shape {
   object_model model = object_model::cas_register;
@@ -26,4 +26,4 @@ history random_history(const history_shape& shape, std::uint64_t seed);
 /// returned.
 history with_one_wrong_read(const history& h, std::uint64_t seed);
 
-}  // namespace us::checkers::test
+}  // namespace understudy::checkers::test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::checkers {
+namespace understudy::checkers {
 namespace {
 
 class session_history {
@@ -54,4 +54,4 @@ TEST(Sessions, KeepKeysAndSessionsApartAndPassOverWhatHasNoVersion) {
 }
 
 }  // namespace
-}  // namespace us::checkers
+}  // namespace understudy::checkers

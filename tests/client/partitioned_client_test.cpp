@@ -10,7 +10,7 @@
 
 #include <map>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 constexpr std::uint32_t partitions = 3;
@@ -29,15 +29,15 @@ class partition_replica final : public node_actor {
   caf::behavior make_behavior() override {
     register_as(replica_key("things", {partition_, partitions}));
     return serve(dispatch_table{{
-        on<message::OpenSession>([this](message::OpenSession::Reader open, const us::sender& from) {
+        on<message::OpenSession>([this](message::OpenSession::Reader open, const understudy::sender& from) {
           send_frame<message::SessionOpened>(from.reply_address(), {}, [&](auto opened) {
             opened.setNonce(open.getNonce());
             opened.setSession(70 + partition_);
           });
         }),
-        on<message::WatchLeader>([this](auto, const us::sender&) { ++*watches_; }),
+        on<message::WatchLeader>([this](auto, const understudy::sender&) { ++*watches_; }),
         on_frame<message::SubmitBatch>(
-            [this](const frame& f, const us::sender&) { batches_->push_back(f); }),
+            [this](const frame& f, const understudy::sender&) { batches_->push_back(f); }),
     }});
   }
 
@@ -251,4 +251,4 @@ TEST_F(PartitionedClient, SendsAgainWhatGotNoAnswerAndIsQuietWithNothingToWaitFo
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using standing = reply_cache::request_state;
@@ -95,4 +95,4 @@ TEST(AnswerTable, NeverGivesOutSessionZero) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

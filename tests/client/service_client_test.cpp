@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 /// Keeps what the client sends to its seat.
@@ -301,4 +301,4 @@ TEST_F(ServiceClient, SendsAnOwnerWhatItCannotExecuteAsItIs) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

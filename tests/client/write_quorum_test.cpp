@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 constexpr node_id a{1}, b{2}, c{3}, foreign{4};
@@ -50,4 +50,4 @@ TEST_F(OwnerDisks, HadWhatWasSentSinceTheyAreThere) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -15,7 +15,7 @@
 #include <unistd.h>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -133,4 +133,4 @@ INSTANTIATE_TEST_SUITE_P(By, WrongClock, testing::Values(1h, -1h), [](const auto
 });
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -12,7 +12,7 @@
 #include <regex>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -175,4 +175,4 @@ TEST(Members, AWitnessDecidesAndKeepsNothing) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -3,7 +3,7 @@
 #include "tests/cluster/disk_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -135,4 +135,4 @@ TEST_F(DamagedRecords, AreNotThoseThatWereOnlyReadWronglyOnce) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 class disk_cluster : public testing::Test {
  protected:
@@ -125,4 +125,4 @@ class disk_cluster : public testing::Test {
   std::map<std::string, failing_disk> disks_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

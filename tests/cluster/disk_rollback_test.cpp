@@ -4,7 +4,7 @@
 
 #include <fstream>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -146,4 +146,4 @@ TEST_P(DeletedDirectory, UnderItsLeaderEndsTheLeadership) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

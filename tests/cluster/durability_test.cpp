@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using kind = redis_client::answer::kind;
@@ -33,4 +33,4 @@ TEST(Durability, AtIntervalsKeepsWhatDeadProcessesAcknowledged) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

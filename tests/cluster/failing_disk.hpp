@@ -11,7 +11,7 @@
 #include <iterator>
 #include <string>
 
-namespace us::test {
+namespace understudy::test {
 
 class failing_disk {
  public:
@@ -46,4 +46,4 @@ class failing_disk {
   std::string control_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

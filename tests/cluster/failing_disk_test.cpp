@@ -4,7 +4,7 @@
 
 #include <signal.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -150,4 +150,4 @@ INSTANTIATE_TEST_SUITE_P(Each, TornWrite,
                          });
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

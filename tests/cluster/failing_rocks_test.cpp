@@ -3,7 +3,7 @@
 #include "tests/cluster/disk_cluster.hpp"
 #include "tests/cluster/small_disk.hpp"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -143,4 +143,4 @@ INSTANTIATE_TEST_SUITE_P(Each, FailingRocksDisk,
                          });
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

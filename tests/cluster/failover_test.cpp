@@ -13,7 +13,7 @@
 #include <set>
 #include <thread>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -112,4 +112,4 @@ TEST(StalledFollower, GrowsNoOtherProcessAndCatchesUp) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

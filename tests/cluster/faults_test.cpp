@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -163,4 +163,4 @@ TEST(Crowd, OfIdleConnectionsCostsLittle) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -8,7 +8,7 @@
 
 #include <filesystem>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using testing::HasSubstr;
@@ -70,4 +70,4 @@ TEST_F(ForeignCluster, AreNotThoseThatLostTheirDisk) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -8,7 +8,7 @@
 #include <signal.h>
 #include <thread>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using kind = redis_client::answer::kind;
@@ -115,4 +115,4 @@ TEST(Transactions, OfAWatchBeforeAChangeOfLeaderAreNotExecuted) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

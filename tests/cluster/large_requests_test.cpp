@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 constexpr int wait_timeout_ms = 60'000;
@@ -100,4 +100,4 @@ TEST(LargeRequests, ChangeNoLeaderAndAreThereAfterAllWereKilled) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

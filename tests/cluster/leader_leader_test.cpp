@@ -9,7 +9,7 @@
 #include <set>
 #include <signal.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -176,4 +176,4 @@ TEST_F(LeaderLeaderProcesses, ADirectoryOfAnotherPatternIsRefused) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -14,7 +14,7 @@
 #include <string>
 #include <thread>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -360,4 +360,4 @@ TEST_F(LeaderlessProcesses, OtherReplicasAreRefused) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

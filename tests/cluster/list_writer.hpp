@@ -12,7 +12,7 @@
 #include <thread>
 #include <utility>
 
-namespace us::test {
+namespace understudy::test {
 
 /// Appends ids to a list of its own at some node, going on to the next node when one fails; keeps
 /// what it was told of every id.
@@ -89,4 +89,4 @@ class list_writer {
   std::thread thread_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -6,7 +6,7 @@
 #include <memory>
 #include <set>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -125,4 +125,4 @@ TEST(PartitionedCluster, RefusesAnotherNumberOfPartitionsOnItsData) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

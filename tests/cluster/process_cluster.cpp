@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -240,4 +240,4 @@ std::uint64_t process_cluster::resident_kib(const std::string& node) const {
   return 0;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

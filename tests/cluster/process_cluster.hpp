@@ -9,7 +9,7 @@
 #include <sys/types.h>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 class process_cluster {
  public:
@@ -108,4 +108,4 @@ bool eventually(F done, std::chrono::milliseconds limit = std::chrono::seconds{3
   return true;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -12,7 +12,7 @@
 #include <set>
 #include <string>
 
-namespace us::test {
+namespace understudy::test {
 
 class noted_writes {
  public:
@@ -88,4 +88,4 @@ class noted_writes {
   std::set<int> refused_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 class redis_client {
  public:
@@ -85,4 +85,4 @@ class redis_client {
   std::unique_ptr<redisContext, free_context> context_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -10,7 +10,7 @@
 #include <string>
 #include <thread>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -91,4 +91,4 @@ TEST_F(SlowHandler, HidesNoStoppedProcess) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

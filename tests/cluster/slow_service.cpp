@@ -9,11 +9,11 @@
 
 namespace {
 
-us::service slow_service() {
-  us::service slow{"kv"};
+understudy::service slow_service() {
+  understudy::service slow{"kv"};
   slow.on<counter::Add, counter::Total>(
       [](auto add) { return add.getName(); },
-      [](us::record<counter::Total>& total, counter::Add::Reader add,
+      [](understudy::record<counter::Total>& total, counter::Add::Reader add,
          counter::Total::Builder reply) {
         std::fprintf(stderr, "charged %s\n", add.getName().cStr());
         ::poll(nullptr, 0, static_cast<int>(add.getAmount()));
@@ -22,7 +22,7 @@ us::service slow_service() {
       });
   slow.on<counter::Get, counter::Total>(
       [](auto get) { return get.getName(); },
-      [](us::record<counter::Total>& total, counter::Get::Reader, counter::Total::Builder reply) {
+      [](understudy::record<counter::Total>& total, counter::Get::Reader, counter::Total::Builder reply) {
         total.read_only();
         reply.setValue(total.read().getValue());
       });
@@ -30,10 +30,10 @@ us::service slow_service() {
 }
 
 /// process_cluster gives every node an address for Redis clients, which nobody uses here.
-us::frontend no_redis() {
+understudy::frontend no_redis() {
   return {
       .config_key = "redis", .service = "kv", .start = [](caf::actor_system& system, auto&&...) {
-        return us::result<caf::actor>{system.spawn(
+        return understudy::result<caf::actor>{system.spawn(
             [](caf::event_based_actor*) -> caf::behavior { return {[](const std::string&) {}}; })};
       }};
 }
@@ -41,6 +41,6 @@ us::frontend no_redis() {
 }  // namespace
 
 int main(int argc, char** argv) {
-  return us::main(argc, argv,
-                  us::app{.name = "slow", .services = {slow_service()}, .frontends = {no_redis()}});
+  return understudy::main(argc, argv,
+                  understudy::app{.name = "slow", .services = {slow_service()}, .frontends = {no_redis()}});
 }

@@ -6,7 +6,7 @@
 #include <string>
 #include <sys/mount.h>
 
-namespace us::test {
+namespace understudy::test {
 
 class small_disk {
  public:
@@ -26,4 +26,4 @@ class small_disk {
   bool mounted_ = false;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -6,7 +6,7 @@
 
 #include <filesystem>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using kind = redis_client::answer::kind;
@@ -150,4 +150,4 @@ TEST_F(StateEngine, WhoseRecordsAreLostIsRebuiltFromTheOthers) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

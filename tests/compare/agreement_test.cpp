@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us::compare {
+namespace understudy::compare {
 namespace {
 
 using namespace std::chrono_literals;
@@ -58,4 +58,4 @@ TEST(Agreement, IsOnlyOfWhatWasSimulated) {
 }
 
 }  // namespace
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-namespace us::compare {
+namespace understudy::compare {
 namespace {
 
 using answer = node_reply::kind;
@@ -110,4 +110,4 @@ TEST(Leadership, IsWhatTheNewestEpochSays) {
 }
 
 }  // namespace
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -1,4 +1,4 @@
-// us::compare::run() with a service of one's own. Each figure is made worse on purpose: by a fault,
+// understudy::compare::run() with a service of one's own. Each figure is made worse on purpose: by a fault,
 // or by clients that do what they should not. What has that defect shows it, and the rest does not.
 #include "actors/compare/compare.hpp"
 #include "apps/counter/counter_service.hpp"
@@ -8,7 +8,7 @@
 
 #include "apps/counter/counter.capnp.h"
 
-namespace us::compare {
+namespace understudy::compare {
 namespace {
 
 using namespace std::chrono_literals;
@@ -234,4 +234,4 @@ TEST(Compare, HasPlansWithAnExplanationEach) {
 }
 
 }  // namespace
-}  // namespace us::compare
+}  // namespace understudy::compare

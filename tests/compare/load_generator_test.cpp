@@ -8,7 +8,7 @@
 
 #include "apps/counter/counter.capnp.h"
 
-namespace us::compare {
+namespace understudy::compare {
 namespace {
 
 using namespace std::chrono_literals;
@@ -53,7 +53,7 @@ std::optional<duration> left_at(std::function<bool(int)> first_answers) {
   two_nodes both{std::move(first_answers)};
   workload load;
   load.writes<counter::Add>([](counter::Add::Builder, random_source&) {});
-  const us::service none{"none"};
+  const understudy::service none{"none"};
   const combination stateless{.replication_label = {},
                               .failover_label = {},
                               .failover = failover_pattern::active_active,
@@ -83,4 +83,4 @@ TEST(Clients, StayWithANodeThatAnswersOthersOfTheirRequests) {
 }
 
 }  // namespace
-}  // namespace us::compare
+}  // namespace understudy::compare

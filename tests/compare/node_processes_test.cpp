@@ -8,7 +8,7 @@
 #include <functional>
 #include <poll.h>
 
-namespace us::compare {
+namespace understudy::compare {
 namespace {
 
 using namespace std::chrono_literals;
@@ -78,4 +78,4 @@ TEST(Processes, StartAgainOnlyWhenTheFormerOnesHaveEnded) {
 }
 
 }  // namespace
-}  // namespace us::compare
+}  // namespace understudy::compare

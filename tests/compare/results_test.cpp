@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::compare {
+namespace understudy::compare {
 namespace {
 
 using namespace std::chrono_literals;
@@ -173,4 +173,4 @@ TEST(Figures, AddUp) {
 }
 
 }  // namespace
-}  // namespace us::compare
+}  // namespace understudy::compare

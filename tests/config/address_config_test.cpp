@@ -17,10 +17,10 @@ std::string with(const std::string& keys, unsigned nodes = 3, const std::string&
   return text;
 }
 
-us::result<us::cluster_config> read(const std::string& text) {
+understudy::result<understudy::cluster_config> read(const std::string& text) {
   std::vector<std::string> services{"kv"};
   if (text.find("[service.till]") != std::string::npos) services.push_back("till");
-  return us::parse_config(text, "kv.toml", {.services = std::move(services), .frontend_keys = {}});
+  return understudy::parse_config(text, "kv.toml", {.services = std::move(services), .frontend_keys = {}});
 }
 
 std::string error_of(const std::string& text) {
@@ -36,7 +36,7 @@ TEST(AddressConfig, HasALeaseByDefaultFromThreeNodesOn) {
   const auto three = read(with(passive + addresses + interface));
   ASSERT_TRUE(three) << three.error().text;
   const auto& kv = *(*three).find_service("kv");
-  EXPECT_EQ(kv.failover, us::failover_pattern::active_passive);
+  EXPECT_EQ(kv.failover, understudy::failover_pattern::active_passive);
   ASSERT_TRUE(kv.addresses);
   EXPECT_EQ(kv.addresses->addresses.size(), 2u);
   EXPECT_TRUE(kv.addresses->uses_lease);

@@ -6,7 +6,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 /// Whether the next file that a program opens takes no standard descriptor's number.
@@ -25,4 +25,4 @@ TEST(StandardDescriptors, AreNeverThoseOfAFile) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

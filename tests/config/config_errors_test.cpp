@@ -8,10 +8,10 @@
 
 namespace {
 
-const us::config_schema refusing_language{{"kv"}, {"redis"}};
+const understudy::config_schema refusing_language{{"kv"}, {"redis"}};
 
 std::string error_of(std::string_view text) {
-  auto config = us::parse_config(text, "demo.toml", refusing_language);
+  auto config = understudy::parse_config(text, "demo.toml", refusing_language);
   return config ? "accepted" : config.error().text;
 }
 
@@ -104,7 +104,7 @@ TEST(ConfigError, SaysWhichPartitionsAServiceCanHave) {
             "has a leader of its own; leave it out or use failover = \"active-active\"");
   auto undivided = refusing_language;
   undivided.unpartitionable["kv"] = "Sum";
-  const auto config = us::parse_config("[cluster]\nname = \"x\"\n[service.kv]\npartitions = 2\n",
+  const auto config = understudy::parse_config("[cluster]\nname = \"x\"\n[service.kv]\npartitions = 2\n",
                                        "demo.toml", undivided);
   ASSERT_FALSE(config);
   EXPECT_EQ(config.error().text,
@@ -320,10 +320,10 @@ TEST(ConfigError, NamesTheLineOfBrokenToml) {
 }
 
 TEST(ConfigError, NamesAFileThatCannotBeRead) {
-  auto missing = us::load_config("no-such.toml", refusing_language);
+  auto missing = understudy::load_config("no-such.toml", refusing_language);
   ASSERT_FALSE(missing);
   EXPECT_EQ(missing.error().text, "no-such.toml: cannot be read: No such file or directory");
-  auto directory = us::load_config("/", refusing_language);
+  auto directory = understudy::load_config("/", refusing_language);
   ASSERT_FALSE(directory);
   EXPECT_EQ(directory.error().text, "/: cannot be read: it is a directory");
 }
@@ -331,7 +331,7 @@ TEST(ConfigError, NamesAFileThatCannotBeRead) {
 TEST(ConfigError, ReadsAnEmptyFileAsOneThatSaysNothing) {
   auto path = std::filesystem::path{testing::TempDir()} / "empty-config-test.toml";
   std::ofstream{path};
-  auto config = us::load_config(path.string(), refusing_language);
+  auto config = understudy::load_config(path.string(), refusing_language);
   std::filesystem::remove(path);
   ASSERT_FALSE(config);
   EXPECT_EQ(config.error().text,

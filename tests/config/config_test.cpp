@@ -6,7 +6,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-const us::config_schema kv_language{{"kv"}, {"redis"}};
+const understudy::config_schema kv_language{{"kv"}, {"redis"}};
 
 const char* const demo = R"([cluster]
 name = "demo"
@@ -45,7 +45,7 @@ data = "data/a"
 )";
 
 TEST(Config, ReadsWhatTheDesignShows) {
-  auto config = us::parse_config(demo, "demo.toml", kv_language);
+  auto config = understudy::parse_config(demo, "demo.toml", kv_language);
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_EQ(config->file, "demo.toml");
   EXPECT_EQ(config->name, "demo");
@@ -61,9 +61,9 @@ TEST(Config, ReadsWhatTheDesignShows) {
   EXPECT_EQ(config->services[0].name, "kv");
   ASSERT_EQ(config->nodes.size(), 2u);
   EXPECT_EQ(config->nodes[0].name, "b");
-  EXPECT_EQ(us::to_string(config->nodes[0].admin), "127.0.0.1:8101");
-  EXPECT_EQ(us::to_string(config->nodes[0].frontends.at("redis")), "127.0.0.1:6101");
-  EXPECT_EQ(us::to_string(config->find_node("a")->address), "[::1]:7102");
+  EXPECT_EQ(understudy::to_string(config->nodes[0].admin), "127.0.0.1:8101");
+  EXPECT_EQ(understudy::to_string(config->nodes[0].frontends.at("redis")), "127.0.0.1:6101");
+  EXPECT_EQ(understudy::to_string(config->find_node("a")->address), "[::1]:7102");
   EXPECT_EQ(config->find_node("a")->admin.port, 0);
   EXPECT_TRUE(config->find_node("a")->frontends.empty());
   EXPECT_EQ(config->find_node("c"), nullptr);
@@ -71,9 +71,9 @@ TEST(Config, ReadsWhatTheDesignShows) {
 }
 
 TEST(Config, OverridesTheProfilesTiming) {
-  auto config = us::parse_config(demo, "demo.toml", kv_language);
+  auto config = understudy::parse_config(demo, "demo.toml", kv_language);
   ASSERT_TRUE(config);
-  auto lan = *us::timing::profile("lan");
+  auto lan = *understudy::timing::profile("lan");
   EXPECT_EQ(config->timing.heartbeat, milliseconds{50});
   EXPECT_EQ(config->timing.phi_threshold, 9);
   EXPECT_EQ(config->timing.leader_heartbeat, lan.leader_heartbeat);
@@ -81,23 +81,23 @@ TEST(Config, OverridesTheProfilesTiming) {
 }
 
 TEST(Config, GivesAServiceThatSaysNothingTheDefaults) {
-  auto config = us::parse_config(
+  auto config = understudy::parse_config(
       "[cluster]\nname='x'\n[service.kv]\n[[node]]\nname='a'\naddress='localhost:1'\ndata='a'\n",
       "x.toml", kv_language);
   ASSERT_TRUE(config) << config.error().text;
-  EXPECT_EQ(config->services[0].replication, us::replication_pattern::leader_follower);
-  EXPECT_EQ(config->services[0].acknowledge, us::acknowledgement::quorum);
+  EXPECT_EQ(config->services[0].replication, understudy::replication_pattern::leader_follower);
+  EXPECT_EQ(config->services[0].acknowledge, understudy::acknowledgement::quorum);
 }
 
 TEST(Config, ReadsWhenClientsAreAnswered) {
   const auto acknowledged = [](const std::string& service) {
-    auto config = us::parse_config("[cluster]\nname='x'\nprofile='wan'\n[service.kv]\n" + service +
+    auto config = understudy::parse_config("[cluster]\nname='x'\nprofile='wan'\n[service.kv]\n" + service +
                                        "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
                                    "x.toml", kv_language);
-    return config ? config->services[0] : us::service_config{.name = config.error().text};
+    return config ? config->services[0] : understudy::service_config{.name = config.error().text};
   };
-  EXPECT_EQ(acknowledged("acknowledge='async'\n").acknowledge, us::acknowledgement::async);
-  EXPECT_EQ(acknowledged("acknowledge='all'\n").acknowledge, us::acknowledgement::all);
+  EXPECT_EQ(acknowledged("acknowledge='async'\n").acknowledge, understudy::acknowledgement::async);
+  EXPECT_EQ(acknowledged("acknowledge='all'\n").acknowledge, understudy::acknowledgement::all);
   EXPECT_EQ(acknowledged("in_sync_lag_ms=1500\n").in_sync_lag, std::chrono::milliseconds{1500});
   EXPECT_EQ(acknowledged("").in_sync_lag, std::chrono::milliseconds{2000}) << "four beats of wan";
   EXPECT_EQ(acknowledged("").sync_interval, std::chrono::milliseconds{0});
@@ -108,20 +108,20 @@ TEST(Config, ReadsWhenClientsAreAnswered) {
 
 TEST(Config, ReadsWhereRecordsAreKept) {
   const auto kept = [](const std::string& service) {
-    auto config = us::parse_config("[cluster]\nname='x'\n[service.kv]\n" + service +
+    auto config = understudy::parse_config("[cluster]\nname='x'\n[service.kv]\n" + service +
                                        "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
                                    "x.toml", kv_language);
     EXPECT_TRUE(config) << config.error().text;
     return config->services[0].state;
   };
-  EXPECT_EQ(kept(""), us::state_kind::memory);
-  EXPECT_EQ(kept("state='memory'\n"), us::state_kind::memory);
-  EXPECT_EQ(kept("state='rocksdb'\n"), us::state_kind::rocksdb);
+  EXPECT_EQ(kept(""), understudy::state_kind::memory);
+  EXPECT_EQ(kept("state='memory'\n"), understudy::state_kind::memory);
+  EXPECT_EQ(kept("state='rocksdb'\n"), understudy::state_kind::rocksdb);
 }
 
 TEST(Config, ReadsHowManyPartitionsAServiceHas) {
   const auto partitions = [](const std::string& service) {
-    auto config = us::parse_config("[cluster]\nname='x'\n[service.kv]\n" + service +
+    auto config = understudy::parse_config("[cluster]\nname='x'\n[service.kv]\n" + service +
                                        "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
                                    "x.toml", kv_language);
     EXPECT_TRUE(config) << config.error().text;
@@ -133,7 +133,7 @@ TEST(Config, ReadsHowManyPartitionsAServiceHas) {
 }
 
 TEST(Config, InsecureAllowsAddressesBeyondLoopback) {
-  auto config = us::parse_config(
+  auto config = understudy::parse_config(
       "[cluster]\nname='x'\ninsecure=true\n[service.kv]\n"
       "[[node]]\nname='a'\naddress='10.0.0.1:7000'\ndata='/var/lib/kv'\nredis='0.0.0.0:6379'\n"
       "[[node]]\nname='b'\naddress='10.0.0.2:7000'\ndata='/var/lib/kv'\nredis='0.0.0.0:6379'\n",
@@ -149,11 +149,11 @@ TEST(Config, ReadsHowManyOwnersAPartitionHas) {
     auto changed = text;
     changed.replace(changed.find(usual), usual.size(),
                     "replication = \"leaderless\"\nreplicas = " + replicas);
-    return us::parse_config(changed, "demo.toml", kv_language);
+    return understudy::parse_config(changed, "demo.toml", kv_language);
   };
   auto config = with("1");
   ASSERT_TRUE(config) << config.error().text;
-  EXPECT_EQ(config->services.front().replication, us::replication_pattern::leaderless);
+  EXPECT_EQ(config->services.front().replication, understudy::replication_pattern::leaderless);
   EXPECT_EQ(config->services.front().replicas, 1u);
   EXPECT_FALSE(config->services.front().client_coordinated);
   config = with("1\ncoordinator = \"client\"");

@@ -5,24 +5,24 @@
 namespace {
 
 std::string refused(std::string_view text) {
-  auto parsed = us::parse_endpoint(text);
+  auto parsed = understudy::parse_endpoint(text);
   return parsed ? "accepted" : parsed.error().text;
 }
 
 TEST(Endpoint, ReadsAddressesAndNames) {
   for (auto text : {"127.0.0.1:7101", "[::1]:7101", "host.example:65535", "localhost:1"}) {
-    auto parsed = us::parse_endpoint(text);
+    auto parsed = understudy::parse_endpoint(text);
     ASSERT_TRUE(parsed) << text;
-    EXPECT_EQ(us::to_string(*parsed), text);
+    EXPECT_EQ(understudy::to_string(*parsed), text);
   }
-  EXPECT_EQ(us::parse_endpoint("[fe80::1]:80")->host, "fe80::1");
+  EXPECT_EQ(understudy::parse_endpoint("[fe80::1]:80")->host, "fe80::1");
 }
 
 TEST(Endpoint, KnowsLoopback) {
   for (auto text : {"127.0.0.1:1", "127.9.9.9:1", "[::1]:1", "localhost:1"})
-    EXPECT_TRUE(us::parse_endpoint(text)->is_loopback()) << text;
+    EXPECT_TRUE(understudy::parse_endpoint(text)->is_loopback()) << text;
   for (auto text : {"10.0.0.1:1", "0.0.0.0:1", "[::]:1", "host.example:1", "128.0.0.1:1"})
-    EXPECT_FALSE(us::parse_endpoint(text)->is_loopback()) << text;
+    EXPECT_FALSE(understudy::parse_endpoint(text)->is_loopback()) << text;
 }
 
 TEST(Endpoint, SaysWhatIsWrong) {

@@ -6,8 +6,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
-us::config_schema desk_language() {
-  us::config_schema language;
+understudy::config_schema desk_language() {
+  understudy::config_schema language;
   language.singletons = {"tickets"};
   return language;
 }
@@ -21,26 +21,26 @@ std::string with(unsigned nodes, const std::string& table) {
   return text;
 }
 
-std::string error_of(const std::string& text, const us::config_schema& language) {
-  const auto read = us::parse_config(text, "desk.toml", language);
+std::string error_of(const std::string& text, const understudy::config_schema& language) {
+  const auto read = understudy::parse_config(text, "desk.toml", language);
   return read ? "no error" : read.error().text;
 }
 
 TEST(SingletonConfig, HasDefaultsWithoutATable) {
-  auto three = us::parse_config(with(3, ""), "desk.toml", desk_language());
+  auto three = understudy::parse_config(with(3, ""), "desk.toml", desk_language());
   ASSERT_TRUE(three);
   const auto* how = three->find_singleton("tickets");
   ASSERT_NE(how, nullptr);
   EXPECT_TRUE(how->uses_lease);
   EXPECT_EQ(how->heartbeat, milliseconds{100});
   EXPECT_EQ(how->lease_duration, milliseconds{1000});
-  auto two = us::parse_config(with(2, ""), "desk.toml", desk_language());
+  auto two = understudy::parse_config(with(2, ""), "desk.toml", desk_language());
   ASSERT_TRUE(two);
   EXPECT_FALSE(two->find_singleton("tickets")->uses_lease);
 }
 
 TEST(SingletonConfig, ReadsEveryKey) {
-  auto read = us::parse_config(
+  auto read = understudy::parse_config(
       with(3,
            "[singleton.tickets]\nsafety = \"heartbeat\"\nheartbeat_ms = 50\nmissed = 5\n"
            "lease_ms = 400\ndrift_ppm = 20\ndrain_ms = 70\nrequests_max = 9\n"),

@@ -23,7 +23,7 @@ void visitors(Get::Builder to) {
 
 // {a, b} | {c, d, e}, the leader on the minority side.
 TEST(CounterPartition, OnlyTheMajoritySideCounts) {
-  us::simulated_cluster cluster{{.nodes = 5, .seed = us::test_seed()}, counter_service};
+  understudy::simulated_cluster cluster{{.nodes = 5, .seed = understudy::test_seed()}, counter_service};
   ASSERT_TRUE(cluster.transfer_leadership("a"));
   cluster.network().split({"a", "b"}, {"c", "d", "e"});
   auto lost = cluster.client_at("a").call<Add, Total>(add(100));
@@ -41,10 +41,10 @@ TEST(CounterPartition, OnlyTheMajoritySideCounts) {
 
 // Every seed brings other faults; what was acknowledged is never lost and never counted twice.
 TEST(Counter, CountsEveryAcknowledgedRequestOnce) {
-  us::sweep({.nodes = 3, .fault_intensity = us::intensity::rough}, 10, [](const us::cluster_options& how) {
-    us::simulated_cluster cluster{how, counter_service};
+  understudy::sweep({.nodes = 3, .fault_intensity = understudy::intensity::rough}, 10, [](const understudy::cluster_options& how) {
+    understudy::simulated_cluster cluster{how, counter_service};
     std::int64_t submitted = 0;
-    std::vector<us::simulated_call<Total>> calls;
+    std::vector<understudy::simulated_call<Total>> calls;
     cluster.run_every(50ms, [&] {
       const auto& at = cluster.nodes()[calls.size() % cluster.nodes().size()];
       calls.push_back(cluster.client_at(at).call<Add, Total>(add(1)));
@@ -56,13 +56,13 @@ TEST(Counter, CountsEveryAcknowledgedRequestOnce) {
     auto total = cluster.client_at("a").call<Get, Total>(visitors);
     cluster.advance(1s);
     ASSERT_TRUE(total.done()) << total.error_message();
-    const auto ended = [&](us::outcome_kind how_it_ended) {
+    const auto ended = [&](understudy::outcome_kind how_it_ended) {
       return std::count_if(calls.begin(), calls.end(),
                            [&](const auto& call) { return call.outcome() == how_it_ended; });
     };
-    EXPECT_GE(total.reply().getValue(), ended(us::outcome_kind::done));
-    EXPECT_LE(total.reply().getValue(), submitted - ended(us::outcome_kind::rejected));
-    EXPECT_GT(ended(us::outcome_kind::done), 0);
+    EXPECT_GE(total.reply().getValue(), ended(understudy::outcome_kind::done));
+    EXPECT_LE(total.reply().getValue(), submitted - ended(understudy::outcome_kind::rejected));
+    EXPECT_GT(ended(understudy::outcome_kind::done), 0);
   });
 }
 

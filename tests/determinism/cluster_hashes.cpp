@@ -2,7 +2,7 @@
 
 #include "tests/leader_follower/sim_cluster.hpp"
 
-namespace us::test {
+namespace understudy::test {
 
 std::uint64_t cluster_hash(std::uint64_t seed) {
   using namespace std::chrono_literals;
@@ -12,4 +12,4 @@ std::uint64_t cluster_hash(std::uint64_t seed) {
   return cluster.sim().trace_hash();
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -4,11 +4,11 @@
 
 #include <cstdint>
 
-namespace us::test {
+namespace understudy::test {
 
 constexpr std::uint64_t hashed_seeds = 50;
 
 /// Five nodes, three virtual seconds of faults, then healed, expected to live, and checked.
 std::uint64_t cluster_hash(std::uint64_t seed);
 
-}  // namespace us::test
+}  // namespace understudy::test

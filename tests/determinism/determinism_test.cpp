@@ -10,7 +10,7 @@
 #include <string>
 #include <unistd.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 TEST(ClusterDeterminism, EachSeedRunsTwiceTheSame) {
@@ -47,4 +47,4 @@ TEST(RealityProbe, SeesWhatIsAskedThroughTheLibrariesToo) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

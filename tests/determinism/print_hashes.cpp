@@ -6,11 +6,11 @@
 #include <exception>
 
 int main(int argc, char** argv) {
-  const auto seeds = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : us::test::hashed_seeds;
+  const auto seeds = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : understudy::test::hashed_seeds;
   try {
     for (unsigned long long seed = 1; seed <= seeds; ++seed)
       std::printf("%llu %016llx\n", seed,
-                  static_cast<unsigned long long>(us::test::cluster_hash(seed)));
+                  static_cast<unsigned long long>(understudy::test::cluster_hash(seed)));
   } catch (const std::exception& e) {
     std::fprintf(stderr, "%s\n", e.what());
     return 1;

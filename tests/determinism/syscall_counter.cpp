@@ -60,7 +60,7 @@ pid_t getpid() noexcept {
 
 }  // extern "C"
 
-namespace us::test {
+namespace understudy::test {
 
 reality_probe::reality_probe() {
   for (auto& each : counts) each = 0;
@@ -79,4 +79,4 @@ std::string reality_probe::seen() const {
   return text;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 
 #include <string>
 
-namespace us::test {
+namespace understudy::test {
 
 /// Counts while it exists; one at a time.
 class reality_probe {
@@ -19,4 +19,4 @@ class reality_probe {
   std::string seen() const;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

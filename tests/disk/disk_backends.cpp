@@ -9,7 +9,7 @@
 #include <stdexcept>
 #include <sys/mount.h>
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -78,4 +78,4 @@ std::unique_ptr<disk_world> make_small_disk(disk_kind kind, std::uint64_t bytes,
   }
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

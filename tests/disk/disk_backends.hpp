@@ -8,7 +8,7 @@
 #include <memory>
 #include <string>
 
-namespace us::test {
+namespace understudy::test {
 
 class disk_world {
  public:
@@ -25,4 +25,4 @@ std::unique_ptr<disk_world> make_disk(disk_kind kind);
 std::unique_ptr<disk_world> make_small_disk(disk_kind kind, std::uint64_t bytes,
                                             std::string& why_not);
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -7,7 +7,7 @@
 #include <array>
 #include <string_view>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 std::span<const std::byte> bytes(std::string_view text) {
@@ -249,4 +249,4 @@ INSTANTIATE_TEST_SUITE_P(Every, Disk, testing::Values(disk_kind::simulated, disk
                          [](const auto& with) { return to_string(with.param); });
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us::dns::test {
+namespace understudy::dns::test {
 namespace {
 
 using testing::ElementsAre;
@@ -238,4 +238,4 @@ TEST(TruncatedResponse, HasTheQuestionAlone) {
 }
 
 }  // namespace
-}  // namespace us::dns::test
+}  // namespace understudy::dns::test

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::dns {
+namespace understudy::dns {
 namespace {
 
 using namespace std::chrono_literals;
@@ -87,4 +87,4 @@ TEST_F(SharedView, TakesAViewOfAnotherNumberOfTargets) {
 }
 
 }  // namespace
-}  // namespace us::dns
+}  // namespace understudy::dns

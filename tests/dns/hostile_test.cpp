@@ -5,7 +5,7 @@
 
 #include <random>
 
-namespace us::dns::test {
+namespace understudy::dns::test {
 namespace {
 
 struct Hostile : testing::Test {
@@ -104,4 +104,4 @@ TEST_F(Hostile, RandomlyChangedPacketsGetWellFormedAnswers) {
 }
 
 }  // namespace
-}  // namespace us::dns::test
+}  // namespace understudy::dns::test

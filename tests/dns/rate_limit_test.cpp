@@ -5,7 +5,7 @@
 
 #include <array>
 
-namespace us::dns {
+namespace understudy::dns {
 namespace {
 
 using namespace std::chrono_literals;
@@ -61,4 +61,4 @@ TEST(NoRateLimit, SendsEverything) {
 }
 
 }  // namespace
-}  // namespace us::dns
+}  // namespace understudy::dns

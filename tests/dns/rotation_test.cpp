@@ -6,7 +6,7 @@
 
 #include <set>
 
-namespace us::dns {
+namespace understudy::dns {
 namespace {
 
 using testing::ElementsAre;
@@ -57,4 +57,4 @@ TEST(Rotation, OfNobodyIsNothing) {
 }
 
 }  // namespace
-}  // namespace us::dns
+}  // namespace understudy::dns

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::dns::test {
+namespace understudy::dns::test {
 
 zone sample_zone() {
   zone z;
@@ -66,4 +66,4 @@ std::vector<std::string> answer::texts(ldns_pkt_section section) const {
   return found;
 }
 
-}  // namespace us::dns::test
+}  // namespace understudy::dns::test

@@ -13,7 +13,7 @@
 #undef true
 #undef false
 
-namespace us::dns::test {
+namespace understudy::dns::test {
 
 /// example.test: www of web1 (IPv4, weight 3), web2 (IPv4), web6 (IPv6) with _http._tcp; two name
 /// servers.
@@ -42,4 +42,4 @@ struct answer {
 answer ask(const answer_table* table, const bytes& query, transport via = transport::udp,
            std::uint32_t turn = 0);
 
-}  // namespace us::dns::test
+}  // namespace understudy::dns::test

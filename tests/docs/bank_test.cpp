@@ -13,32 +13,32 @@ using bank::Move;
 using bank::Pay;
 using bank::Total;
 
-us::service bank_service() {
-  us::service s{"bank"};
+understudy::service bank_service() {
+  understudy::service s{"bank"};
   s.on<Pay, Total>([](Pay::Reader pay) { return pay.getTo(); },
-                   [](us::record<Account>& to, Pay::Reader pay, Total::Builder total) {
+                   [](understudy::record<Account>& to, Pay::Reader pay, Total::Builder total) {
                      to.edit().setBalance(to.read().getBalance() + pay.getAmount());
                      total.setValue(to.read().getBalance());
                    });
-  s.on<Move, Total>([](us::records<Account>& accounts, Move::Reader move, Total::Builder left) {
+  s.on<Move, Total>([](understudy::records<Account>& accounts, Move::Reader move, Total::Builder left) {
     auto& from = accounts[move.getFrom().cStr()];
     auto& to = accounts[move.getTo().cStr()];
-    if (from.read().getBalance() < move.getAmount()) throw us::rejected{"not enough money"};
+    if (from.read().getBalance() < move.getAmount()) throw understudy::rejected{"not enough money"};
     from.edit().setBalance(from.read().getBalance() - move.getAmount());
     to.edit().setBalance(to.read().getBalance() + move.getAmount());
     left.setValue(from.read().getBalance());
   });
   // About two accounts: both must be in one partition.
   s.declare_keys<Move>([](Move::Reader move) {
-    return us::key_set{.keys = {move.getFrom().cStr(), move.getTo().cStr()}};
+    return understudy::key_set{.keys = {move.getFrom().cStr(), move.getTo().cStr()}};
   });
-  s.on<Count, Total>([](us::records<Account>& accounts, Count::Reader, Total::Builder total) {
+  s.on<Count, Total>([](understudy::records<Account>& accounts, Count::Reader, Total::Builder total) {
     accounts.read_only();
     total.setValue(static_cast<std::int64_t>(accounts.size()));
   });
   // About all accounts: each partition counts its own, and the counts are added.
   s.declare_keys<Count>([](Count::Reader) {
-    return us::all_partitions<Total>([](const std::vector<Total::Reader>& each, Total::Builder all) {
+    return understudy::all_partitions<Total>([](const std::vector<Total::Reader>& each, Total::Builder all) {
       for (auto one : each) all.setValue(all.getValue() + one.getValue());
     });
   });
@@ -54,11 +54,11 @@ auto pay(const char* to, std::int64_t amount) {
 
 // What a request about several records does in one partition, and where it is refused.
 TEST(BankPage, MovesMoneyWithinAPartitionAndCountsInAll) {
-  us::simulated_cluster cluster{{.nodes = 3, .seed = us::test_seed(), .partitions = 8},
+  understudy::simulated_cluster cluster{{.nodes = 3, .seed = understudy::test_seed(), .partitions = 8},
                                 bank_service};
   ASSERT_TRUE(cluster.wait_for_leader());
   auto& client = cluster.client_at("a");
-  std::vector<us::simulated_call<Total>> paid;
+  std::vector<understudy::simulated_call<Total>> paid;
   for (const auto* name : {"ann", "bob", "cyd"})
     paid.push_back(client.call<Pay, Total>(pay(name, 10)));
   cluster.advance(1s);
@@ -73,8 +73,8 @@ TEST(BankPage, MovesMoneyWithinAPartitionAndCountsInAll) {
   };
   EXPECT_EQ(move("ann", "ann", 3).reply().getValue(), 10);
   EXPECT_EQ(move("ann", "ann", 30).error_message(), "not enough money");
-  ASSERT_NE(us::partition_of("ann", 8), us::partition_of("bob", 8));
-  EXPECT_EQ(move("ann", "bob", 3).outcome(), us::outcome_kind::rejected);
+  ASSERT_NE(understudy::partition_of("ann", 8), understudy::partition_of("bob", 8));
+  EXPECT_EQ(move("ann", "bob", 3).outcome(), understudy::outcome_kind::rejected);
   auto count = client.call<Count, Total>([](Count::Builder) {});
   cluster.advance(1s);
   EXPECT_EQ(count.reply().getValue(), 3);

@@ -12,7 +12,7 @@
 
 namespace {
 
-namespace checkers = us::checkers;
+namespace checkers = understudy::checkers;
 
 struct counter_model {
   using state = std::int64_t;

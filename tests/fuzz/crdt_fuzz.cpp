@@ -8,7 +8,7 @@
 
 namespace {
 
-using namespace us::crdt;
+using namespace understudy::crdt;
 
 const origin_id own{1};
 
@@ -37,7 +37,7 @@ void expect_a_copy_holds_the_same(record_store& all) {
   std::uint32_t next = 0;
   do {
     std::string piece;
-    us::scan_budget budget;
+    understudy::scan_budget budget;
     next = all.write_chunk(next, 1 << 20, budget, piece);
     if (!copy.merge_chunk(piece)) std::abort();
   } while (next != 0);

@@ -7,7 +7,7 @@
 
 namespace {
 
-using namespace us::crdt;
+using namespace understudy::crdt;
 
 std::string bundle() {
   const dot seen{{1}, 1};
@@ -43,7 +43,7 @@ std::string piece(const std::string& of) {
   entry read;
   for (auto more = from.next(read); more && *more; more = from.next(read)) (void)all.apply(read);
   std::string bytes;
-  us::scan_budget budget;
+  understudy::scan_budget budget;
   (void)all.write_chunk(0, 1 << 20, budget, bytes);
   return bytes;
 }
@@ -52,7 +52,7 @@ std::string piece(const std::string& of) {
 
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
-  const us::fuzz::seed_directory seeds{argv[1]};
+  const understudy::fuzz::seed_directory seeds{argv[1]};
   const auto entries = '\0' + bundle();
   const auto records = '\1' + piece(bundle());
   seeds.write("bundle", std::as_bytes(std::span{entries}));

@@ -11,7 +11,7 @@
 #include "messages/request.capnp.h"
 #include "messages/status.capnp.h"
 
-namespace us::fuzz {
+namespace understudy::fuzz {
 
 namespace {
 
@@ -21,7 +21,7 @@ std::vector<capnp::StructSchema> schemas_of() {
 }
 
 const std::vector<capnp::StructSchema>& known_schemas() {
-  using namespace us::message;
+  using namespace understudy::message;
   static const auto known =
       schemas_of<Hello, HelloRejected, Heartbeat, Leave, OpenSession, SessionOpened, SubmitBatch,
                  ReplyBatch, LeaderChanged, WatchLeader, VoteRequest, VoteReply, AppendRequest,
@@ -92,4 +92,4 @@ void walk(const frame& f, std::size_t values_max) {
   walker{values_max}.read_struct(body.getAs<capnp::DynamicStruct>(schema_for(f.type())));
 }
 
-}  // namespace us::fuzz
+}  // namespace understudy::fuzz

@@ -6,10 +6,10 @@
 
 #include <cstddef>
 
-namespace us::fuzz {
+namespace understudy::fuzz {
 
 /// Reads the body as its type, or as any of the known types when its own is unknown.
 /// Stops after `values_max` values: the time for one input is bounded.
 void walk(const frame& f, std::size_t values_max = 100'000);
 
-}  // namespace us::fuzz
+}  // namespace understudy::fuzz

@@ -16,9 +16,9 @@ void require(bool holds) {
   if (!holds) std::abort();
 }
 
-void read_back(const us::frame& f) {
-  us::frame again;
-  require(us::frame::decode(f.payload(), {}, again) == us::frame_error::none);
+void read_back(const understudy::frame& f) {
+  understudy::frame again;
+  require(understudy::frame::decode(f.payload(), {}, again) == understudy::frame_error::none);
   require(again.type() == f.type() && again.head().to == f.head().to);
   require(std::ranges::equal(again.payload(), f.payload()));
 }
@@ -26,26 +26,26 @@ void read_back(const us::frame& f) {
 struct outcome {
   std::size_t frames = 0;
   std::size_t refused = 0;
-  us::frame_error ended = us::frame_error::none;
+  understudy::frame_error ended = understudy::frame_error::none;
 
   bool operator==(const outcome&) const = default;
 };
 
 outcome read_in_pieces(std::span<const std::byte> stream, std::size_t piece, bool look) {
-  us::wire_reader reader{{.bytes_max = 1u << 20, .nesting_max = 32}};
+  understudy::wire_reader reader{{.bytes_max = 1u << 20, .nesting_max = 32}};
   outcome result;
-  const auto each = [&](const us::frame& f) {
+  const auto each = [&](const understudy::frame& f) {
     ++result.frames;
     if (!look) return;
     read_back(f);
     try {
-      us::fuzz::walk(f);
+      understudy::fuzz::walk(f);
     } catch (const kj::Exception&) {  // what dispatch reports as malformed
     }
   };
   for (std::size_t at = 0; at < stream.size(); at += piece)
     result.ended = reader.consume(stream.subspan(at, std::min(piece, stream.size() - at)), each,
-                                  [&](us::frame_error) { ++result.refused; });
+                                  [&](understudy::frame_error) { ++result.refused; });
   require(reader.buffered() <= stream.size());
   return result;
 }
@@ -53,7 +53,7 @@ outcome read_in_pieces(std::span<const std::byte> stream, std::size_t piece, boo
 std::vector<std::byte> under_valid_header(std::span<const std::byte> payload) {
   std::vector<std::byte> padded{payload.begin(), payload.end()};
   padded.resize((padded.size() + 7) / 8 * 8);
-  const auto header = us::wire_header(padded);
+  const auto header = understudy::wire_header(padded);
   padded.insert(padded.begin(), header.begin(), header.end());
   return padded;
 }

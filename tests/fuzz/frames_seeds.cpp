@@ -9,36 +9,36 @@
 
 namespace {
 
-using us::test::append_to;
-using us::test::bytes;
+using understudy::test::append_to;
+using understudy::test::bytes;
 
 template <class Body, class Fill>
-us::frame sample(Fill fill) {
-  return us::make_frame<Body>(us::test::sample_envelope(), fill);
+understudy::frame sample(Fill fill) {
+  return understudy::make_frame<Body>(understudy::test::sample_envelope(), fill);
 }
 
-us::frame submit() {
-  return sample<us::message::SubmitBatch>([](us::message::SubmitBatch::Builder batch) {
+understudy::frame submit() {
+  return sample<understudy::message::SubmitBatch>([](understudy::message::SubmitBatch::Builder batch) {
     batch.setSession(1);
     auto requests = batch.initRequests(2);
     requests[0].setSequence(1);
     requests[0].setType(77);
-    requests[0].getBody().initAs<us::message::Hello>().setNode("inner");
+    requests[0].getBody().initAs<understudy::message::Hello>().setNode("inner");
     requests[1].getBody().setAs<capnp::Text>("text");
   });
 }
 
-us::frame replies() {
-  return sample<us::message::ReplyBatch>([](us::message::ReplyBatch::Builder batch) {
+understudy::frame replies() {
+  return sample<understudy::message::ReplyBatch>([](understudy::message::ReplyBatch::Builder batch) {
     auto reply = batch.initReplies(1)[0];
     reply.setText("why");
     reply.setBody(kj::StringPtr{"12345678"}.asBytes());
   });
 }
 
-us::frame append() {
+understudy::frame append() {
   capnp::MallocMessageBuilder entry;
-  auto log = entry.initRoot<us::message::LogEntry>();
+  auto log = entry.initRoot<understudy::message::LogEntry>();
   auto changes = log.initChanges(3);
   changes[0].setKey(kj::StringPtr{"k"}.asBytes());
   changes[0].setValue(kj::StringPtr{"v"}.asBytes());
@@ -47,25 +47,25 @@ us::frame append() {
   log.initOutcomes(1)[0].setSequence(3);
   log.initSessions(1)[0].setSession(4);
   const auto words = capnp::messageToFlatArray(entry);
-  return sample<us::message::AppendRequest>([&](us::message::AppendRequest::Builder request) {
+  return sample<understudy::message::AppendRequest>([&](understudy::message::AppendRequest::Builder request) {
     request.initEntries(1).set(0, words.asBytes());
   });
 }
 
-us::frame node_status() {
-  return sample<us::message::NodeStatus>([](us::message::NodeStatus::Builder status) {
+understudy::frame node_status() {
+  return sample<understudy::message::NodeStatus>([](understudy::message::NodeStatus::Builder status) {
     status.setNode("a");
     status.initNodes(1)[0].setState("alive");
     status.initServices(1)[0].initReplicas(1)[0].setNode("b");
   });
 }
 
-std::vector<us::frame> samples() {
-  return {us::test::hello_frame("a"),
-          us::test::append_frame(3, 40),
-          us::test::append_frame(30, 60, 1),  // of several segments
-          sample<us::message::VoteRequest>([](auto request) { request.setLastIndex(3); }),
-          sample<us::message::TimeoutNow>([](auto) {}),
+std::vector<understudy::frame> samples() {
+  return {understudy::test::hello_frame("a"),
+          understudy::test::append_frame(3, 40),
+          understudy::test::append_frame(30, 60, 1),  // of several segments
+          sample<understudy::message::VoteRequest>([](auto request) { request.setLastIndex(3); }),
+          sample<understudy::message::TimeoutNow>([](auto) {}),
           submit(),
           replies(),
           append(),
@@ -76,7 +76,7 @@ std::vector<us::frame> samples() {
 
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
-  const us::fuzz::seed_directory seeds{argv[1]};
+  const understudy::fuzz::seed_directory seeds{argv[1]};
   bytes all{std::byte{0}, std::byte{16}};
   std::size_t number = 0;
   for (const auto& f : samples()) {

@@ -11,7 +11,7 @@
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
 
-namespace us::fuzz {
+namespace understudy::fuzz {
 namespace {
 
 using input = std::vector<std::uint8_t>;
@@ -55,4 +55,4 @@ TEST(FuzzReplay, ReadsTheSeedsWithEachByteDamaged) {
 }
 
 }  // namespace
-}  // namespace us::fuzz
+}  // namespace understudy::fuzz

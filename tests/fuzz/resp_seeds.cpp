@@ -6,7 +6,7 @@
 
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
-  const us::fuzz::seed_directory seeds{argv[1]};
+  const understudy::fuzz::seed_directory seeds{argv[1]};
   std::size_t number = 0;
   for (std::string_view seed : {
            "*2\r\n$3\r\nGET\r\n$1\r\nk\r\n",

@@ -7,7 +7,7 @@
 #include <span>
 #include <string>
 
-namespace us::fuzz {
+namespace understudy::fuzz {
 
 class seed_directory {
  public:
@@ -29,4 +29,4 @@ class seed_directory {
   mutable bool complete_ = true;
 };
 
-}  // namespace us::fuzz
+}  // namespace understudy::fuzz

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 TEST(CheckHistory, KnowsNothingBeforeTheFirstResult) {
@@ -44,4 +44,4 @@ TEST(CheckHistory, RisesAfterRiseGoodResultsInARow) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <caf/send.hpp>
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -108,4 +108,4 @@ TEST_F(Checker, HasOneProbeOfATargetUnderWay) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

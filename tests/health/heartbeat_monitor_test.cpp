@@ -7,7 +7,7 @@
 
 #include "messages/link.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using std::chrono::milliseconds;
@@ -316,4 +316,4 @@ TEST_F(HeartbeatMonitor, WritesPlainSentences) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 class manual_clock final : public clock {
  public:
@@ -69,8 +69,8 @@ struct manual_node {
     context->ports.clock = time;
     context->ports.network = net;
     context->ports.log = log;
-    context->metrics = std::make_shared<us::metrics>();
-    context->registry = std::make_shared<us::actor_registry>();
+    context->metrics = std::make_shared<understudy::metrics>();
+    context->registry = std::make_shared<understudy::actor_registry>();
     node = context;
   }
 
@@ -98,4 +98,4 @@ struct manual_node {
   node_ptr node;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

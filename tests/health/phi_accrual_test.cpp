@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using std::chrono::milliseconds;
@@ -84,4 +84,4 @@ TEST(PhiAccrual, CountsSilenceFromWhenListeningBegan) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

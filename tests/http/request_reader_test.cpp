@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using state = request_reader::state;
@@ -151,4 +151,4 @@ TEST(HttpMessage, ComesBackAsItWasSent) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -25,7 +25,7 @@ class prepared {
       }
     }
   }
-  void run(int i, us::record_view& view) {
+  void run(int i, understudy::record_view& view) {
     capnp::word scratch[64] = {};
     capnp::MallocMessageBuilder reply{kj::arrayPtr(scratch, 64)};
     request_->run(view,
@@ -34,8 +34,8 @@ class prepared {
   }
 
  private:
-  us::service service_ = make_service();
-  const us::service::request_type* request_ = service_.find(capnp::typeId<Command>());
+  understudy::service service_ = make_service();
+  const understudy::service::request_type* request_ = service_.find(capnp::typeId<Command>());
   std::vector<std::unique_ptr<capnp::MallocMessageBuilder>> messages_;
 };
 

@@ -89,7 +89,7 @@ TEST(Expiry, UpkeepTakesAPieceAtATimeAndSaysThatThereIsMore) {
     const auto [size, walked] = std::pair{server.view.size(), server.view.walked};
     more = server.periodic_task();
     EXPECT_LE(size - server.view.size(), 300u);
-    EXPECT_LE(server.view.walked - walked, us::scan_budget::default_steps + 100);
+    EXPECT_LE(server.view.walked - walked, understudy::scan_budget::default_steps + 100);
   }
   EXPECT_GT(pieces, 50);
   EXPECT_LT(server.view.size(), 3000u) << "few are left for later";
@@ -153,7 +153,7 @@ TEST(Scan, ReturnsEveryKeyThatIsThereFromItsBeginningToItsEnd) {
 TEST(Scan, LooksAtSomeThousandKeysAtMostWhateverItIsAskedFor) {
   in_process_kv server;
   for (int i = 0; i < 40'000; ++i) server.command({"SET", std::to_string(i), "v", "PX", "10"});
-  constexpr std::uint64_t most = us::scan_budget::default_steps + 100;
+  constexpr std::uint64_t most = understudy::scan_budget::default_steps + 100;
   const auto looks_at = [&](const std::vector<std::string>& command) {
     const auto before = server.view.walked;
     server.command(command);

@@ -18,10 +18,10 @@ namespace {
 using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 using words = std::vector<std::string>;
-using answer = us::simulated_call<Reply>;
+using answer = understudy::simulated_call<Reply>;
 
-answer send(us::simulated_cluster& cluster, std::string_view at, const words& arguments,
-            unsigned client = 0, const us::submit_options& what = {}) {
+answer send(understudy::simulated_cluster& cluster, std::string_view at, const words& arguments,
+            unsigned client = 0, const understudy::submit_options& what = {}) {
   return cluster.client_at(at, client)
       .call<Command, Reply>(
           [&](Command::Builder command) {
@@ -52,14 +52,14 @@ class Expiry : public ::testing::TestWithParam<milliseconds> {
     ASSERT_TRUE(cluster.wait_for_leader());
     cluster.advance(1s);
   }
-  std::string run(const words& arguments, const us::submit_options& what = {}) {
+  std::string run(const words& arguments, const understudy::submit_options& what = {}) {
     auto call = send(cluster, "b", arguments, 0, what);
     EXPECT_TRUE(cluster.advance_until([&] { return call.completed(); }, 5s));
     return text_of(call);
   }
   void lead(const std::string& node) { ASSERT_TRUE(cluster.transfer_leadership(node)) << node; }
 
-  us::simulated_cluster cluster{{.seed = us::test_seed()}, make_service};
+  understudy::simulated_cluster cluster{{.seed = understudy::test_seed()}, make_service};
 };
 
 TEST_P(Expiry, AKeyLivesForItsTimeWhoeverLeads) {
@@ -104,15 +104,15 @@ TEST_P(Expiry, AReplicaThatAnswersReadsSeesTheGroupsTime) {
   lead("b");
   EXPECT_EQ(run({"SET", "k", "v", "EX", "10"}), "OK");
   cluster.advance(1s);
-  for (const auto& how : {us::read_policy{.mode = us::read_policy::kind::local},
-                          us::read_policy{.mode = us::read_policy::kind::bounded}}) {
+  for (const auto& how : {understudy::read_policy{.mode = understudy::read_policy::kind::local},
+                          understudy::read_policy{.mode = understudy::read_policy::kind::bounded}}) {
     auto there = send(cluster, "a", {"GET", "k"}, 0, {.reads = how});
     ASSERT_TRUE(cluster.advance_until([&] { return there.completed(); }, 5s));
     EXPECT_EQ(text_of(there), "v");
   }
   cluster.advance(10s);
-  for (const auto& how : {us::read_policy{.mode = us::read_policy::kind::local},
-                          us::read_policy{.mode = us::read_policy::kind::bounded}}) {
+  for (const auto& how : {understudy::read_policy{.mode = understudy::read_policy::kind::local},
+                          understudy::read_policy{.mode = understudy::read_policy::kind::bounded}}) {
     auto there = send(cluster, "a", {"GET", "k"}, 0, {.reads = how});
     ASSERT_TRUE(cluster.advance_until([&] { return there.completed(); }, 5s));
     EXPECT_EQ(text_of(there), "nil");
@@ -137,7 +137,7 @@ INSTANTIATE_TEST_SUITE_P(AClockThatIsOff, Expiry,
 /// What clients saw of keys that end by themselves, each set once. Times are those of the run.
 class key_watch {
  public:
-  explicit key_watch(us::simulated_cluster& cluster) : cluster_(cluster) {}
+  explicit key_watch(understudy::simulated_cluster& cluster) : cluster_(cluster) {}
 
   void take_lock(const std::string& node) {
     if (paused(node)) return;
@@ -182,40 +182,40 @@ class key_watch {
 
  private:
   struct key {
-    std::optional<us::duration> set;   ///< when its SET was sent, which is done
-    std::optional<us::duration> gone;  ///< when the first answer said so
+    std::optional<understudy::duration> set;   ///< when its SET was sent, which is done
+    std::optional<understudy::duration> gone;  ///< when the first answer said so
   };
   /// Corrections take one part in a hundred, and a new leader knows the time to a few messages.
-  static us::duration lived(us::duration asked) { return asked * 99 / 100 - 20ms; }
+  static understudy::duration lived(understudy::duration asked) { return asked * 99 / 100 - 20ms; }
 
   /// A client there would be paused, too.
   bool paused(const std::string& node) { return cluster_.node(node).paused(); }
 
-  us::simulated_cluster& cluster_;
+  understudy::simulated_cluster& cluster_;
   std::vector<key> keys_;
-  std::vector<std::pair<us::duration, us::duration>> owners_;  ///< who asked then, and got it then
+  std::vector<std::pair<understudy::duration, understudy::duration>> owners_;  ///< who asked then, and got it then
 };
 
 /// The plan of a seed in which only one clock is wrong, and that by hours.
-us::fault_plan with_one_wrong_clock(const us::cluster_options& how) {
-  auto plan = us::fault_plan_of(how);
-  std::erase_if(plan.faults, [](const us::fault& f) {
-    return f.kind == us::fault_kind::clock_drift;  // monotonic clocks are relied on
+understudy::fault_plan with_one_wrong_clock(const understudy::cluster_options& how) {
+  auto plan = understudy::fault_plan_of(how);
+  std::erase_if(plan.faults, [](const understudy::fault& f) {
+    return f.kind == understudy::fault_kind::clock_drift;  // monotonic clocks are relied on
   });
   for (auto& each : plan.faults)
-    if (each.kind == us::fault_kind::clock_jump) each.nodes = {"a"};
-  for (us::duration at = 500ms; at < how.fault_duration; at += 3s)
-    plan.faults.push_back({at, 0s, us::fault_kind::clock_jump, {"a"}, at % 2s == 0s ? 9e6 : -7e6});
-  std::ranges::sort(plan.faults, {}, &us::fault::at);
+    if (each.kind == understudy::fault_kind::clock_jump) each.nodes = {"a"};
+  for (understudy::duration at = 500ms; at < how.fault_duration; at += 3s)
+    plan.faults.push_back({at, 0s, understudy::fault_kind::clock_jump, {"a"}, at % 2s == 0s ? 9e6 : -7e6});
+  std::ranges::sort(plan.faults, {}, &understudy::fault::at);
   return plan;
 }
 
 TEST(ExpirySweep, KeysLiveForTheirTimeAndStayGone) {
-  us::sweep({.fault_intensity = us::intensity::rough, .fault_duration = 15s}, 12,
-            [](const us::cluster_options& how) {
+  understudy::sweep({.fault_intensity = understudy::intensity::rough, .fault_duration = 15s}, 12,
+            [](const understudy::cluster_options& how) {
               auto with = how;
               with.plan = with_one_wrong_clock(how);
-              us::simulated_cluster cluster{with, make_service};
+              understudy::simulated_cluster cluster{with, make_service};
               key_watch watch{cluster};
               std::size_t turn = 0;
               cluster.run_every(37ms, [&] {

@@ -8,7 +8,7 @@ namespace kv::test {
 
 namespace {
 
-using namespace us;
+using namespace understudy;
 
 std::string reads_of(message::SubmitBatch::Reader batch) {
   const auto after = " after " + std::to_string(batch.getMinIndex());
@@ -83,19 +83,19 @@ caf::behavior fake_replica::make_behavior() {
     };
   }
   return serve(dispatch_table{{
-      on<message::OpenSession>([this](message::OpenSession::Reader open, const us::sender& from) {
+      on<message::OpenSession>([this](message::OpenSession::Reader open, const understudy::sender& from) {
         send_frame<message::SessionOpened>(from.reply_address(), {}, [&](auto opened) {
           opened.setNonce(open.getNonce());
           opened.setSession(1);
         });
       }),
-      on<message::WatchLeader>([](message::WatchLeader::Reader, const us::sender&) {}),
+      on<message::WatchLeader>([](message::WatchLeader::Reader, const understudy::sender&) {}),
       on_frame<message::SubmitBatch>(
-          [this](const frame& batch, const us::sender& from) { take(batch, from); }),
+          [this](const frame& batch, const understudy::sender& from) { take(batch, from); }),
   }});
 }
 
-void fake_replica::take(const frame& batch, const us::sender& from) {
+void fake_replica::take(const frame& batch, const understudy::sender& from) {
   opened_frame opened{batch};
   const auto submitted = opened.body<message::SubmitBatch>();
   const auto count = submitted.getRequests().size();
@@ -119,7 +119,7 @@ void fake_replica::answer_held() {
   for (const auto& [batch, to] : std::exchange(held_, {})) answer(batch, to);
 }
 
-void fake_replica::answer(const frame& batch, const us::address& to) {
+void fake_replica::answer(const frame& batch, const understudy::address& to) {
   std::optional<replica_script::answer> fixed;
   {
     std::lock_guard lock{script_->mutex_};

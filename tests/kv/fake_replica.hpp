@@ -23,8 +23,8 @@ namespace kv::test {
 class replica_script {
  public:
   struct answer {
-    us::message::Outcome outcome;
-    us::message::Reason reason;
+    understudy::message::Outcome outcome;
+    understudy::message::Reason reason;
     std::string text;
   };
 
@@ -36,7 +36,7 @@ class replica_script {
   /// The sizes of the batches that came so far.
   std::vector<std::size_t> batches() const;
   /// When those batches want to be answered.
-  std::vector<us::message::Acknowledge> modes() const;
+  std::vector<understudy::message::Acknowledge> modes() const;
   /// Who may answer those batches: "leader", or "bounded 50000 after 2" in microseconds. The answer
   /// to the n-th batch has the index n.
   std::vector<std::string> reads() const;
@@ -48,7 +48,7 @@ class replica_script {
   mutable std::mutex mutex_;
   mutable std::condition_variable changed_;
   std::vector<std::size_t> batches_;
-  std::vector<us::message::Acknowledge> modes_;
+  std::vector<understudy::message::Acknowledge> modes_;
   std::vector<std::string> reads_;
   std::size_t requests_ = 0;
   bool held_ = false;
@@ -56,22 +56,22 @@ class replica_script {
   std::function<void()> wake_;
 };
 
-class fake_replica final : public us::node_actor {
+class fake_replica final : public understudy::node_actor {
  public:
-  fake_replica(caf::actor_config& config, us::node_ptr node, std::shared_ptr<replica_script> script);
+  fake_replica(caf::actor_config& config, understudy::node_ptr node, std::shared_ptr<replica_script> script);
 
  protected:
   caf::behavior make_behavior() override;
 
  private:
-  void take(const us::frame& batch, const us::sender& from);
-  void answer(const us::frame& batch, const us::address& to);
+  void take(const understudy::frame& batch, const understudy::sender& from);
+  void answer(const understudy::frame& batch, const understudy::address& to);
   void answer_held();
 
   std::shared_ptr<replica_script> script_;
-  us::service service_ = make_service();
+  understudy::service service_ = make_service();
   map_view view_;
-  std::vector<std::pair<us::frame, us::address>> held_;
+  std::vector<std::pair<understudy::frame, understudy::address>> held_;
 };
 
 }  // namespace kv::test

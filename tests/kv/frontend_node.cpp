@@ -14,8 +14,8 @@
 
 namespace kv::test {
 
-void waiting_log::write(us::severity, std::string_view what,
-                        std::initializer_list<us::log_field> fields) {
+void waiting_log::write(understudy::severity, std::string_view what,
+                        std::initializer_list<understudy::log_field> fields) {
   std::lock_guard lock{mutex_};
   auto& added = lines_.emplace_back();
   added.what = what;
@@ -43,19 +43,19 @@ std::string waiting_log::field(const std::string& what, const std::string& name)
 
 frontend_node::frontend_node(redis_options options, const std::string& host,
                      std::chrono::milliseconds request_timeout) {
-  auto node = std::make_shared<us::node_context>();
+  auto node = std::make_shared<understudy::node_context>();
   node->cluster = "test";
   node->name = "a";
-  node->id = us::node_id_of("a");
+  node->id = understudy::node_id_of("a");
   node->incarnation = 1;
   node->nodes = {{node->id, "a"}};
   node->timing.request_timeout = request_timeout;
   node->timing.election_timeout_min = request_timeout;  // held requests are not to be sent again
-  node->ports.clock = std::make_shared<us::live_clock>(system_.actors());
-  node->ports.random = std::make_shared<us::live_random>();
+  node->ports.clock = std::make_shared<understudy::live_clock>(system_.actors());
+  node->ports.random = std::make_shared<understudy::live_random>();
   node->ports.log = log_;
-  node->metrics = std::make_shared<us::metrics>();
-  node->registry = std::make_shared<us::actor_registry>();
+  node->metrics = std::make_shared<understudy::metrics>();
+  node->registry = std::make_shared<understudy::actor_registry>();
   node->loop = system_.loop();
   node_ = node;
   caf::actor_config config{system_.loop()};
@@ -64,7 +64,7 @@ frontend_node::frontend_node(redis_options options, const std::string& host,
   auto started = redis_frontend(options).start(system_.actors(), node_, {host, 0}, {});
   if (!started) throw std::runtime_error{started.error().text};
   frontend_ = *started;
-  port_ = us::parse_endpoint(log_->field("redis_listens", "at"))->port;
+  port_ = understudy::parse_endpoint(log_->field("redis_listens", "at"))->port;
 }
 
 frontend_node::~frontend_node() {
@@ -73,7 +73,7 @@ frontend_node::~frontend_node() {
 }
 
 void frontend_node::read_disk(bool reads) {
-  const auto key = us::loading_key(us::replica_key("kv"));
+  const auto key = understudy::loading_key(understudy::replica_key("kv"));
   if (reads)
     node_->registry->add(key, replica_);
   else
@@ -100,14 +100,14 @@ void frontend_node::stop_frontend() {
 
 void frontend_node::on_loop(std::function<void()> f) {
   std::promise<void> done;
-  caf::anon_send(replica_, us::task{[&] {
+  caf::anon_send(replica_, understudy::task{[&] {
                    f();
                    done.set_value();
                  }});
   done.get_future().wait();
 }
 
-us::result<caf::actor> frontend_node::start_another(const us::endpoint& where) {
+understudy::result<caf::actor> frontend_node::start_another(const understudy::endpoint& where) {
   return redis_frontend().start(system_.actors(), node_, where, {});
 }
 

@@ -16,10 +16,10 @@
 namespace kv::test {
 
 /// Log lines, to wait for.
-class waiting_log final : public us::log_sink {
+class waiting_log final : public understudy::log_sink {
  public:
-  void write(us::severity level, std::string_view what,
-             std::initializer_list<us::log_field> fields) override;
+  void write(understudy::severity level, std::string_view what,
+             std::initializer_list<understudy::log_field> fields) override;
   /// Waits for a line of this name; false: not in time.
   bool wait_for(const std::string& what);
   /// The value of a field of the first line of this name; empty when there is none.
@@ -52,13 +52,13 @@ class frontend_node {
   bool wait_for_frontend();
   /// Runs `f` on the loop and waits: nothing else happens there meanwhile.
   void on_loop(std::function<void()> f);
-  us::result<caf::actor> start_another(const us::endpoint& where);
+  understudy::result<caf::actor> start_another(const understudy::endpoint& where);
 
  private:
-  us::live_system system_;
+  understudy::live_system system_;
   std::shared_ptr<waiting_log> log_ = std::make_shared<waiting_log>();
   std::shared_ptr<replica_script> script_ = std::make_shared<replica_script>();
-  us::node_ptr node_;
+  understudy::node_ptr node_;
   caf::actor replica_;
   caf::actor frontend_;
   std::uint16_t port_ = 0;

@@ -19,8 +19,8 @@ namespace kv::test {
 
 class in_process_kv {
  public:
-  explicit in_process_kv(us::service service = make_service()) : service_(std::move(service)) {
-    server_.now = [this] { return us::time_point{std::chrono::milliseconds{view.now}}; };
+  explicit in_process_kv(understudy::service service = make_service()) : service_(std::move(service)) {
+    server_.now = [this] { return understudy::time_point{std::chrono::milliseconds{view.now}}; };
   }
 
   /// What a client gets for these bytes; the first, if no other is named.
@@ -39,7 +39,7 @@ class in_process_kv {
           });
       protocol.release_input();
       for (const auto& [i, reply] : batch) {
-        capnp::FlatArrayMessageReader reader{us::as_words(reply), us::record_reader_options()};
+        capnp::FlatArrayMessageReader reader{understudy::as_words(reply), understudy::record_reader_options()};
         protocol.complete(i, reader.getRoot<Reply>());
       }
     } while (protocol.has_input());
@@ -82,10 +82,10 @@ class in_process_kv {
     capnp::MallocMessageBuilder reply;
     service_.find(capnp::typeId<Request>())
         ->run(view, request.getRoot<capnp::AnyPointer>().asReader(), reply);
-    return us::to_bytes(reply);
+    return understudy::to_bytes(reply);
   }
 
-  us::service service_;
+  understudy::service service_;
   server_info server_;
   std::deque<connection> connections_;
 };

@@ -13,7 +13,7 @@
 namespace kv::test {
 namespace {
 
-constexpr std::uint64_t shown_max = us::scan_budget::default_steps + 1000;  // and the rest of a slot
+constexpr std::uint64_t shown_max = understudy::scan_budget::default_steps + 1000;  // and the rest of a slot
 
 class KeyWalk : public testing::TestWithParam<std::uint32_t> {
  protected:
@@ -23,7 +23,7 @@ class KeyWalk : public testing::TestWithParam<std::uint32_t> {
   }
   std::uint32_t partitions() const { return GetParam(); }
   in_process_kv& at(const std::vector<std::string_view>& command) {
-    const auto place = partitions() > 1 ? route_of(command, partitions()) : us::request_route{};
+    const auto place = partitions() > 1 ? route_of(command, partitions()) : understudy::request_route{};
     return parts[place.partition];
   }
   void set(const std::string& key, const std::string& expiry = "9000000") {
@@ -47,7 +47,7 @@ class KeyWalk : public testing::TestWithParam<std::uint32_t> {
         const auto before = part.view.walked;
         const auto answer = part.answer(scan);
         EXPECT_LE(part.view.walked - before, shown_max);
-        capnp::FlatArrayMessageReader reader{us::as_words(answer)};
+        capnp::FlatArrayMessageReader reader{understudy::as_words(answer)};
         tested.handle_reply(reader.getRoot<Reply>());
         ++scans;
       }

@@ -8,45 +8,45 @@
 
 namespace kv::test {
 
-class map_view final : public us::record_view {
+class map_view final : public understudy::record_view {
  public:
-  us::record_bytes get(std::string_view key) override { return state_->get(key); }
+  understudy::record_bytes get(std::string_view key) override { return state_->get(key); }
   void put(std::string_view key, std::string value) override {
-    change({us::change_kind::put, key, value});
+    change({understudy::change_kind::put, key, value});
   }
-  void erase(std::string_view key) override { change({us::change_kind::erased, key, {}}); }
-  void clear() override { change({us::change_kind::cleared, {}, {}}); }
+  void erase(std::string_view key) override { change({understudy::change_kind::erased, key, {}}); }
+  void clear() override { change({understudy::change_kind::cleared, {}, {}}); }
   std::uint64_t size() override { return state_->size(); }
-  std::uint32_t scan(std::uint32_t from, us::scan_budget& budget,
-                     const us::record_callback& f) override {
+  std::uint32_t scan(std::uint32_t from, understudy::scan_budget& budget,
+                     const understudy::record_callback& f) override {
     return state_->scan(from, budget, [&](std::string_view key, std::string_view value) {
       ++walked;
       f(key, value);
     });
   }
   std::int64_t now_ms() const override { return now; }
-  us::partition_id partition() const override { return part; }
+  understudy::partition_id partition() const override { return part; }
   std::uint64_t revision(std::string_view key) override {
     return marks_.revision(key, state_->get(key).has_value());
   }
 
-  us::partition_id part;
+  understudy::partition_id part;
   std::int64_t now = 1'700'000'000'000;
   std::uint64_t writes = 0;
   std::uint64_t walked = 0;  ///< records that walks have shown
 
  private:
-  void change(const us::state_change& how) {
+  void change(const understudy::state_change& how) {
     state_->apply({&how, 1}, {});
-    if (how.kind == us::change_kind::cleared)
+    if (how.kind == understudy::change_kind::cleared)
       marks_.on_cleared();
     else
       marks_.on_changed(how.key);
     ++writes;
   }
 
-  us::record_revisions marks_{{1}};
-  std::unique_ptr<us::state> state_ = us::make_memory_state();
+  understudy::record_revisions marks_{{1}};
+  std::unique_ptr<understudy::state> state_ = understudy::make_memory_state();
 };
 
 }  // namespace kv::test

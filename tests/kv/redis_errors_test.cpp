@@ -8,8 +8,8 @@ namespace kv::test {
 namespace {
 
 TEST(RedisEdge, SaysWhatBecameOfACommandThatWasNotDone) {
-  using us::message::Outcome;
-  using us::message::Reason;
+  using understudy::message::Outcome;
+  using understudy::message::Reason;
   frontend_node node;
   raw_client client{node.port()};
   const std::pair<replica_script::answer, std::string> cases[] = {

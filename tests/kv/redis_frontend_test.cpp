@@ -76,7 +76,7 @@ TEST(RedisEdge, MakesManyRequestsOfACommandAboutAllKeys) {
   const auto second = replies.substr(replies.find("+OK\r\n*2\r\n"));
   EXPECT_NE(second.find("$5\r\nfirst\r\n"), std::string::npos);
   EXPECT_NE(second.find("$4\r\nlast\r\n"), std::string::npos);
-  EXPECT_GT(node.replica().batches().size() - before, 2u * count / us::scan_budget::default_steps);
+  EXPECT_GT(node.replica().batches().size() - before, 2u * count / understudy::scan_budget::default_steps);
 }
 
 TEST(RedisEdge, GivesAVeryLongListOfKeysOutInParts) {
@@ -293,7 +293,7 @@ TEST(RedisEdge, ListensOnIPv6) {
 // What comes behind a change of the mode waits for what came before it, though all was sent at
 // once.
 TEST(RedisEdge, AsksForTheModeOfTheConnection) {
-  using mode = us::message::Acknowledge;
+  using mode = understudy::message::Acknowledge;
   frontend_node node;
   raw_client one{node.port()};
   EXPECT_EQ(ask(one, "CLIENT ACKNOWLEDGE\r\n"), "$7\r\nservice\r\n");
@@ -329,7 +329,7 @@ TEST(RedisEdge, AsksForReadsOfTheAgeThatTheConnectionTakes) {
 }
 
 TEST(RedisEdge, KeepsClientsOfDifferentModesApart) {
-  using mode = us::message::Acknowledge;
+  using mode = understudy::message::Acknowledge;
   frontend_node node;
   raw_client one{node.port()};
   raw_client two{node.port()};

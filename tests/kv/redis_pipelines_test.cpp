@@ -95,7 +95,7 @@ TEST(RedisPipelines, SaysWhenTheOutcomeOfATransactionIsNotKnown) {
   client.send("MULTI\r\nINCR n\r\n");
   EXPECT_EQ(client.read_until("+QUEUED\r\n"), "+OK\r\n+QUEUED\r\n");
   node.replica().answer_with(
-      replica_script::answer{us::message::Outcome::UNKNOWN, us::message::Reason::TIMED_OUT, "late"});
+      replica_script::answer{understudy::message::Outcome::UNKNOWN, understudy::message::Reason::TIMED_OUT, "late"});
   EXPECT_TRUE(line_for(client, "EXEC\r\n").starts_with("-UNKNOWN the outcome is not known"));
   EXPECT_EQ(line_for(client, "EXEC\r\n"), "-ERR EXEC without MULTI\r\n");
 }

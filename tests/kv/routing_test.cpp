@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::uint32_t partitions = 4;
 
-us::request_route place(const std::vector<std::string>& command) {
+understudy::request_route place(const std::vector<std::string>& command) {
   const std::vector<std::string_view> views{command.begin(), command.end()};
   return route_of(views, partitions);
 }
@@ -21,16 +21,16 @@ us::request_route place(const std::vector<std::string>& command) {
 std::string key_like(const std::string& other, bool same) {
   for (int i = 0;; ++i) {
     auto key = "key-" + std::to_string(i);
-    const bool is = us::partition_of(key, partitions) == us::partition_of(other, partitions);
+    const bool is = understudy::partition_of(key, partitions) == understudy::partition_of(other, partitions);
     if (is == same && key != other) return key;
   }
 }
 
 TEST(Placing, GoesByTheKeysOfTheCommand) {
-  EXPECT_EQ(place({"SET", "a", "v"}).partition, us::partition_of("a", partitions));
-  EXPECT_EQ(place({"get", "b"}).partition, us::partition_of("b", partitions));
+  EXPECT_EQ(place({"SET", "a", "v"}).partition, understudy::partition_of("a", partitions));
+  EXPECT_EQ(place({"get", "b"}).partition, understudy::partition_of("b", partitions));
   EXPECT_EQ(place({"MSET", "a", "1", key_like("a", true), "2"}).partition,
-            us::partition_of("a", partitions));
+            understudy::partition_of("a", partitions));
   for (const auto* name : {"MGET", "DEL", "EXISTS", "RENAME", "COPY"}) {
     EXPECT_NE(place({name, "a", key_like("a", false)}).error, "") << name;
     EXPECT_EQ(place({name, "a", key_like("a", true)}).error, "") << name;
@@ -65,7 +65,7 @@ class partitioned_kv {
     std::vector<std::string> replies;
     for (auto& each : parts_) replies.push_back(each.answer(command));
     const auto merged = place(command).merge_replies({replies.begin(), replies.end()});
-    capnp::FlatArrayMessageReader reader{us::as_words(merged)};
+    capnp::FlatArrayMessageReader reader{understudy::as_words(merged)};
     std::string out;
     resp_writer{out, false}.write_reply(reader.getRoot<Reply>());
     return out;
@@ -104,7 +104,7 @@ TEST(AllPartitions, AreWalkedThroughByScanOneAfterAnother) {
   do {
     const std::vector<std::string> scan{"SCAN", cursor, "COUNT", "50"};
     const auto reply = kv.of(scan).answer(scan);
-    capnp::FlatArrayMessageReader reader{us::as_words(reply)};
+    capnp::FlatArrayMessageReader reader{understudy::as_words(reply)};
     const auto parts = reader.getRoot<Reply>().getArray();
     cursor.assign(parts[0].getBulk().asChars().begin(), parts[0].getBulk().size());
     for (auto key : parts[1].getArray())

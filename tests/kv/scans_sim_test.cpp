@@ -13,11 +13,11 @@ namespace {
 
 using namespace std::chrono_literals;
 using words = std::vector<std::string>;
-using reply = us::simulated_call<Reply>;
+using reply = understudy::simulated_call<Reply>;
 
 constexpr int lasting = 6000;
 
-reply ask(us::simulated_cluster& cluster, const std::string& at, const words& command) {
+reply ask(understudy::simulated_cluster& cluster, const std::string& at, const words& command) {
   return cluster.client_at(at).call<Command, Reply>([&](Command::Builder to) {
     auto into = to.initArguments(static_cast<unsigned>(command.size()));
     for (unsigned i = 0; i < command.size(); ++i) into.set(i, as_data(command[i]));
@@ -29,13 +29,13 @@ std::string key_of(int i) {
 }
 
 /// While nothing fails.
-reply done(us::simulated_cluster& cluster, reply asked) {
+reply done(understudy::simulated_cluster& cluster, reply asked) {
   if (!cluster.advance_until([&] { return asked.completed(); }, 10s) || !asked.done())
     throw std::runtime_error{"not executed: " + asked.error_message()};
   return asked;
 }
 
-void set_lasting_keys(us::simulated_cluster& cluster, const words& expiry = {}) {
+void set_lasting_keys(understudy::simulated_cluster& cluster, const words& expiry = {}) {
   words command{"MSET"};
   for (int i = 0; i < lasting; ++i) command.insert(command.end(), {key_of(i), "v"});
   (void)done(cluster, ask(cluster, "a", command));
@@ -52,7 +52,7 @@ void set_lasting_keys(us::simulated_cluster& cluster, const words& expiry = {}) 
 /// Lists the lasting keys again and again, from one node after another, as an edge does.
 class lister {
  public:
-  explicit lister(us::simulated_cluster& cluster) : cluster_(cluster) {
+  explicit lister(understudy::simulated_cluster& cluster) : cluster_(cluster) {
     cluster.run_every(10ms, [this] { return step(); });
   }
   int lists() const { return lists_; }
@@ -85,7 +85,7 @@ class lister {
     at_ = at_ == "c" ? "a" : std::string(1, static_cast<char>(at_[0] + 1));
   }
 
-  us::simulated_cluster& cluster_;
+  understudy::simulated_cluster& cluster_;
   const std::vector<std::string_view> keys_{"KEYS", "lasting*"};
   std::optional<key_scan> walk_;
   std::vector<reply> open_;
@@ -95,8 +95,8 @@ class lister {
 
 TEST(WalksInACluster, ListEachKeyThatIsThereThroughoutOnce) {
   int lists = 0;
-  us::sweep({.fault_intensity = us::intensity::rough, .fault_duration = 3s}, 3, [&](const us::cluster_options& how) {
-    us::simulated_cluster cluster{how, make_service};
+  understudy::sweep({.fault_intensity = understudy::intensity::rough, .fault_duration = 3s}, 3, [&](const understudy::cluster_options& how) {
+    understudy::simulated_cluster cluster{how, make_service};
     ASSERT_TRUE(cluster.wait_for_leader());
     set_lasting_keys(cluster);
     lister tested{cluster};
@@ -113,8 +113,8 @@ TEST(WalksInACluster, ListEachKeyThatIsThereThroughoutOnce) {
 }
 
 TEST(WalksInACluster, RemoveWhatHasExpiredFromAllReplicas) {
-  us::sweep({.fault_intensity = us::intensity::rough, .fault_duration = 3s}, 5, [](const us::cluster_options& how) {
-    us::simulated_cluster cluster{how, make_service};
+  understudy::sweep({.fault_intensity = understudy::intensity::rough, .fault_duration = 3s}, 5, [](const understudy::cluster_options& how) {
+    understudy::simulated_cluster cluster{how, make_service};
     ASSERT_TRUE(cluster.wait_for_leader());
     set_lasting_keys(cluster, {"PEXPIRE", "1000"});
     (void)done(cluster, ask(cluster, "a", {"SET", "ever", "v"}));
@@ -129,8 +129,8 @@ TEST(WalksInACluster, RemoveWhatHasExpiredFromAllReplicas) {
 
 // Memory is given back in pieces, or by others; nobody sees half of the keys.
 TEST(WalksInACluster, FlushAtOneMoment) {
-  us::sweep({.fault_intensity = us::intensity::rough, .fault_duration = 3s}, 5, [](const us::cluster_options& how) {
-    us::simulated_cluster cluster{how, make_service};
+  understudy::sweep({.fault_intensity = understudy::intensity::rough, .fault_duration = 3s}, 5, [](const understudy::cluster_options& how) {
+    understudy::simulated_cluster cluster{how, make_service};
     ASSERT_TRUE(cluster.wait_for_leader());
     set_lasting_keys(cluster);
     std::vector<reply> sizes;

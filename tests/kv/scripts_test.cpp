@@ -44,7 +44,7 @@ struct Scripts : testing::Test {
     words.insert(words.end(), keys.begin(), keys.end());
     words.insert(words.end(), values.begin(), values.end());
     const auto reply = server.answer(words);
-    capnp::FlatArrayMessageReader reader{us::as_words(reply), us::record_reader_options()};
+    capnp::FlatArrayMessageReader reader{understudy::as_words(reply), understudy::record_reader_options()};
     const auto answer = reader.getRoot<Reply>();
     return answer.isInteger() ? answer.getInteger() : -1;
   }

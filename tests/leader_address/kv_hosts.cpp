@@ -10,7 +10,7 @@
 #include <fstream>
 #include <sys/wait.h>
 
-namespace us::test {
+namespace understudy::test {
 
 kv_hosts::kv_hosts(const std::string& interface, const std::string& replication)
     : probed_hosts({"a", "b", "c"}) {
@@ -67,4 +67,4 @@ std::string kv_hosts::holder() const {
   return found;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

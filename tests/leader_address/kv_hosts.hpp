@@ -7,7 +7,7 @@
 #include <map>
 #include <string>
 
-namespace us::test {
+namespace understudy::test {
 
 class kv_hosts : public probed_hosts {
  public:
@@ -32,4 +32,4 @@ class kv_hosts : public probed_hosts {
   std::map<std::string, int> pids_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using std::chrono::seconds;
@@ -146,4 +146,4 @@ TEST_F(LeaderAddressHosts, NodesOfOneMachineAreRefused) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

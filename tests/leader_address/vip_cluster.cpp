@@ -2,7 +2,7 @@
 
 #include "apps/counter/counter_service.hpp"
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -52,4 +52,4 @@ bool addressed_cluster::held_by(const std::string& node, duration limit) {
   return nodes_.advance_until([&] { return holder() == node; }, limit);
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

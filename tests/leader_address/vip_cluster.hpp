@@ -7,7 +7,7 @@
 
 #include <string>
 
-namespace us::test {
+namespace understudy::test {
 
 class addressed_cluster {
  public:
@@ -30,4 +30,4 @@ class addressed_cluster {
   simulated_cluster nodes_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

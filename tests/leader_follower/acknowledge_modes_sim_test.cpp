@@ -11,7 +11,7 @@
 
 #include "tests/leader_follower/test_schema.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -281,4 +281,4 @@ TEST_F(Modes, AllNeverGoesBelowAMajority) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

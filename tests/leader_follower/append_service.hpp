@@ -6,7 +6,7 @@
 
 #include "tests/leader_follower/test_schema.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 
 inline service append_service() {
   service s{"lists"};
@@ -31,4 +31,4 @@ inline service append_service() {
   return s;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <map>
 
-namespace us::rules {
+namespace understudy::rules {
 namespace {
 
 std::vector<node_id> nodes(std::size_t count) {
@@ -117,4 +117,4 @@ TEST(Outranked, ByOneOfHigherPriorityThatIsUp) {
 }
 
 }  // namespace
-}  // namespace us::rules
+}  // namespace understudy::rules

@@ -10,7 +10,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 caf::behavior listen_to_role(caf::event_based_actor*, const std::shared_ptr<role_ended>& kept) {
@@ -35,7 +35,7 @@ TEST(Candidate, TakesOverTheNewerEpochForWhichItIsRefused) {
                              reply.setPreVote(true);
                            }));
   at.run();
-  EXPECT_EQ(kept->next, us::role::follower);
+  EXPECT_EQ(kept->next, understudy::role::follower);
   EXPECT_EQ(log->vote().epoch, epoch{5});
   EXPECT_TRUE(log->vote().candidate.is_none()) << "no vote is cast in it yet";
   caf::anon_send_exit(replica, caf::exit_reason::kill);
@@ -76,7 +76,7 @@ TEST(Candidate, HandsOnARequestForItsVoteWhenItGivesWay) {
   EXPECT_TRUE(kept->pending.empty()) << "it waits for its disk";
   caf::anon_send(role, task{[&disk] { disk.now_idle(); }});
   at.run();
-  EXPECT_EQ(kept->next, us::role::follower);
+  EXPECT_EQ(kept->next, understudy::role::follower);
   ASSERT_EQ(kept->pending.size(), 1u);
   EXPECT_EQ(kept->pending.front().type(), request.type());
   caf::anon_send_exit(replica, caf::exit_reason::kill);
@@ -98,7 +98,7 @@ std::vector<bool> of_vote_requests(manual_node& at,
 /// Its disk is as slow as the test wants.
 class slow_vote_log final : public fake_log {
  public:
-  void store_vote(us::vote v, std::function<void()> then) override {
+  void store_vote(understudy::vote v, std::function<void()> then) override {
     fake_log::store_vote(v, [] {});
     waiting.push_back(std::move(then));
   }
@@ -210,26 +210,26 @@ class AskedToStand : public testing::Test {
 
 // Clients wait: the others' disks and its own work at the same time.
 TEST_F(AskedToStand, AsksAtOnceAndLeadsOnceItsOwnVoteIsDurable) {
-  kept_->next = us::role::candidate;
+  kept_->next = understudy::role::candidate;
   EXPECT_EQ(asked(), 2u);
   vote_of("b");
   vote_of("c");
-  EXPECT_EQ(kept_->next, us::role::candidate) << "restarted, it could win this epoch once more";
+  EXPECT_EQ(kept_->next, understudy::role::candidate) << "restarted, it could win this epoch once more";
   own_vote_is_durable();
-  EXPECT_EQ(kept_->next, us::role::leader);
+  EXPECT_EQ(kept_->next, understudy::role::leader);
 }
 
 // By then a voter may have lost its disk.
 TEST_F(AskedToStand, AsksAnewWhenItsOwnVoteTookTooLong) {
-  kept_->next = us::role::candidate;
+  kept_->next = understudy::role::candidate;
   EXPECT_EQ(asked(), 2u);
   vote_of("b");
   at_.advance(2 * at_.node()->timing.election_timeout_min);
   own_vote_is_durable();
-  EXPECT_EQ(kept_->next, us::role::candidate) << "that vote was too old";
+  EXPECT_EQ(kept_->next, understudy::role::candidate) << "that vote was too old";
   EXPECT_EQ(asked(), 2u);
   vote_of("b");
-  EXPECT_EQ(kept_->next, us::role::leader);
+  EXPECT_EQ(kept_->next, understudy::role::leader);
 }
 
 // A leader asked it to stand, and it did not win. By the next attempt another may lead, whom the
@@ -255,4 +255,4 @@ TEST(Candidate, StandsOnlyOnceInTheLeadersName) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

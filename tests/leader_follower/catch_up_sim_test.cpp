@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -242,4 +242,4 @@ TEST(Founding, WaitsForEveryMember) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -12,7 +12,7 @@ int main(int argc, char** argv) {
   using namespace std::chrono_literals;
   const int seconds = argc > 1 ? std::atoi(argv[1]) : 60;
   const std::string how = argc > 2 ? argv[2] : "quiet";
-  const auto timing = us::timing::profile(argc > 3 ? argv[3] : "local");
+  const auto timing = understudy::timing::profile(argc > 3 ? argv[3] : "local");
   if (seconds < 1 || !timing ||
       (how != "quiet" && how != "calm" && how != "rough" && how != "brutal")) {
     std::fprintf(stderr,
@@ -21,11 +21,11 @@ int main(int argc, char** argv) {
     return 2;
   }
   const auto began = std::chrono::steady_clock::now();
-  us::test::sim_cluster cluster{{.nodes = 5,
+  understudy::test::sim_cluster cluster{{.nodes = 5,
                                  .timing = *timing,
-                                 .fault_intensity = how == "calm"    ? us::intensity::calm
-                                           : how == "rough" ? us::intensity::rough
-                                                            : us::intensity::brutal,
+                                 .fault_intensity = how == "calm"    ? understudy::intensity::calm
+                                           : how == "rough" ? understudy::intensity::rough
+                                                            : understudy::intensity::brutal,
                                  .fault_duration = std::chrono::seconds{seconds}}};
   // Five clients, one to three requests every 50 ms each: 200 requests a second.
   cluster.work().interval = 50ms;

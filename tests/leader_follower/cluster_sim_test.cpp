@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -194,4 +194,4 @@ TEST(LeaderFollower, WithoutAMajorityNothingIsAcknowledged) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 
 #include <vector>
 
-namespace us {
+namespace understudy {
 namespace {
 
 pending_reply waits(acknowledgement when, std::uint64_t index, std::uint64_t round = 0) {
@@ -63,4 +63,4 @@ TEST(AnswerGate, WhatIsCommittedWaitsForNoCommit) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::test {
+namespace understudy::test {
 
 using namespace std::chrono_literals;
 
@@ -76,4 +76,4 @@ void member_request::on_exit() {
   client_.reset();
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

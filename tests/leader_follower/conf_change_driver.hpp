@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 /// Shared by the operators of one run.
 struct members_workload {
@@ -59,4 +59,4 @@ class member_request final : public node_actor {
   std::shared_ptr<members_client> client_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -11,7 +11,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -325,4 +325,4 @@ TEST_F(Members, AGroupOfOneIsNotMadeTwoByOneThatIsGone) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -386,4 +386,4 @@ TEST(MemberChange, HasBounds) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

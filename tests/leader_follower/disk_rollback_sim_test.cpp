@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -137,4 +137,4 @@ TEST_F(OlderDisk, WithAnotherReplicasFilesIsNobodysVoteTwice) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -9,7 +9,7 @@
 
 #include <set>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -133,4 +133,4 @@ TEST_F(Durability, AllAtOnceLoseNoMoreThanAnInterval) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -11,7 +11,7 @@
 
 #include "tests/leader_follower/test_schema.capnp.h"
 
-namespace us {
+namespace understudy {
 
 class fixed_clock final : public clock {
  public:
@@ -169,4 +169,4 @@ class Execution : public ::testing::Test {
   std::optional<request_batch> now;
 };
 
-}  // namespace us
+}  // namespace understudy

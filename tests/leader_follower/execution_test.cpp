@@ -5,7 +5,7 @@
 #include <map>
 #include <set>
 
-namespace us {
+namespace understudy {
 namespace {
 
 TEST_F(Execution, SeesItsOwnUncommittedWrites) {
@@ -351,4 +351,4 @@ TEST_F(Execution, TransactionsSeeClearsCountsAndSlotsAsTheyWillBe) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 class fake_log : public change_log {
  public:
@@ -17,15 +17,15 @@ class fake_log : public change_log {
   void attach(caf::actor, callbacks) override {}
   log_index first_index() const override { return {1}; }
   log_index last_index() const override { return {epochs_.size()}; }
-  us::epoch last_epoch() const override { return {epochs_.empty() ? 0 : epochs_.back()}; }
-  std::optional<us::epoch> epoch_at(log_index index) const override {
-    if (index.is_none()) return us::epoch{};
+  understudy::epoch last_epoch() const override { return {epochs_.empty() ? 0 : epochs_.back()}; }
+  std::optional<understudy::epoch> epoch_at(log_index index) const override {
+    if (index.is_none()) return understudy::epoch{};
     if (index > last_index()) return std::nullopt;
-    return us::epoch{epochs_[index.value - 1]};
+    return understudy::epoch{epochs_[index.value - 1]};
   }
   log_index durable_index() const override { return last_index(); }
   log_index synced_index() const override { return last_index(); }
-  us::vote vote() const override { return vote_; }
+  understudy::vote vote() const override { return vote_; }
   log_index stored_commit_index() const override { return {}; }
   bool is_full() const override { return false; }
   bool has_room(std::uint64_t) const override { return true; }
@@ -34,12 +34,12 @@ class fake_log : public change_log {
   std::uint64_t sealed_bytes() const override { return 0; }
   void append(log_entry entry, log_index) override { epochs_.push_back(entry.epoch.value); }
   void truncate_after(log_index last) override { epochs_.resize(last.value); }
-  void store_vote(us::vote v, std::function<void()> then) override {
+  void store_vote(understudy::vote v, std::function<void()> then) override {
     vote_ = v;
     then();
   }
   void compact(log_index, const log_retention&) override {}
-  void reset_after(log_index, us::epoch) override {}
+  void reset_after(log_index, understudy::epoch) override {}
   status replay(log_index, log_index, const std::function<void(const log_entry&)>&) const override {
     return done{};
   }
@@ -48,7 +48,7 @@ class fake_log : public change_log {
 
  private:
   std::vector<std::uint64_t> epochs_;
-  us::vote vote_;
+  understudy::vote vote_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

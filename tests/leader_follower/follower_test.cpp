@@ -11,7 +11,7 @@
 #include "messages/leader_follower.capnp.h"
 #include "messages/request.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 /// Entries and votes become durable when the test says so.
@@ -20,7 +20,7 @@ class slow_log final : public fake_log {
   void attach(caf::actor, callbacks calls) override { calls_ = std::move(calls); }
   log_index durable_index() const override { return durable_; }
   bool is_idle() const override { return !hangs; }
-  void store_vote(us::vote v, std::function<void()> then) override {
+  void store_vote(understudy::vote v, std::function<void()> then) override {
     fake_log::store_vote(v, [] {});
     then_ = std::move(then);
   }
@@ -298,4 +298,4 @@ TEST_F(PromisingFollower, VotesAtOnceForWhomItsLeaderAskedToLead) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

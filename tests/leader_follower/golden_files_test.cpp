@@ -18,7 +18,7 @@
 #include <fstream>
 #include <span>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 class no_lines final : public log_sink {
@@ -259,4 +259,4 @@ TEST(GoldenFilesGenerator, DISABLED_Regenerate) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -153,4 +153,4 @@ TEST_F(GroupTime, CatchesUpAtOnceWhenItIsDaysBehind) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 #include <map>
 #include <set>
 
-namespace us {
+namespace understudy {
 namespace {
 
 // A client that got no answer asks another node, which has a session of its own.
@@ -135,4 +135,4 @@ TEST(RecordMarks, AreBoundedAndLiveForAtLeastSoManyOthers) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 namespace {
 
 class LargeBatches : public Execution {
@@ -197,4 +197,4 @@ TEST(Answers, GoIntoSeveralMessagesIfTheyAreLongAndRefusalsIntoTheFirst) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

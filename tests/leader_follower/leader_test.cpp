@@ -14,7 +14,7 @@
 #include "messages/leader_follower.capnp.h"
 #include "messages/request.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 /// Keeps the entries in memory, to be sent.
@@ -36,13 +36,13 @@ class Leader : public testing::Test {
  protected:
   explicit Leader(
       service what = append_service(),
-      const std::function<void(us::group&)>& change = [](us::group&) {}) {
+      const std::function<void(understudy::group&)>& change = [](understudy::group&) {}) {
     auto log = std::make_unique<kept_log>();
     log->store_vote({{1}, at_.node()->id}, [] {});
     auto store = store_with(std::move(log));
     store_ = store.get();
     auto start = start_alone(at_, std::move(store), {}, {}, std::move(what));
-    auto of = std::make_shared<us::group>(*start.group);
+    auto of = std::make_shared<understudy::group>(*start.group);
     change(*of);
     start.group = std::move(of);
     role_ = at_.system().spawn<leader_actor>(std::move(start), leader);
@@ -273,7 +273,7 @@ TEST_F(Leader, ConfirmsReadsPastALargeEntry) {
 class LeaderOfAWitness : public Leader {
  protected:
   LeaderOfAWitness()
-      : Leader(append_service(), [](us::group& of) {
+      : Leader(append_service(), [](understudy::group& of) {
           of.witnesses = {node_id_of("b")};
           of.limits.append_bytes = 1;
         }) {}
@@ -349,4 +349,4 @@ TEST_F(LeaderWithFailingPeriodicTask, SaysSoOnceAndLeadsOn) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

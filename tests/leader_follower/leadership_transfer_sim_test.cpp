@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -63,4 +63,4 @@ TEST(MemberRemoval, LeavesOneThatMayLead) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

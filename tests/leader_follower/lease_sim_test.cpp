@@ -6,7 +6,7 @@
 
 #include "tests/leader_follower/test_schema.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -224,4 +224,4 @@ TEST_F(Lease, ALeaderWhoseDiskIsFullLikeAllOthersStays) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -37,4 +37,4 @@ TEST(RoundTimes, KnowsTheLastSecondsAndNeverALaterTime) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 
 #include "tests/leader_follower/test_schema.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 
 list_client::list_client(caf::actor_config& config, node_ptr node, std::shared_ptr<workload> work,
                          int number)
@@ -125,4 +125,4 @@ void list_client::on_outcome(request_sequence sequence, const outcome& o) {
   under_way_.erase(at);
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

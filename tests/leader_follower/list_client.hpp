@@ -13,7 +13,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 /// Shared by the clients of one run.
 struct workload {
@@ -67,4 +67,4 @@ class list_client final : public node_actor {
   std::unordered_map<std::uint64_t, std::size_t> under_way_;  ///< sequence -> operation
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 #include <set>
 #include <string_view>
 
-namespace us::test {
+namespace understudy::test {
 
 std::size_t list_history::begin(std::string key, std::uint64_t item, bool conditional, duration now,
                                 bool early, const read_policy& reads) {
@@ -14,7 +14,7 @@ std::size_t list_history::begin(std::string key, std::uint64_t item, bool condit
   return operations_.size() - 1;
 }
 
-void list_history::end(std::size_t at, duration now, const us::outcome& how,
+void list_history::end(std::size_t at, duration now, const understudy::outcome& how,
                        std::vector<std::uint64_t> seen) {
   auto& o = operations_[at];
   ++counts_[static_cast<std::size_t>(how.kind)];
@@ -153,4 +153,4 @@ std::optional<std::string> list_history::check_key(
   return std::nullopt;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -19,7 +19,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 struct operation {
   std::string key;
@@ -40,7 +40,7 @@ class list_history {
  public:
   std::size_t begin(std::string key, std::uint64_t item, bool conditional, duration now,
                     bool early = false, const read_policy& reads = {});
-  void end(std::size_t operation, duration now, const us::outcome& how,
+  void end(std::size_t operation, duration now, const understudy::outcome& how,
            std::vector<std::uint64_t> seen);
 
   /// nullopt, or what is wrong.
@@ -61,4 +61,4 @@ class list_history {
   std::array<std::size_t, 3> counts_{};  ///< by outcome
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -6,7 +6,7 @@
 
 #include "tests/leader_follower/test_schema.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -90,4 +90,4 @@ std::optional<std::string> reconcile_losses(
   return std::nullopt;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

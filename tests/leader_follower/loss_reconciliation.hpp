@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 using final_lists = std::map<std::string, std::vector<std::uint64_t>>;
 
@@ -34,4 +34,4 @@ std::optional<std::string> reconcile_losses(
     const list_history& told, const final_lists& there,
     const std::map<std::string, std::vector<noted_loss>>& journals, bool power_lost = false);
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 class PartitionFiles : public testing::Test {
@@ -101,4 +101,4 @@ TEST_F(PartitionFiles, ShareTheLimitsOfTheService) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -10,7 +10,7 @@
 
 #include "tests/leader_follower/test_schema.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -93,4 +93,4 @@ TEST(RestingLeader, HasNoLeaseWhenItWakes) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

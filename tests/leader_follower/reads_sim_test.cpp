@@ -6,7 +6,7 @@
 
 #include "tests/leader_follower/test_schema.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -199,4 +199,4 @@ TEST_F(Reads, LocalReadsNeedNobodyElse) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

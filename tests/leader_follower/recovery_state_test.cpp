@@ -7,7 +7,7 @@
 #include <span>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 namespace {
 
 class StandingFile : public testing::Test {
@@ -60,4 +60,4 @@ TEST_F(StandingFile, ThatIsDamagedIsNoStanding) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -17,7 +17,7 @@
 
 namespace {
 
-using namespace us;
+using namespace understudy;
 
 class no_log final : public log_sink {
  public:
@@ -137,7 +137,7 @@ class bench {
   engine_ptr engine_;
   std::shared_ptr<test::manual_executor> jobs_ = std::make_shared<test::manual_executor>();
   std::shared_ptr<test::manual_clock> time_ = std::make_shared<test::manual_clock>();
-  us::ports ports_;
+  understudy::ports ports_;
   group_limits limits_;
 };
 

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -35,4 +35,4 @@ TEST(Retention, OfAnIdleServiceEndsByAge) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

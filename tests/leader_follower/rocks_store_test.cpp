@@ -16,7 +16,7 @@
 #include <map>
 #include <thread>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -131,7 +131,7 @@ class RocksStore : public testing::Test {
   std::shared_ptr<manual_executor> jobs_ = std::make_shared<manual_executor>();
   std::shared_ptr<manual_clock> time_ = std::make_shared<manual_clock>();
   std::shared_ptr<kept_lines> said_ = std::make_shared<kept_lines>();
-  us::ports ports_;
+  understudy::ports ports_;
   group_limits limits_;
   const engine_ptr rocks_ = rocks_engine();
   std::unique_ptr<replica_store> store_;
@@ -367,4 +367,4 @@ TEST_F(RocksStore, DeletesRecordsThatWereNotFinished) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -9,7 +9,7 @@
 #include <memory>
 #include <utility>
 
-namespace us::test {
+namespace understudy::test {
 
 inline std::unique_ptr<replica_store> store_with(std::unique_ptr<change_log> log) {
   auto store = std::make_unique<replica_store>();
@@ -41,4 +41,4 @@ inline role_args start_alone(const manual_node& at, std::unique_ptr<replica_stor
           false};
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::rules {
+namespace understudy::rules {
 namespace {
 
 constexpr node_id a{1}, b{2}, c{3};
@@ -194,4 +194,4 @@ TEST(Progress, SendsNothingToASilentFollowerUntilItAnswers) {
 }
 
 }  // namespace
-}  // namespace us::rules
+}  // namespace understudy::rules

@@ -16,7 +16,7 @@
 
 #include "tests/leader_follower/test_schema.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -342,4 +342,4 @@ std::vector<noted_loss> sim_cluster::noted_losses(const std::string& node) {
   return all;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

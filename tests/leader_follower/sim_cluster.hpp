@@ -18,7 +18,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 /// Nodes start often here, and read all of the log's last segment then.
 inline group_limits small_segments() {
@@ -121,4 +121,4 @@ class sim_cluster {
   std::map<std::string, std::uint64_t> clients_at_;  ///< node -> start that has a client
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

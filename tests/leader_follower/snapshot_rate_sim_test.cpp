@@ -10,7 +10,7 @@
 
 #include "tests/leader_follower/test_schema.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -160,4 +160,4 @@ TEST_F(SnapshotRate, NoMoreAreSentAtOnceThanAllowed) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -73,4 +73,4 @@ TEST(ReadPolicy, IsReadAsPeopleWriteIt) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -110,4 +110,4 @@ TEST_F(Work, HidesNoDeath) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

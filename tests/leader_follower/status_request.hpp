@@ -9,7 +9,7 @@
 
 #include "messages/status.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 
 /// The answer is left in `into`: a ServiceStatus.
 class status_request final : public node_actor {
@@ -31,4 +31,4 @@ class status_request final : public node_actor {
   std::shared_ptr<std::optional<frame>> into_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

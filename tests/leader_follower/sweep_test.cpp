@@ -7,7 +7,7 @@
 
 #include <algorithm>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -394,4 +394,4 @@ INSTANTIATE_TEST_SUITE_P(LeaderFollower, Sweep, ::testing::ValuesIn(kinds()),
                          [](const auto& with) { return with.param.name; });
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

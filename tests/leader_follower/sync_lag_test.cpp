@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -62,4 +62,4 @@ TEST(SyncLag, OneThatLostItsDiskDoesNotCount) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

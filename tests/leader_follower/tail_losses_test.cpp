@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 void set_early(entry_content& content,
@@ -194,13 +194,13 @@ TEST(EpochHistory, IsTheSameOnceSavedAndForgetsTheOldest) {
   history.save(saved);
   epoch_history loaded;
   ASSERT_TRUE(loaded.load(saved));
-  EXPECT_EQ(loaded.epoch_at({4}), us::epoch{2});
-  EXPECT_EQ(loaded.epoch_at({7}), us::epoch{2});
-  EXPECT_EQ(loaded.epoch_at({9}), us::epoch{3});
+  EXPECT_EQ(loaded.epoch_at({4}), understudy::epoch{2});
+  EXPECT_EQ(loaded.epoch_at({7}), understudy::epoch{2});
+  EXPECT_EQ(loaded.epoch_at({9}), understudy::epoch{3});
   EXPECT_EQ(loaded.epoch_at({10}), std::nullopt);
   EXPECT_FALSE(loaded.load(std::string_view{saved}.substr(1)));
   EXPECT_FALSE(loaded.load(saved + saved.substr(8)));
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

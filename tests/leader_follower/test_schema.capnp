@@ -2,7 +2,7 @@
 # Requests of the tests' service: a register per name, with an idempotence probe.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::test");
+$Cxx.namespace("understudy::test");
 
 struct Write {
   key @0 :Text;

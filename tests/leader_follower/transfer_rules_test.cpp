@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::rules::transfer_rules_test {
+namespace understudy::rules::transfer_rules_test {
 namespace {
 
 constexpr node_id a{1}, b{2}, c{3};
@@ -134,4 +134,4 @@ TEST(Admission, NeedsEnoughOthers) {
 }
 
 }  // namespace
-}  // namespace us::rules::transfer_rules_test
+}  // namespace understudy::rules::transfer_rules_test

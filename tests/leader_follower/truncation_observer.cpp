@@ -5,7 +5,7 @@
 
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -115,4 +115,4 @@ std::optional<std::string> cut_observer::check(const std::string& name, disk& wh
   return std::nullopt;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -15,7 +15,7 @@
 #include <string>
 #include <utility>
 
-namespace us::test {
+namespace understudy::test {
 
 class cut_observer {
  public:
@@ -48,4 +48,4 @@ class cut_observer {
   std::map<std::string, replica> replicas_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

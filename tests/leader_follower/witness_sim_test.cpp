@@ -9,7 +9,7 @@
 
 #include "tests/leader_follower/test_schema.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -257,4 +257,4 @@ TEST_F(WitnessOfTinyLogs, CatchesUpByASnapshotWithoutRecords) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

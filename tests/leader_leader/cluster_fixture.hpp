@@ -13,7 +13,7 @@
 
 #include "apps/counter/counter.capnp.h"
 
-namespace us {
+namespace understudy {
 
 inline cluster_options leaders(std::size_t nodes, std::uint64_t seed) {
   return {.nodes = nodes, .seed = seed, .replication = replication_pattern::leader_leader};
@@ -127,4 +127,4 @@ class writers {
   bool over_ = false;
 };
 
-}  // namespace us
+}  // namespace understudy

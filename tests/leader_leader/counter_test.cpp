@@ -1,7 +1,7 @@
 // The tutorial's service where every node takes writes.
 #include "tests/leader_leader/cluster_fixture.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -117,4 +117,4 @@ TEST(LeaderLeader, ARefusedRequestMayBeTriedAgainUnderItsName) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leader_leader/cluster_fixture.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -307,4 +307,4 @@ TEST(LeaderLeaderDisks, AGiverMayDieWhileItGivesItsRecords) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

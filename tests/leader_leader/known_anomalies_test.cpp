@@ -5,7 +5,7 @@
 
 #include "apps/kv/kv.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -135,4 +135,4 @@ TEST_F(OtherSystems, AFlushTakesOnlyWhatItHadSeen) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 
 #include "apps/kv/kv.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -72,4 +72,4 @@ TEST(LeaderLeaderSweep, KvIsTheSameEverywhereAfterAnyFault) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

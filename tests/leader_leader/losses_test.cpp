@@ -6,7 +6,7 @@
 
 #include "tests/versions/merges.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -285,4 +285,4 @@ TEST(LeaderLeaderLosses, AFieldThatIsLostIsListed) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 
 #include "apps/tags/tags.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -107,4 +107,4 @@ TEST(LeaderLeaderMerging, AFunctionOfTheServiceMergesAllVersions) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

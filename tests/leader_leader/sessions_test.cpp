@@ -10,7 +10,7 @@
 #include "messages/leader_leader.capnp.h"
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -164,4 +164,4 @@ TEST(LeaderLeaderSessions, ARequestThatCannotBeCopiedIsRefused) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

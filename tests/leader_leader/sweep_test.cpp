@@ -2,7 +2,7 @@
 // are compared (cluster_checks).
 #include "tests/leader_leader/cluster_fixture.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -44,4 +44,4 @@ TEST(LeaderLeaderSweep, IsTheSameEverywhereAfterAnyFault) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

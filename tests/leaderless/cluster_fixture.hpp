@@ -9,7 +9,7 @@
 #include <string_view>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 /// All tests hold whoever coordinates. UNDERSTUDY_COORDINATOR=client: the clients do.
 inline bool clients_coordinate() {
@@ -136,4 +136,4 @@ class readers_of_writes {
   bool over_ = false;
 };
 
-}  // namespace us
+}  // namespace understudy

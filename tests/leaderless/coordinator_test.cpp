@@ -1,7 +1,7 @@
 // coordinator = "client": the clients send to all owners themselves, and count.
 #include "tests/leaderless/cluster_fixture.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -38,4 +38,4 @@ TEST(LeaderlessCoordinator, AClientNeedsNoWordOfTheExecutingOwner) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 #include "messages/leader_leader.capnp.h"
 #include "messages/link.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -221,4 +221,4 @@ TEST(Leaderless, KvAnswers) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 namespace {
 
 constexpr crdt::origin_id own{1}, other{2};
@@ -48,4 +48,4 @@ TEST_F(Tail, StaysWhenSomethingElseBehindItIsOnlyHere) {
 }
 
 }  // namespace
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

@@ -3,7 +3,7 @@
 #include "tests/leaderless/cluster_fixture.hpp"
 #include "tests/simulated_cluster/simulated_kv.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -375,4 +375,4 @@ TEST(LeaderlessDisks, AnOwnerThatLostItsDiskTakesPartOnceItHasWhatBothOthersHave
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 
 #include "messages/leader_leader.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -79,4 +79,4 @@ TEST(LeaderlessLoad, PortionsOfReadsFollowEachOtherAtOnce) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

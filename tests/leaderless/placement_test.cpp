@@ -7,7 +7,7 @@
 #include <map>
 #include <set>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 namespace {
 
 const std::vector<node_id> five{{1}, {2}, {3}, {4}, {5}};
@@ -76,4 +76,4 @@ TEST_F(OwnerTable, ThatIsDamagedIsNotTakenForAnother) {
 }
 
 }  // namespace
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

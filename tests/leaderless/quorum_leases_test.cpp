@@ -2,7 +2,7 @@
 #include "actors/multi_writer/quorum_leases.hpp"
 #include "tests/leaderless/cluster_fixture.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -80,4 +80,4 @@ TEST(LeaderlessLeases, DistantOwnersWriteInOneRoundTrip) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 #include "tests/leaderless/cluster_fixture.hpp"
 #include "tests/simulated_cluster/simulated_kv.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -52,7 +52,7 @@ TEST(LeaderlessRepeated, AReadDoesNotShowALaterWriteOfItsPipeline) {
 // a refuses to take from an empty counter, and then adds to it. b must not take what was added.
 TEST(LeaderlessRepeated, ARequestThatItsPipelineHasPassedIsUnknown) {
   const auto stock = [] {
-    us::service s{"stock"};
+    understudy::service s{"stock"};
     s.on<counter::Add, counter::Total>(
         [](counter::Add::Reader add) { return add.getName(); },
         [](record<counter::Total>& total, counter::Add::Reader add, counter::Total::Builder) {
@@ -140,4 +140,4 @@ TEST(LeaderlessRepeated, AnOwnerDropsWhatItsClientHasTakenElsewhere) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -1,7 +1,7 @@
 // Clients that go on at another node, and reads that ask for less.
 #include "tests/leaderless/cluster_fixture.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -77,4 +77,4 @@ TEST(LeaderlessSessions, WhatNobodyHasIsRefused) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 #include "tests/leaderless/cluster_fixture.hpp"
 #include "tests/simulated_cluster/simulated_kv.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -122,4 +122,4 @@ TEST(LeaderlessSlowOwners, OnDisksWithoutAnySpaceDeletesAreRefused) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::leaderless {
+namespace understudy::leaderless {
 namespace {
 
 constexpr session_id session{70};
@@ -91,4 +91,4 @@ TEST_F(Copies, HaveABound) {
 }
 
 }  // namespace
-}  // namespace us::leaderless
+}  // namespace understudy::leaderless

@@ -2,7 +2,7 @@
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leaderless/cluster_fixture.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -87,4 +87,4 @@ TEST(LeaderlessTakenBack, NoCopyOfTheRecordsGoesWithIt) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

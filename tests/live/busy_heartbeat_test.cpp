@@ -6,7 +6,7 @@
 
 #include <future>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -65,4 +65,4 @@ TEST_F(BusyHeartbeat, TellsTheOthersThatANodeIsAtWork) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 
 #include <fstream>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using testing::AllOf;
@@ -106,4 +106,4 @@ TEST_F(DataDirectory, ThatCannotBeMadeIsOneClearError) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using test::happenings;
@@ -72,4 +72,4 @@ TEST_F(Datagrams, FromAnUnknownAddressAreNotDeliveredAndToldOf) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 std::span<const std::byte> bytes(std::string_view text) {
@@ -32,4 +32,4 @@ TEST_F(LiveDisk, ReportsAFullDiskAsDiskFull) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <vector>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -159,4 +159,4 @@ TEST_F(DnsTcp, WhoReadsNoAnswersIsNotReadFrom) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

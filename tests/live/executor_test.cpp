@@ -9,7 +9,7 @@
 #include <thread>
 #include <vector>
 
-namespace us {
+namespace understudy {
 namespace {
 
 /// A job of that lane runs, until what this returns is set.
@@ -181,4 +181,4 @@ TEST(LiveExecutor, MayBeDestroyedByItsOwnThread) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 constexpr std::size_t write_bytes = 100'000;
@@ -113,4 +113,4 @@ TEST(FrameStager, GoesOnWithALargeFrameHoweverMuchIsSmall) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -10,7 +10,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using test::hello_words;
@@ -299,4 +299,4 @@ TEST_F(HostilePeer, ThatKnocksWithANewIncarnationIsDialledAnew) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -16,7 +16,7 @@
 #include <thread>
 #include <vector>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using std::chrono::milliseconds;
@@ -254,4 +254,4 @@ TEST_F(HttpServer, AnswersWhoWaitsWhenItEnds) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 #include <future>
 #include <thread>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using test::happenings;
@@ -168,4 +168,4 @@ TEST_F(Links, NeedAnAddressThatIsFree) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

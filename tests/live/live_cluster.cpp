@@ -4,7 +4,7 @@
 
 #include <caf/actor_system.hpp>
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -18,7 +18,7 @@ class echo_actor final : public node_actor {
     register_as(actor_key_of(key));
   }
   caf::behavior make_behavior() override {
-    return serve(dispatch_table{{on<heartbeat>([this](heartbeat::Reader b, const us::sender& from) {
+    return serve(dispatch_table{{on<heartbeat>([this](heartbeat::Reader b, const understudy::sender& from) {
       (void)send_frame<heartbeat>(from.reply_address(), {}, [&](heartbeat::Builder reply) {
         reply.setIncarnation(b.getIncarnation());
       });
@@ -34,7 +34,7 @@ class listener_actor final : public node_actor {
     register_as(actor_key_of(key));
   }
   caf::behavior make_behavior() override {
-    return serve(dispatch_table{{on<heartbeat>([this](heartbeat::Reader b, const us::sender&) {
+    return serve(dispatch_table{{on<heartbeat>([this](heartbeat::Reader b, const understudy::sender&) {
       in_order_ = in_order_ && b.getIncarnation() == ++last_;
       if (!in_order_)
         to_->add("out of order " + std::to_string(b.getIncarnation()));
@@ -108,4 +108,4 @@ void end_actors(live_system& system, std::initializer_list<caf::actor> actors) {
   }
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

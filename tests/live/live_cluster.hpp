@@ -19,7 +19,7 @@
 
 #include "messages/link.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 
 /// What happened, in order, for a test to wait for.
 class happenings {
@@ -94,4 +94,4 @@ frame make_heartbeat(const node_ptr& from, const std::string& from_key, const st
 /// Ends actors and waits until they are gone.
 void end_actors(live_system& system, std::initializer_list<caf::actor> actors);
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -14,7 +14,7 @@
 #include <string>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 TEST(LiveLogSink, WritesFieldsAsNameAndValue) {
@@ -101,4 +101,4 @@ TEST_F(StalledReader, DelaysTheEndByASecondAtMost) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 #include <future>
 #include <thread>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using std::chrono::milliseconds;
@@ -139,4 +139,4 @@ TEST_F(Loop, HandsFramesBetweenNodesOfTheProcess) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 struct MonitorOverLinks : testing::Test {
@@ -76,4 +76,4 @@ TEST_F(MonitorOverLinks, HearsANodeThatWasRestarted) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

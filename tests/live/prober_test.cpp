@@ -16,7 +16,7 @@
 #include <thread>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -160,4 +160,4 @@ TEST_F(Prober, RunsManyAtOnce) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -14,7 +14,7 @@
 
 #include "messages/link.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 
 raw_peer::raw_peer(std::uint16_t port) : descriptor_(-1) {
   sockaddr_in to{};
@@ -109,4 +109,4 @@ frame make_hello(const hello_words& words) {
                                     });
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 class raw_peer {
  public:
@@ -47,4 +47,4 @@ struct hello_words {
 };
 frame make_hello(const hello_words& words);
 
-}  // namespace us::test
+}  // namespace understudy::test

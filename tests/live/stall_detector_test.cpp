@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -28,7 +28,7 @@ struct LoopWatch : testing::Test {
     context->name = "a";
     context->ports.clock = time;
     context->ports.log = log;
-    context->metrics = std::make_shared<us::metrics>();
+    context->metrics = std::make_shared<understudy::metrics>();
     node = context;
     watch.on_loop_iteration(time->now());
     look();
@@ -102,4 +102,4 @@ TEST_F(LoopWatch, BlamesNoneOfManyRequests) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-namespace us::test {
+namespace understudy::test {
 
 class temporary_directory {
  public:
@@ -30,4 +30,4 @@ class temporary_directory {
   std::string path_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

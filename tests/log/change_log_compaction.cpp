@@ -4,7 +4,7 @@
 
 #include <gmock/gmock.h>
 
-namespace us::test {
+namespace understudy::test {
 
 using testing::ElementsAre;
 using testing::IsEmpty;
@@ -132,4 +132,4 @@ TEST_P(ChangeLog, BeginsAnewWhileAGroupIsOnItsWay) {
   EXPECT_GE(log->first_index().value, 5u);
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -4,7 +4,7 @@
 
 #include <gmock/gmock.h>
 
-namespace us::test {
+namespace understudy::test {
 
 using testing::ElementsAre;
 using testing::IsEmpty;
@@ -343,4 +343,4 @@ TEST_P(ChangeLog, CountsItsBytesOnTheDisk) {
   EXPECT_GE(log->disk_bytes(), 20'000u);
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

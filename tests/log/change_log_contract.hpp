@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 
 class ChangeLog : public testing::TestWithParam<world_kind> {
  protected:
@@ -34,4 +34,4 @@ class ChangeLog : public testing::TestWithParam<world_kind> {
   std::vector<failure> failures;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

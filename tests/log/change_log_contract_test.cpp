@@ -5,7 +5,7 @@
 #include <filesystem>
 #include <unistd.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 class simulated_world final : public log_world {
@@ -63,4 +63,4 @@ INSTANTIATE_TEST_SUITE_P(
     [](const auto& about) { return about.param.name; });
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 TEST(EntryEpochs, FindsEachEntrysEpoch) {
@@ -70,4 +70,4 @@ TEST(EntryPlaces, NamesNeighboursOfOneSegmentOnly) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

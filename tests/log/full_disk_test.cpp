@@ -3,7 +3,7 @@
 
 #include <gmock/gmock.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using testing::IsEmpty;
@@ -109,4 +109,4 @@ TEST_F(FullDisk, AnyOtherErrorWhileMakingASegmentIsFinal) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -11,7 +11,7 @@
 #include <future>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using log_ptr = std::unique_ptr<change_log>;
@@ -136,4 +136,4 @@ TEST_F(LiveLog, IsOpenedAnewWhileTheFormerOnesWritesAreQueued) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 /// Runs a job when told to; its answer is delivered separately, unless the receiver has died.
 class manual_executor final : public executor {
@@ -142,4 +142,4 @@ inline entry_bytes bytes_of(std::string text) {
   return std::make_shared<const std::string>(std::move(text));
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using entries = std::vector<std::pair<std::uint64_t, std::string>>;  // epoch, bytes
@@ -29,15 +29,15 @@ struct content {
 /// since the last one that was known to be durable, perhaps without its beginning.
 struct model {
   std::vector<content> states{{}};  ///< [0]: durable
-  std::vector<us::vote> votes{{}};  ///< [0]: durable
+  std::vector<understudy::vote> votes{{}};  ///< [0]: durable
 
   bool allows(const content& found, std::uint64_t compacted) const {
     return std::any_of(states.begin(), states.end(), [&](const content& s) {
       return s.ends_as(found) && found.base <= std::max(s.base, compacted);
     });
   }
-  bool allows(const us::vote& found) const {
-    return std::any_of(votes.begin(), votes.end(), [&](const us::vote& v) {
+  bool allows(const understudy::vote& found) const {
+    return std::any_of(votes.begin(), votes.end(), [&](const understudy::vote& v) {
       return v.epoch == found.epoch && v.candidate == found.candidate;
     });
   }
@@ -121,7 +121,7 @@ class random_run : simulated_log {
   }
   void vote() {
     ++epoch_;
-    us::vote v{{epoch_}, {chance_.between(std::uint64_t{0}, std::uint64_t{3})}};
+    understudy::vote v{{epoch_}, {chance_.between(std::uint64_t{0}, std::uint64_t{3})}};
     model_.votes.push_back(v);
     auto position = model_.votes.size() - 1;
     auto life = life_;
@@ -252,7 +252,7 @@ class random_run : simulated_log {
     EXPECT_GE(log->vote().epoch, model_.votes[vote_durable_].epoch) << "the vote went back";
     EXPECT_EQ(log->durable_index(), log->last_index());
     for (std::size_t i = 0; i < found.all.size(); ++i)
-      EXPECT_EQ(log->epoch_at({found.base + i + 1}), us::epoch{found.all[i].first});
+      EXPECT_EQ(log->epoch_at({found.base + i + 1}), understudy::epoch{found.all[i].first});
     current_ = found;
     begun_again_ = false;
     compacted_ = found.base;
@@ -286,4 +286,4 @@ TEST(ChangeLogProperty, HoldsWhatWasDurableAndNothingButWhatWasAppended) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

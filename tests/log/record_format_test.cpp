@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 namespace {
 
 std::vector<std::byte> encoded(const std::string& payload, const log_record_location& where) {
@@ -96,4 +96,4 @@ TEST(SegmentName, SeedsDifferWithNumberAndSalt) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

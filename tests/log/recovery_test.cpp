@@ -4,7 +4,7 @@
 
 #include <gmock/gmock.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using testing::ElementsAre;
@@ -181,4 +181,4 @@ TEST_F(Recovery, ReplaysOnlyWhatIsThere) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

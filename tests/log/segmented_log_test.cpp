@@ -3,7 +3,7 @@
 
 #include <gmock/gmock.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using testing::ElementsAre;
@@ -198,4 +198,4 @@ TEST_F(SegmentedLog, ReportsADamagedEntryWhenItIsRead) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

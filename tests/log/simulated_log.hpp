@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 
 class simulated_log {
  public:
@@ -62,7 +62,7 @@ class simulated_log {
   log_options options{.segment_bytes = 4096, .cache_bytes = 1024};
   sim::disk_image image;
   std::shared_ptr<sim::disk_access> access = std::make_shared<sim::disk_access>(image);
-  std::shared_ptr<us::disk> disk = sim::make_disk_port(access);
+  std::shared_ptr<understudy::disk> disk = sim::make_disk_port(access);
   std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
   std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
   caf::actor owner = new_owner();
@@ -71,4 +71,4 @@ class simulated_log {
   std::vector<failure> failures;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

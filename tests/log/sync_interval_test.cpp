@@ -3,7 +3,7 @@
 
 #include <gmock/gmock.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -254,4 +254,4 @@ TEST_F(SyncInterval, CompactsOnlyWhatIsSynced) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -12,7 +12,7 @@
 
 #include <unistd.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 /// One thread per lane; the answers wait until the owner's thread takes them.
@@ -165,4 +165,4 @@ TEST_F(ThreadedLog, IsOpenedAnewWhileJobsOfTheFormerOneRun) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

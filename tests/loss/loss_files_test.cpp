@@ -7,7 +7,7 @@
 
 #include <memory>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using lines = std::vector<std::string>;
@@ -242,4 +242,4 @@ INSTANTIATE_TEST_SUITE_P(On, LossFiles, testing::Values(disk_kind::simulated, di
                          [](const auto& with) { return to_string(with.param); });
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using lines = std::vector<std::string>;
@@ -61,7 +61,7 @@ class Journal : public testing::Test {
   const std::string directory = "kv/losses";
   sim::disk_image image{sim::random_stream{1}};
   std::shared_ptr<sim::disk_access> access = std::make_shared<sim::disk_access>(image);
-  std::shared_ptr<us::disk> disk = sim::make_disk_port(access);
+  std::shared_ptr<understudy::disk> disk = sim::make_disk_port(access);
   std::shared_ptr<manual_clock> clock = std::make_shared<manual_clock>();
   std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
   std::unique_ptr<loss_journal> journal;
@@ -313,4 +313,4 @@ TEST_F(Journal, MarksThatACrashTookAreMadeAgain) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

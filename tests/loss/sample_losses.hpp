@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 inline loss sample_loss(std::uint64_t epoch, std::uint64_t index, std::uint32_t position = 0) {
   loss what;
@@ -27,12 +27,12 @@ inline loss sample_loss(std::uint64_t epoch, std::uint64_t index, std::uint32_t 
 }
 
 inline std::string line_of(const loss& what) {
-  return "loss " + us::to_string(what.key.epoch) + " " + us::to_string(what.key.index) + " " +
+  return "loss " + understudy::to_string(what.key.epoch) + " " + understudy::to_string(what.key.index) + " " +
          std::to_string(what.key.position);
 }
 inline std::string line_of(const loss_update& mark) {
-  return "mark " + us::to_string(mark.key.epoch) + " " + us::to_string(mark.key.index) + " " +
-         us::to_string(mark.state);
+  return "mark " + understudy::to_string(mark.key.epoch) + " " + understudy::to_string(mark.key.index) + " " +
+         understudy::to_string(mark.state);
 }
 
 struct seen_losses {
@@ -53,4 +53,4 @@ inline seen_losses read_losses(disk& where, const std::string& directory) {
   return seen;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -3,7 +3,7 @@
 # an enumerant and members of the listed struct were added at the end, one field was renamed.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::test::later");
+$Cxx.namespace("understudy::test::later");
 
 struct Order {
   quantity @0 :UInt64;

@@ -2,7 +2,7 @@
 # A message as the former version of a program knows it; see evolution_new.capnp.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::test::former");
+$Cxx.namespace("understudy::test::former");
 
 struct Order {
   amount @0 :UInt64;

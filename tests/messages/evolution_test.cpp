@@ -7,7 +7,7 @@
 #include "tests/messages/evolution_new.capnp.h"
 #include "tests/messages/evolution_old.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 /// A frame with a body as one version writes it under the type id that the other one knows. (In one
@@ -94,4 +94,4 @@ TEST(SchemaEvolution, FormerKeepsWhatItDoesNotKnowInCopies) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -7,7 +7,7 @@
 
 #include "tests/messages/evolution_new.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 void fill_in_order(later::Order::Builder order) {
@@ -66,4 +66,4 @@ TEST(FlatCopy, IsRightOrRefusedForEveryFrameThatIsAccepted) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

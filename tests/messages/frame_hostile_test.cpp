@@ -6,7 +6,7 @@
 
 #include <random>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 /// A payload made word by word: segment table for one segment, then the words.
@@ -178,4 +178,4 @@ TEST(HostileFrame, WithAnyBitFlippedIsRefusedOrHarmless) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

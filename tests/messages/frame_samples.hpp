@@ -13,7 +13,7 @@
 #include "messages/link.capnp.h"
 #include "messages/request.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 
 using bytes = std::vector<std::byte>;
 
@@ -109,4 +109,4 @@ inline reading read_all(std::span<const std::byte> stream, const frame_limits& l
   return result;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -7,7 +7,7 @@
 #include <cstring>
 #include <thread>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 TEST(Frame, CarriesItsEnvelopeAndBody) {
@@ -147,4 +147,4 @@ TEST(Frame, AllowsReadingEverythingSeveralTimes) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 
 #include <stdexcept>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 TEST(DispatchTable, CallsTheHandlerOfTheType) {
@@ -78,4 +78,4 @@ TEST(DispatchTable, LetsTheHandlersOwnExceptionsThrough) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 #include <type_traits>
 #include <unordered_set>
 
-namespace us {
+namespace understudy {
 namespace {
 
 TEST(Ids, OfNamesAreStableAcrossVersions) {
@@ -37,4 +37,4 @@ TEST(Ids, OfDifferentKindsDoNotMix) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 
 #include <vector>
 
-namespace us {
+namespace understudy {
 namespace {
 
 // Blocks that are kept serve again, and nobody gets one that is in use.
@@ -27,4 +27,4 @@ TEST(KeptMemory, IsGivenToOneAtATime) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

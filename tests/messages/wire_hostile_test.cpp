@@ -5,7 +5,7 @@
 #include <cstring>
 #include <random>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 bytes header_of(std::uint32_t size, std::uint32_t checksum) {
@@ -120,4 +120,4 @@ TEST(HostileStream, OfRandomBytesGivesNothing) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <random>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 bool same(const frame& left, const frame& right) {
@@ -145,4 +145,4 @@ TEST(WireReader, FramesOutliveTheReaderAndItsBytes) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -9,7 +9,7 @@
 #include <random>
 #include <tuple>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 namespace {
 
 using crdt::change_kind;
@@ -245,4 +245,4 @@ TEST(Contests, AreDecidedAsTheRuleSays) {
 }
 
 }  // namespace
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -7,7 +7,7 @@
 #include <map>
 #include <random>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 namespace {
 
 using standing = executed_requests::request_state;
@@ -193,4 +193,4 @@ TEST(KnownRequests, AreFoundByTheNameThatTheirClientGave) {
 }
 
 }  // namespace
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

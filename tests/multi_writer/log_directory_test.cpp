@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 namespace {
 
 constexpr crdt::origin_id from_a{1}, from_b{2};
@@ -58,4 +58,4 @@ TEST(LogContents, TellHowManyBytesSomebodyLacks) {
 }
 
 }  // namespace
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

@@ -7,7 +7,7 @@
 
 #include <random>
 
-namespace us::multi_writer {
+namespace understudy::multi_writer {
 namespace {
 
 using namespace std::chrono_literals;
@@ -231,4 +231,4 @@ TEST(Store, AnOldCopyOfADiskFitsInAfterAThousandRestarts) {
 }
 
 }  // namespace
-}  // namespace us::multi_writer
+}  // namespace understudy::multi_writer

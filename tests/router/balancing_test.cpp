@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <map>
 
-namespace us {
+namespace understudy {
 namespace {
 
 std::vector<target_load> loads(std::vector<std::size_t> in_flight) {
@@ -118,4 +118,4 @@ TEST_F(Ring, IsTheSameInEveryProcess) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

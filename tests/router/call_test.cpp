@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -115,4 +115,4 @@ TEST(Call, KnowsWhomItWaitsFor) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 # Requests of the routers' test service, which keeps nothing.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::test");
+$Cxx.namespace("understudy::test");
 
 struct Echo {                # may be executed twice
   number @0 :UInt64;

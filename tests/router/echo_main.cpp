@@ -5,5 +5,5 @@
 #include <unistd.h>
 
 int main(int argc, char** argv) {
-  return us::main(argc, argv, us::test::echo_service(std::to_string(getpid()), nullptr));
+  return understudy::main(argc, argv, understudy::test::echo_service(std::to_string(getpid()), nullptr));
 }

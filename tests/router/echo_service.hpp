@@ -10,7 +10,7 @@
 
 #include "tests/router/echo.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 
 using executions = std::map<std::uint64_t, int>;  ///< by the request's number
 
@@ -35,4 +35,4 @@ inline service echo_service(const std::string& node, const std::shared_ptr<execu
   return s;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -158,4 +158,4 @@ TEST(Hedging, WaitsForTheUsualTimeWithinBounds) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include <future>
 #include <stdexcept>
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -163,4 +163,4 @@ load_result live_backends::run(const load_plan& plan) {
   return future.get();
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

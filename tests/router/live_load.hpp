@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 struct load_plan {
   std::chrono::milliseconds length{1800};
@@ -56,4 +56,4 @@ class live_backends {
   caf::actor monitor_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 
 #include <signal.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -48,4 +48,4 @@ TEST_F(RouterOverProcesses, LosesNothingAtAllWhenOneStopsInOrder) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -169,4 +169,4 @@ duration routed_cluster::slowest(duration since) const {
   return most;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 struct request_record {
   std::uint64_t number = 0;
@@ -62,4 +62,4 @@ class routed_cluster {
   simulation sim_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

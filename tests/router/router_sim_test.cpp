@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -172,4 +172,4 @@ TEST(RouterStrategies, ConsistentHashingKeepsAKeyAtItsNode) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -36,4 +36,4 @@ INSTANTIATE_TEST_SUITE_P(All, RouterSweep, testing::Values(intensity::rough, int
                          });
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

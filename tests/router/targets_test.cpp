@@ -4,7 +4,7 @@
 
 #include <set>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -97,4 +97,4 @@ TEST_F(Targets, AreFoundByTheirNode) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

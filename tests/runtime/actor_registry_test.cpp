@@ -11,7 +11,7 @@
 
 #include "messages/link.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 constexpr actor_key key{7};
@@ -71,4 +71,4 @@ TEST_F(Directory, RemovesAnActorOnlyWhileItIsListed) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 TEST(Ensure, SaysNothingWhileItHolds) {
@@ -44,4 +44,4 @@ TEST(TimingProfiles, KeepTheirTimesInProportion) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 # Accounts and what is done to them: a service for tests.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::test::ledger");
+$Cxx.namespace("understudy::test::ledger");
 
 struct Account {
   balance @0 :Int64;

@@ -6,7 +6,7 @@
 #include <map>
 #include <string>
 
-namespace us::test {
+namespace understudy::test {
 
 class map_view final : public record_view {
  public:
@@ -35,4 +35,4 @@ class map_view final : public record_view {
   int puts = 0;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 
 #include <thread>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using testing::HasSubstr;
@@ -56,4 +56,4 @@ TEST(Metrics, CountFromManyThreads) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include "messages/link.capnp.h"
 #include "messages/request.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 constexpr actor_key node_key{7};
@@ -25,18 +25,18 @@ class listener final : public node_actor {
       : node_actor(config, std::move(node)), story_(story) {}
 
   caf::behavior make_behavior() override {
-    register_as(us::test::node_key);
+    register_as(understudy::test::node_key);
     return serve(dispatch_table{{
-        on<message::Hello>([this](message::Hello::Reader hello, const us::sender&) {
+        on<message::Hello>([this](message::Hello::Reader hello, const understudy::sender&) {
           story_ += std::string{hello.getCluster().cStr()} + hello.getNode().cStr();
           defer([this] { story_ += "."; });
         }),
-        on<message::Heartbeat>([this](auto, const us::sender& from) {
+        on<message::Heartbeat>([this](auto, const understudy::sender& from) {
           after(std::chrono::milliseconds{10}, [this, to = from.reply_address()] {
             send_frame<message::Heartbeat>(to, epoch{3}, [](auto reply) { reply.setSequence(1); });
           });
         }),
-        on<message::Leave>([](auto, const us::sender&) { throw std::runtime_error{"bye"}; }),
+        on<message::Leave>([](auto, const understudy::sender&) { throw std::runtime_error{"bye"}; }),
     }});
   }
 
@@ -51,9 +51,9 @@ class hears_once final : public node_actor {
       : node_actor(config, std::move(node)), handler_lives_(handler_lives) {}
 
   caf::behavior make_behavior() override {
-    register_as(us::test::node_key);
+    register_as(understudy::test::node_key);
     return serve(dispatch_table{{on<message::Hello>(
-        [this, part = std::make_shared<int>()](auto, const us::sender&) {
+        [this, part = std::make_shared<int>()](auto, const understudy::sender&) {
           auto& lives = handler_lives_;
           const std::weak_ptr<int> part_of_handler{part};
           become(serve({}));
@@ -216,4 +216,4 @@ TEST(NodeContext, SendsToItselfWithoutTheNetwork) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -9,7 +9,7 @@
 
 #include "tests/runtime/ledger.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 TEST(Partition, OfAKeyIsFixedForEver) {
@@ -111,4 +111,4 @@ TEST(ServicePlaces, RepliesOfAllPartitionsBecomeOne) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

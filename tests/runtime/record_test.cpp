@@ -5,7 +5,7 @@
 
 #include "tests/runtime/ledger.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using ledger::Account;
@@ -219,4 +219,4 @@ TEST_F(Records, ClearLeavesNothingAndKeepsReferencesGood) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

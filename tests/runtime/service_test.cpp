@@ -6,7 +6,7 @@
 
 #include "tests/runtime/ledger.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using ledger::Account;
@@ -213,4 +213,4 @@ TEST(KeyOfParts, IsNeverThatOfOtherParts) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -67,4 +67,4 @@ TEST_F(WallClocks, IgnoreWhatNoClockShows) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

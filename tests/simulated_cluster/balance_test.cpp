@@ -4,7 +4,7 @@
 
 #include <map>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -96,4 +96,4 @@ TEST(Balance, LeavesALeaderThatAnOperatorChose) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 
 #include <map>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using testing::HasSubstr;
@@ -137,4 +137,4 @@ TEST(ClusterChecks, KeepServicesApart) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

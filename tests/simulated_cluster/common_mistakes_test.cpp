@@ -12,7 +12,7 @@
 
 #include "apps/counter/counter.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -147,4 +147,4 @@ TEST(Beginner, MayHaveAnActorOnEachNodeAndSeveralClientsInIt) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

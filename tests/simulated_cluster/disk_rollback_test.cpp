@@ -6,7 +6,7 @@
 
 #include "apps/counter/counter.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -76,4 +76,4 @@ TEST(OlderDisks, OfAMajorityLeaveAClusterThatGoesOn) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -10,7 +10,7 @@
 
 #include "apps/counter/counter.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -116,4 +116,4 @@ TEST(ForeignCluster, ComeAndGoUnderFaults) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -23,11 +23,11 @@ double resident_mib() {
 }
 
 int run(int minutes) {
-  us::cluster_options how;
+  understudy::cluster_options how;
   how.nodes = 5;
-  how.fault_intensity = us::intensity::calm;
+  how.fault_intensity = understudy::intensity::calm;
   how.fault_duration = std::chrono::minutes{minutes};
-  us::simulated_cluster cluster{how, counter_service()};
+  understudy::simulated_cluster cluster{how, counter_service()};
   std::uint64_t submitted = 0, done = 0;
   cluster.run_every(5ms, [&] {
     const auto number = submitted++;

@@ -7,7 +7,7 @@
 
 #include "apps/counter/counter.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -103,4 +103,4 @@ INSTANTIATE_TEST_SUITE_P(Each, Told,
                          });
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

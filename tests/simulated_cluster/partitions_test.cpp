@@ -6,7 +6,7 @@
 
 #include "apps/counter/counter.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -133,4 +133,4 @@ TEST(Partitions, OfAnotherNumberAreNoMembersOfTheirGroups) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 
 #include "apps/counter/counter.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -203,4 +203,4 @@ TEST(PriorityZero, WaitsForOneThatMayLead) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

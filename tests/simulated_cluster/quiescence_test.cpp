@@ -8,7 +8,7 @@
 #include "apps/counter/counter.capnp.h"
 #include "messages/leader_follower.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -206,4 +206,4 @@ TEST_F(QuietGroups, DoNotAnswerFromALeaderThatIsCutOff) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

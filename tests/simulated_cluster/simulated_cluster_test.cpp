@@ -4,7 +4,7 @@
 
 #include "apps/counter/counter.capnp.h"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -126,4 +126,4 @@ TEST(SimulatedClient, LeavesOpenCallsAloneWhenTheClusterEnds) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 
 #include "apps/kv/kv.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// `remember`: see Request.remember.
 inline simulated_client::request_builder command_of(std::vector<std::string> words, bool remember = false) {
@@ -45,4 +45,4 @@ inline std::string run_command(simulated_cluster& cluster, const std::string& no
   return reply_of(call);
 }
 
-}  // namespace us
+}  // namespace understudy

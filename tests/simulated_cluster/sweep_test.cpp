@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -118,4 +118,4 @@ TEST(Sweep, PlaysThePlanOfItsSeed) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

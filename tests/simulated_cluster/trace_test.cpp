@@ -7,7 +7,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -87,4 +87,4 @@ TEST(TracePage, HoldsAllAndNeedsNoNetwork) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

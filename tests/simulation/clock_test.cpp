@@ -3,7 +3,7 @@
 #include "runtime/simulation/gtest.hpp"
 #include "tests/simulation/toy.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -87,4 +87,4 @@ TEST_F(SimulatedClock, KeepsItsWallTimeOverARestart) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

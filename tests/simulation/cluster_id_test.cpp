@@ -10,7 +10,7 @@
 #include <memory>
 #include <set>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -79,4 +79,4 @@ TEST_F(ClusterId, IsNotLearntByStrangers) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 #include "runtime/simulation/gtest.hpp"
 #include "tests/simulation/toy.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -160,4 +160,4 @@ TEST(Simulation, RunUntilStopsAtTheEventThatMakesItTrueOrAtTheLimit) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <array>
 #include <cstring>
 
-namespace us {
+namespace understudy {
 namespace {
 
 std::span<const std::byte> bytes_of(std::string_view text) {
@@ -238,4 +238,4 @@ TEST_F(SimulatedDisk, CostsNoMemoryForAPreallocatedSegment) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

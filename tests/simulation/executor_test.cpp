@@ -3,7 +3,7 @@
 #include "runtime/simulation/gtest.hpp"
 #include "tests/simulation/toy.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -134,4 +134,4 @@ TEST(ExecutorAndDisk, KeepWhatWasReportedDurableOverManyCrashes) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

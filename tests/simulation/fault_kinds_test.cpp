@@ -6,7 +6,7 @@
 #include <array>
 #include <set>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -251,4 +251,4 @@ TEST(FaultKind, OfUnknownNodesFailsTheRunAtOnce) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

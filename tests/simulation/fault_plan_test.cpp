@@ -5,7 +5,7 @@
 
 #include <set>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -111,4 +111,4 @@ TEST(FaultPlan, LeavesEverythingHealed) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

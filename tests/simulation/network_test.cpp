@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -157,4 +157,4 @@ TEST_F(SimulatedNetwork, CountsFramesThatNoActorListensFor) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

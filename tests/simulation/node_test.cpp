@@ -3,7 +3,7 @@
 #include "runtime/simulation/gtest.hpp"
 #include "tests/simulation/toy.hpp"
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -215,4 +215,4 @@ TEST(SimNode, ThatIsStoppingWhenAllIsHealedStartsAgain) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

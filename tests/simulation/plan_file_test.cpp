@@ -8,7 +8,7 @@
 #include <filesystem>
 #include <fstream>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -196,4 +196,4 @@ TEST(PlanDuration, IsExact) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 
 #include <benchmark/benchmark.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -54,6 +54,6 @@ void a_new_simulation(benchmark::State& state) {
 BENCHMARK(a_new_simulation)->Unit(benchmark::kMicrosecond);
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy
 
 BENCHMARK_MAIN();

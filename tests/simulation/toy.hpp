@@ -18,7 +18,7 @@
 
 #include "messages/link.capnp.h"
 
-namespace us::toy {
+namespace understudy::toy {
 
 /// What the toys of one simulation saw; outlives them, as a test does.
 struct record {
@@ -48,7 +48,7 @@ class beater final : public node_actor {
     if (stores_) log_ = open_log();
     tick();
     return serve(dispatch_table{{on<message::Heartbeat>(
-        [this](message::Heartbeat::Reader heartbeat, const us::sender& from) { hear(heartbeat, from); })}});
+        [this](message::Heartbeat::Reader heartbeat, const understudy::sender& from) { hear(heartbeat, from); })}});
   }
 
   void tick() {
@@ -63,7 +63,7 @@ class beater final : public node_actor {
     after(every_, [this] { tick(); });
   }
 
-  void hear(message::Heartbeat::Reader heartbeat, const us::sender& from) {
+  void hear(message::Heartbeat::Reader heartbeat, const understudy::sender& from) {
     const auto sequence = heartbeat.getSequence();
     const auto pair = std::make_pair(node().name_of(from.node), node().name);
     ++seen_->heartbeats_heard[node().name];
@@ -131,4 +131,4 @@ inline node_program running(scripted::script f) {
   };
 }
 
-}  // namespace us::toy
+}  // namespace understudy::toy

@@ -7,7 +7,7 @@
 
 #include <stdexcept>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -47,4 +47,4 @@ TEST(SingletonOfAnApp, OffersEachRequestOnce) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

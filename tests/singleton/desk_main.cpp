@@ -3,7 +3,7 @@
 #include "tests/singleton/desk_service.hpp"
 
 int main(int argc, char** argv) {
-  us::app desk{.name = "desk", .services = {}, .frontends = {}};
-  desk.singletons.push_back(us::test::tickets());
-  return us::main(argc, argv, std::move(desk));
+  understudy::app desk{.name = "desk", .services = {}, .frontends = {}};
+  desk.singletons.push_back(understudy::test::tickets());
+  return understudy::main(argc, argv, std::move(desk));
 }

@@ -5,7 +5,7 @@
 
 #include "tests/singleton/tickets.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 
 struct desk_numbers {
   std::uint64_t last = 0;
@@ -25,4 +25,4 @@ inline singleton tickets() {
   return make_singleton<desk_numbers>("tickets", desk).expose<Take, Ticket>();
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::singletons {
+namespace understudy::singletons {
 namespace {
 
 using standing = execution_table::request_state;
@@ -75,4 +75,4 @@ TEST(ExecutionBook, AnAnswerThatDoesNotFitIsUnknownToACopy) {
 }
 
 }  // namespace
-}  // namespace us::singletons
+}  // namespace understudy::singletons

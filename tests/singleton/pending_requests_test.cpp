@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us::singletons {
+namespace understudy::singletons {
 namespace {
 
 using namespace std::chrono_literals;
@@ -150,4 +150,4 @@ TEST(RequestBook, IsFullAtItsBound) {
 }
 
 }  // namespace
-}  // namespace us::singletons
+}  // namespace understudy::singletons

@@ -11,7 +11,7 @@
 #include <map>
 #include <regex>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -119,4 +119,4 @@ TEST_F(SingletonOverProcesses, LivesOnWhenItsProcessIsKilledAndMovesWhenAsked) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

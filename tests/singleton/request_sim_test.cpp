@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -134,4 +134,4 @@ TEST(SingletonRequests, CopiesOnTheWayAreExecutedOnce) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -6,7 +6,7 @@
 #include <caf/send.hpp>
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -19,7 +19,7 @@ TEST(Singleton, OneLivesOnceTheClusterHasStartedAndIsToldThatItIsTheFirst) {
     EXPECT_EQ(cluster.log().lives.size(), 1u);
     EXPECT_EQ(cluster.present().why, start_reason::first);
     EXPECT_EQ(cluster.present().from, "");
-    EXPECT_GT(cluster.present().epoch, us::epoch{0});
+    EXPECT_GT(cluster.present().epoch, understudy::epoch{0});
   });
 }
 
@@ -214,4 +214,4 @@ TEST(Singleton, WithHeartbeatsTwoNodesSuffice) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

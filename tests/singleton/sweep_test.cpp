@@ -8,7 +8,7 @@
 
 #include <cstdio>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -83,4 +83,4 @@ INSTANTIATE_TEST_SUITE_P(
     [](const auto& with) { return with.param.name; });
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -9,7 +9,7 @@
 #include <set>
 #include <stdexcept>
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -244,4 +244,4 @@ std::string ticket_cluster::check_outcomes() const {
   return {};
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -16,18 +16,18 @@
 
 #include "tests/singleton/tickets.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 
 /// What really happened, as a witness outside of the cluster saw it.
 struct desk_log {
   struct life {
     std::string node;
     std::uint64_t start_of_node = 0;
-    us::epoch epoch;
+    understudy::epoch epoch;
     start_reason why;
     std::string from;
     duration began{};
-    std::shared_ptr<const us::singleton_lease> lease;
+    std::shared_ptr<const understudy::singleton_lease> lease;
     bool ended = false;
   };
   struct execution {
@@ -102,4 +102,4 @@ class ticket_cluster {
 /// The desk, which writes down what it does.
 singleton ticket_desk(const std::shared_ptr<desk_log>& log);
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -2,7 +2,7 @@
 # Requests of the singleton tests' ticket desk.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::test");
+$Cxx.namespace("understudy::test");
 
 struct Take {              # the next ticket
   request @0 :UInt64;      # names it to the test

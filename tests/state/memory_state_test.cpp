@@ -4,7 +4,7 @@
 
 #include "tests/state/state_contract.hpp"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 INSTANTIATE_TEST_SUITE_P(InMemory, State,
@@ -25,4 +25,4 @@ TEST(SlotTable, FindsEveryKeyAfterErasingHalf) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

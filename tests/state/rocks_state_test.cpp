@@ -18,7 +18,7 @@
 #include <memory>
 #include <thread>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using testing::HasSubstr;
@@ -29,7 +29,7 @@ std::shared_ptr<disk> open_disk(const std::string& directory) {
   return *opened;
 }
 
-std::unique_ptr<us::state> fresh_state() {
+std::unique_ptr<understudy::state> fresh_state() {
   static const temporary_directory home;
   static const auto where = open_disk(home.path());
   static const auto engine = rocks_engine();
@@ -50,12 +50,12 @@ class RocksState : public testing::Test {
   const state_location place_{open_disk(home_.path()), "lists/records"};
   const engine_ptr engine_ = rocks_engine({.memtable_bytes = 64u << 10});
 
-  std::unique_ptr<us::state> make() {
+  std::unique_ptr<understudy::state> make() {
     auto made = engine_->create(place_, number);
     if (!made) throw std::runtime_error{made.error().text};
     return std::move(*made);
   }
-  std::unique_ptr<us::state> reopen() {
+  std::unique_ptr<understudy::state> reopen() {
     auto opened = engine_->open(place_, name_);
     if (!opened) throw std::runtime_error{opened.error().text};
     return std::move(*opened);
@@ -65,7 +65,7 @@ class RocksState : public testing::Test {
     return opened ? failure{} : opened.error();
   }
   /// Entries up to `last`; each puts "k<index>" and counts in "newest".
-  static void fill(us::state& into, std::uint64_t last) {
+  static void fill(understudy::state& into, std::uint64_t last) {
     for (auto i = into.applied().index.value + 1; i <= last; ++i) {
       const auto key = "k" + std::to_string(i);
       const auto text = std::to_string(i);
@@ -79,7 +79,7 @@ class RocksState : public testing::Test {
     return text;
   }
   /// RocksDB's threads write it.
-  static bool written_up_to(us::state& which, std::uint64_t index) {
+  static bool written_up_to(understudy::state& which, std::uint64_t index) {
     const auto limit = std::chrono::steady_clock::now() + std::chrono::minutes{1};
     while (std::chrono::steady_clock::now() < limit) {
       auto written = which.persistence()->flushed_index();
@@ -169,7 +169,7 @@ class RocksWalk : public RocksState {
     return seen;
   }
 
-  std::unique_ptr<us::state> state = make();
+  std::unique_ptr<understudy::state> state = make();
 };
 
 TEST_F(RocksWalk, PassesOverLittleOfWhatWasDeletedInOnePiece) {
@@ -350,8 +350,8 @@ TEST_F(RocksState, IsWalkedAsItWasWhenTheWalkBegan) {
   std::map<std::string, std::string> seen;
   std::uint32_t slot = 0;
   const auto take = [&](std::string_view key, std::string_view value) {
-    EXPECT_GE(us::state::slot_of(key), slot);
-    slot = us::state::slot_of(key);
+    EXPECT_GE(understudy::state::slot_of(key), slot);
+    slot = understudy::state::slot_of(key);
     EXPECT_TRUE(seen.emplace(key, value).second);
   };
   int parts = 1;
@@ -387,4 +387,4 @@ TEST_F(RocksState, IsDeletedWhenNothingNamesIt) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -7,7 +7,7 @@
 
 #include <map>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using testing::HasSubstr;
@@ -162,4 +162,4 @@ TEST(SnapshotName, IsReadBack) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -4,15 +4,15 @@
 #include <random>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 std::map<std::string, std::string> State::scan() const {
   std::map<std::string, std::string> found;
   std::uint32_t slot = 0;
   scan_budget all{SIZE_MAX};
   const auto end = state->scan(0, all, [&](std::string_view key, std::string_view value) {
-    EXPECT_GE(us::state::slot_of(key), slot);
-    slot = us::state::slot_of(key);
+    EXPECT_GE(understudy::state::slot_of(key), slot);
+    slot = understudy::state::slot_of(key);
     EXPECT_TRUE(found.emplace(key, value).second) << key << " is there twice";
   });
   EXPECT_EQ(end, 0u);
@@ -100,8 +100,8 @@ TEST_P(State, ClearsEverything) {
 
 TEST_P(State, SpreadsKeysOverSlots) {
   std::map<std::uint32_t, int> used;
-  for (int i = 0; i < 100'000; ++i) ++used[us::state::slot_of("key" + std::to_string(i))];
-  EXPECT_GT(used.size(), us::state::slot_count * 95 / 100);
+  for (int i = 0; i < 100'000; ++i) ++used[understudy::state::slot_of("key" + std::to_string(i))];
+  EXPECT_GT(used.size(), understudy::state::slot_count * 95 / 100);
   for (const auto& [slot, count] : used) EXPECT_LT(count, 40) << slot;
 }
 
@@ -142,7 +142,7 @@ TEST_P(State, IsWalkedOverInPieces) {
     std::size_t seen = 0;
     const auto from = at;
     at = state->scan(from, budget, [&](std::string_view key, std::string_view) {
-      EXPECT_GE(us::state::slot_of(key), from);
+      EXPECT_GE(understudy::state::slot_of(key), from);
       ++shown[std::string{key}];
       ++seen;
     });
@@ -157,7 +157,7 @@ TEST_P(State, IsWalkedOverInPieces) {
 
 TEST_P(State, EndsAWalkWhenToldOrWhenThereIsNothing) {
   scan_budget none{0};
-  EXPECT_EQ(state->scan(us::state::slot_count, none, [](auto, auto) {}), 0u) << "beyond the last";
+  EXPECT_EQ(state->scan(understudy::state::slot_count, none, [](auto, auto) {}), 0u) << "beyond the last";
   for (int i = 0; i < 1000; ++i) put(std::to_string(i), "v");
   int seen = 0;
   scan_budget budget;
@@ -184,8 +184,8 @@ TEST_P(State, GoesOnAtOnceAfterItWasClearedOfManyRecords) {
 
 // A key never changes its slot: partitions on disk and on the wire rely on it.
 TEST_P(State, MapsKeysToFixedSlots) {
-  EXPECT_EQ(us::state::slot_of(""), 5314u);
-  EXPECT_EQ(us::state::slot_of("x"), 3345u);
+  EXPECT_EQ(understudy::state::slot_of(""), 5314u);
+  EXPECT_EQ(understudy::state::slot_of("x"), 3345u);
 }
 
 TEST_P(State, AgreesWithAMapUnderRandomChanges) {
@@ -205,4 +205,4 @@ TEST_P(State, AgreesWithAMapUnderRandomChanges) {
   expect_equal(model);
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -12,11 +12,11 @@
 #include <ostream>
 #include <string>
 
-namespace us::test {
+namespace understudy::test {
 
 struct state_kind {
   std::string name;
-  std::function<std::unique_ptr<us::state>()> make;
+  std::function<std::unique_ptr<understudy::state>()> make;
 };
 inline void PrintTo(const state_kind& kind, std::ostream* out) {
   *out << kind.name;
@@ -35,7 +35,7 @@ class State : public testing::TestWithParam<state_kind> {
     state->apply({&how, 1}, {state->applied().index.next(), {1}});
   }
 
-  std::unique_ptr<us::state> state = GetParam().make();
+  std::unique_ptr<understudy::state> state = GetParam().make();
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

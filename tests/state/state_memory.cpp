@@ -27,13 +27,13 @@ std::string key_of(std::uint64_t number) {
 
 int main(int argc, char** argv) {
   const auto keys = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 1'000'000;
-  auto state = us::make_memory_state();
+  auto state = understudy::make_memory_state();
   auto before = ::mallinfo2().uordblks + ::mallinfo2().hblkhd;
   auto start = cpu_seconds();
   const std::string value(160, 'v');
   for (std::uint64_t i = 0; i < keys; ++i) {
     const auto key = key_of(i);
-    const us::state_change put{us::change_kind::put, key, value};
+    const understudy::state_change put{understudy::change_kind::put, key, value};
     state->apply({&put, 1}, {});
   }
   auto took = cpu_seconds() - start;

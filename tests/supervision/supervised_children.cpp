@@ -5,7 +5,7 @@
 
 #include <stdexcept>
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -69,4 +69,4 @@ void finish(const caf::actor& child) {
   post(child, true);
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -9,7 +9,7 @@
 #include <memory>
 #include <string>
 
-namespace us::test {
+namespace understudy::test {
 
 enum class manner : unsigned char {
   obedient,  ///< ends at once when asked to
@@ -35,4 +35,4 @@ void crash(const caf::actor& child, const std::string& text = "boom");
 /// The child quits without an error.
 void finish(const caf::actor& child);
 
-}  // namespace us::test
+}  // namespace understudy::test

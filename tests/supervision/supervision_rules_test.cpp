@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::supervision {
+namespace understudy::supervision {
 namespace {
 
 using std::chrono::milliseconds;
@@ -104,4 +104,4 @@ TEST(FailureStreak, EndsWithAChildThatRanForAWindow) {
 }
 
 }  // namespace
-}  // namespace us::supervision
+}  // namespace understudy::supervision

@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using std::chrono::seconds;
@@ -77,4 +77,4 @@ TEST_F(NestedSupervisors, AllEndWhenTheOutermostIsKilled) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

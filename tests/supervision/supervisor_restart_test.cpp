@@ -7,7 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using std::chrono::milliseconds;
@@ -238,4 +238,4 @@ TEST_F(SupervisorRestart, ReplacesAKilledChild) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

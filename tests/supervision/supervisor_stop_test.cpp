@@ -10,7 +10,7 @@
 
 #include <optional>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using std::chrono::milliseconds;
@@ -178,4 +178,4 @@ TEST_F(SupervisorStop, EscalatesFromItsFirstStart) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

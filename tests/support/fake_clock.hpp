@@ -3,7 +3,7 @@
 
 #include "runtime/ports/clock.hpp"
 
-namespace us::test {
+namespace understudy::test {
 
 struct fake_clock final : clock {
   duration uptime = std::chrono::hours{1};  ///< since the machine's boot
@@ -19,4 +19,4 @@ struct fake_clock final : clock {
   }
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace us::test {
+namespace understudy::test {
 
 void manual_clock::after(duration delay, caf::actor receiver, task work) {
   timers_.emplace(now_ + std::max(delay, duration{0}),
@@ -63,8 +63,8 @@ manual_node::manual_node(const std::string& name) {
   context->ports.log = log_;
   context->ports.network = network_;
   context->ports.executor = executor_;
-  context->metrics = std::make_shared<us::metrics>();
-  context->registry = std::make_shared<us::actor_registry>();
+  context->metrics = std::make_shared<understudy::metrics>();
+  context->registry = std::make_shared<understudy::actor_registry>();
   node_ = std::move(context);
 }
 
@@ -82,4 +82,4 @@ void manual_node::advance(duration length) {
   }
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

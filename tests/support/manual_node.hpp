@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 class manual_clock final : public clock {
  public:
@@ -115,4 +115,4 @@ class manual_node {
   node_ptr node_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -14,7 +14,7 @@
 
 extern char** environ;
 
-namespace us::test {
+namespace understudy::test {
 
 std::string netns_skip_reason() {
   if (::geteuid() != 0) return "network namespaces need root: run this test as root";
@@ -128,4 +128,4 @@ netns_guard::~netns_guard() {
   ::close(previous_fd_);
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

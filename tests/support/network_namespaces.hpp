@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 /// Why tests that need namespaces cannot run here; empty when they can.
 std::string netns_skip_reason();
@@ -57,4 +57,4 @@ class netns_guard {
   int previous_fd_ = -1;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -12,7 +12,7 @@
 #include <unistd.h>
 #include <utility>
 
-namespace us::test {
+namespace understudy::test {
 
 class skewed_clock {
  public:
@@ -41,4 +41,4 @@ class skewed_clock {
   std::string file_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace us::tidy {
+namespace understudy::tidy {
 namespace {
 
 struct banned {
@@ -50,7 +50,7 @@ const std::vector<banned>& banned_words() {
       {"CAF_ALLOW_UNSAFE_MESSAGE_TYPE",
        everything,
        {"runtime/caf/"},
-       "send any struct with us::post()"},
+       "send any struct with understudy::post()"},
       {"[=]", everything, {}, "name what is captured"},
       {"[=,", everything, {}, "name what is captured"},
       {"using namespace std;", everything, {}, "write std::"},
@@ -84,4 +84,4 @@ TEST(BannedWords, LeaveNothingForLater) {
 }
 
 }  // namespace
-}  // namespace us::tidy
+}  // namespace understudy::tidy

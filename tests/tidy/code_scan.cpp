@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <cctype>
 
-namespace us::tidy {
+namespace understudy::tidy {
 
 namespace {
 
@@ -133,4 +133,4 @@ std::vector<function_size> functions_of(std::string_view code) {
   return finder.found;
 }
 
-}  // namespace us::tidy
+}  // namespace understudy::tidy

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us::tidy {
+namespace understudy::tidy {
 namespace {
 
 std::vector<std::size_t> sizes(std::string_view code) {
@@ -36,4 +36,4 @@ TEST(CodeScan, LeavesOutMacros) {
 }
 
 }  // namespace
-}  // namespace us::tidy
+}  // namespace understudy::tidy

@@ -3,7 +3,7 @@
 #include <regex>
 #include <string_view>
 
-namespace us::tidy {
+namespace understudy::tidy {
 
 namespace {
 
@@ -58,4 +58,4 @@ std::vector<std::string> nondeterminism_in(const source_file& file) {
   return found;
 }
 
-}  // namespace us::tidy
+}  // namespace understudy::tidy

@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
-namespace us::tidy {
+namespace understudy::tidy {
 
 /// "path:line: what it is", one for each line that breaks a rule. Knows no exceptions: which files
 /// to ask about is the caller's to decide.
 std::vector<std::string> nondeterminism_in(const source_file& file);
 
-}  // namespace us::tidy
+}  // namespace understudy::tidy

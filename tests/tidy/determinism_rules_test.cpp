@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <array>
 
-namespace us::tidy {
+namespace understudy::tidy {
 namespace {
 
 /// Programs of real machines: command line, processes, HTTP.
@@ -71,4 +71,4 @@ TEST(DeterminismRules, LetTheRestPass) {
 }
 
 }  // namespace
-}  // namespace us::tidy
+}  // namespace understudy::tidy

@@ -24,7 +24,7 @@
 
 extern char** environ;  // NOLINT(readability-redundant-declaration)
 
-namespace us::tidy {
+namespace understudy::tidy {
 namespace {
 
 /// No header may cost more. Before you raise it, look at what the header includes that it could
@@ -179,4 +179,4 @@ TEST(Headers, CompileAloneAndStayCheap) {
 }
 
 }  // namespace
-}  // namespace us::tidy
+}  // namespace understudy::tidy

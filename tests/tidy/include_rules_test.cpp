@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <array>
 
-namespace us::tidy {
+namespace understudy::tidy {
 namespace {
 
 constexpr std::array<std::string_view, 5> layers{"messages", "runtime", "actors", "apps", "tests"};
@@ -116,4 +116,4 @@ TEST(Includes, OfPatternsDoNotReachForTheProgram) {
 }
 
 }  // namespace
-}  // namespace us::tidy
+}  // namespace understudy::tidy

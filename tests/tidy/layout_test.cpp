@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace us::tidy {
+namespace understudy::tidy {
 namespace {
 
 constexpr std::size_t file_lines_max = 400;
@@ -66,4 +66,4 @@ TEST(Functions, AreAtMost70LinesLong) {
 }
 
 }  // namespace
-}  // namespace us::tidy
+}  // namespace understudy::tidy

@@ -6,7 +6,7 @@
 #include <fstream>
 #include <iterator>
 
-namespace us::tidy {
+namespace understudy::tidy {
 
 namespace {
 
@@ -80,4 +80,4 @@ std::string place(const source_file& file, std::size_t line) {
   return file.path + ":" + std::to_string(line);
 }
 
-}  // namespace us::tidy
+}  // namespace understudy::tidy

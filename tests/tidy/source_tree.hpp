@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us::tidy {
+namespace understudy::tidy {
 
 struct source_file {
   std::string path;  ///< from the root: "runtime/node/context.hpp"
@@ -42,4 +42,4 @@ std::vector<function_size> functions_of(std::string_view code);
 /// "path:line", as compilers write places.
 std::string place(const source_file& file, std::size_t line);
 
-}  // namespace us::tidy
+}  // namespace understudy::tidy

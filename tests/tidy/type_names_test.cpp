@@ -7,10 +7,10 @@
 #include <map>
 #include <regex>
 
-namespace us::tidy {
+namespace understudy::tidy {
 namespace {
 
-/// The types that a file defines at the level of its namespaces, with these: "us::frame". Goes by
+/// The types that a file defines at the level of its namespaces, with these: "understudy::frame". Goes by
 /// the comments that clang-format puts behind namespaces.
 std::vector<std::string> types_in(std::string_view text) {
   static const std::regex opens{R"(^namespace ([\w:]*) ?\{.*)"};
@@ -35,7 +35,7 @@ std::vector<std::string> types_in(std::string_view text) {
 }
 
 TEST(Types, OfOneNameAreFoundInTheirNamespaces) {
-  EXPECT_EQ(types_in("namespace us {\n"
+  EXPECT_EQ(types_in("namespace understudy {\n"
                      "struct a {\n"
                      "};\n"
                      "class declared;\n"
@@ -49,9 +49,9 @@ TEST(Types, OfOneNameAreFoundInTheirNamespaces) {
                      "template <class T> class b final : public c {\n"
                      "};\n"
                      "}  // namespace deep\n"
-                     "}  // namespace us\n"
+                     "}  // namespace understudy\n"
                      "enum class d { one };\n"),
-            (std::vector<std::string>{"us::a", "us::deep::b", "d"}));
+            (std::vector<std::string>{"understudy::a", "understudy::deep::b", "d"}));
 }
 
 TEST(Types, HaveNamesOfTheirOwn) {
@@ -68,4 +68,4 @@ TEST(Types, HaveNamesOfTheirOwn) {
 }
 
 }  // namespace
-}  // namespace us::tidy
+}  // namespace understudy::tidy

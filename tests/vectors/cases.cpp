@@ -6,7 +6,7 @@
 
 #include <istream>
 
-namespace us::test::vectors {
+namespace understudy::test::vectors {
 namespace {
 
 using columns = std::vector<std::string>;
@@ -27,7 +27,7 @@ recorded_case case_of(bool is_timeline, const columns& cells) {
 
 }  // namespace
 
-us::result<std::vector<recorded_case>> read_cases(std::istream& in, const std::string& name) {
+understudy::result<std::vector<recorded_case>> read_cases(std::istream& in, const std::string& name) {
   std::vector<recorded_case> all;
   columns names;
   std::size_t number = 0;
@@ -40,7 +40,7 @@ us::result<std::vector<recorded_case>> read_cases(std::istream& in, const std::s
     if (names.empty()) {
       names = cells;
       if (names != of_timelines && names != of_suites)
-        return us::failure{us::errc::invalid_input,
+        return understudy::failure{understudy::errc::invalid_input,
                            place +
                                ": the columns must be id, type, steps, expect, ours, source, or "
                                "suite, case, input, expected, checked, source, parted by tabs"};
@@ -54,8 +54,8 @@ us::result<std::vector<recorded_case>> read_cases(std::istream& in, const std::s
     }
   }
   if (names.empty())
-    return us::failure{us::errc::invalid_input, name + ": there are no cases in it"};
+    return understudy::failure{understudy::errc::invalid_input, name + ": there are no cases in it"};
   return all;
 }
 
-}  // namespace us::test::vectors
+}  // namespace understudy::test::vectors

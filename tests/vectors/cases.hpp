@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test::vectors {
+namespace understudy::test::vectors {
 
 struct recorded_case {
   std::string id;
@@ -25,6 +25,6 @@ struct recorded_case {
 };
 
 /// `name` is what errors call the file.
-us::result<std::vector<recorded_case>> read_cases(std::istream& in, const std::string& name);
+understudy::result<std::vector<recorded_case>> read_cases(std::istream& in, const std::string& name);
 
-}  // namespace us::test::vectors
+}  // namespace understudy::test::vectors

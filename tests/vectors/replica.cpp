@@ -2,13 +2,13 @@
 
 #include <stdexcept>
 
-namespace us::test::vectors {
+namespace understudy::test::vectors {
 namespace {
 
-namespace versions = us::crdt;
+namespace versions = understudy::crdt;
 
 template <class T>
-T must(us::result<T> made) {
+T must(understudy::result<T> made) {
   if (!made) throw std::runtime_error{made.error().text};
   return std::move(*made);
 }
@@ -61,4 +61,4 @@ versions::apply_outcome replica::apply(const std::string& bundle) {
   return must(records_.apply(read));
 }
 
-}  // namespace us::test::vectors
+}  // namespace understudy::test::vectors

@@ -9,11 +9,11 @@
 #include <set>
 #include <stdexcept>
 
-namespace us::test::vectors {
+namespace understudy::test::vectors {
 namespace {
 
 using nlohmann::json;
-namespace versions = us::crdt;
+namespace versions = understudy::crdt;
 
 /// Gives names numbers, which last for one case.
 class origins {
@@ -145,4 +145,4 @@ std::string run_suite(suite with, const std::string& input, const std::string& e
   }
 }
 
-}  // namespace us::test::vectors
+}  // namespace understudy::test::vectors

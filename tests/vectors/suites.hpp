@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-namespace us::test::vectors {
+namespace understudy::test::vectors {
 
 /// Gives the result as JSON; throws what says why it cannot be run.
 using suite = std::string (*)(const std::string& input);
@@ -21,4 +21,4 @@ suite find_suite(std::string_view name, std::string_view input);
 /// What went wrong; empty: nothing.
 std::string run_suite(suite with, const std::string& input, const std::string& expected);
 
-}  // namespace us::test::vectors
+}  // namespace understudy::test::vectors

@@ -3,7 +3,7 @@
 
 using Cxx = import "/capnp/c++.capnp";
 using Merge = import "/messages/merge.capnp";
-$Cxx.namespace("us::test::vectors::recorded");
+$Cxx.namespace("understudy::test::vectors::recorded");
 
 struct Number {                          # counter; of a zset each member's score, as a record of its own
   millionths @0 :Int64 $Merge.counter;

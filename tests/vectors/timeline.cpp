@@ -10,10 +10,10 @@
 #include <map>
 #include <optional>
 
-namespace us::test::vectors {
+namespace understudy::test::vectors {
 namespace {
 
-namespace versions = us::crdt;
+namespace versions = understudy::crdt;
 
 /// A time, in whatever unit.
 std::optional<std::int64_t> time_in(const std::string& text) {
@@ -180,4 +180,4 @@ std::string run_timeline(const timeline& of) {
   }
 }
 
-}  // namespace us::test::vectors
+}  // namespace understudy::test::vectors

@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test::vectors {
+namespace understudy::test::vectors {
 
 struct timeline {
   std::string type;
@@ -31,4 +31,4 @@ bool has_type(const std::string& type);
 /// What went wrong: "want r=v, got r=w at A", or which step cannot be run. Empty: nothing.
 std::string run_timeline(const timeline& of);
 
-}  // namespace us::test::vectors
+}  // namespace understudy::test::vectors

@@ -12,7 +12,7 @@
 
 #include "tests/vectors/timeline.capnp.h"
 
-namespace us::test::vectors {
+namespace understudy::test::vectors {
 namespace {
 
 using words = std::vector<std::string>;
@@ -30,7 +30,7 @@ std::string braced(std::vector<std::string> parts) {
 
 // -- register and siblings: bytes as they are
 
-bool write_plain(us::record_view& view, const words& step) {
+bool write_plain(understudy::record_view& view, const words& step) {
   if (step[0] == "del" && step.size() == 2)
     view.erase(step[1]);
   else if ((step[0] == "set" || step[0] == "put") && step.size() == 3)
@@ -40,12 +40,12 @@ bool write_plain(us::record_view& view, const words& step) {
   return true;
 }
 
-std::string show_plain(us::record_view& view, const std::string& key) {
+std::string show_plain(understudy::record_view& view, const std::string& key) {
   const auto found = view.get(key);
   return found ? std::string{*found} : "nil";
 }
 
-std::string show_siblings(us::record_view& view, const std::string& key) {
+std::string show_siblings(understudy::record_view& view, const std::string& key) {
   std::vector<std::string> values;
   for (const auto& each : view.siblings(key)) values.emplace_back(*each);
   return values.empty() ? "nil" : braced(values);
@@ -77,11 +77,11 @@ std::string shown(std::int64_t number) {
   return text.empty() ? whole : whole + "." + text;
 }
 
-bool write_number(us::record_view& view, const std::string& operation, const std::string& key,
+bool write_number(understudy::record_view& view, const std::string& operation, const std::string& key,
                   const std::string& amount) {
   const auto number = decimal_in(amount);
   if (!number) return false;
-  us::record<recorded::Number> record{view, key};
+  understudy::record<recorded::Number> record{view, key};
   if (operation == "incr")
     record.edit().setMillionths(record.read().getMillionths() + *number);
   else if (operation == "edit")
@@ -94,22 +94,22 @@ bool write_number(us::record_view& view, const std::string& operation, const std
   return true;
 }
 
-bool write_counter(us::record_view& view, const words& step) {
+bool write_counter(understudy::record_view& view, const words& step) {
   if (step.size() == 3) return write_number(view, step[0], step[1], step[2]);
   if (step[0] != "del" || step.size() != 2) return false;
   view.erase(step[1]);
   return true;
 }
 
-std::string show_counter(us::record_view& view, const std::string& key) {
-  us::record<recorded::Number> record{view, key};
+std::string show_counter(understudy::record_view& view, const std::string& key) {
+  understudy::record<recorded::Number> record{view, key};
   return record.exists() ? shown(record.read().getMillionths()) : "nil";
 }
 
 /// Member -> score.
-std::map<std::string, std::int64_t> scores_of(us::record_view& view, const std::string& key) {
+std::map<std::string, std::int64_t> scores_of(understudy::record_view& view, const std::string& key) {
   std::map<std::string, std::int64_t> found;
-  us::records<recorded::Number> all{view};
+  understudy::records<recorded::Number> all{view};
   std::uint32_t next = 0;
   do {
     next = all.scan(next, [&](std::string_view of, recorded::Number::Reader score) {
@@ -120,7 +120,7 @@ std::map<std::string, std::int64_t> scores_of(us::record_view& view, const std::
   return found;
 }
 
-bool write_scores(us::record_view& view, const words& step) {
+bool write_scores(understudy::record_view& view, const words& step) {
   const auto key = [&](const std::string& member) { return step[1] + "/" + member; };
   if (step.size() == 4 && (step[0] == "score" || step[0] == "incr"))
     return write_number(view, step[0], key(step[2]), step[3]);
@@ -134,7 +134,7 @@ bool write_scores(us::record_view& view, const words& step) {
   return true;
 }
 
-std::string show_scores(us::record_view& view, const std::string& key) {
+std::string show_scores(understudy::record_view& view, const std::string& key) {
   std::vector<std::string> parts;
   for (const auto& [member, score] : scores_of(view, key))
     parts.push_back(member + "=" + shown(score));
@@ -143,8 +143,8 @@ std::string show_scores(us::record_view& view, const std::string& key) {
 
 // -- set
 
-bool write_set(us::record_view& view, const words& step) {
-  us::record<recorded::Members> record{view, step[1]};
+bool write_set(understudy::record_view& view, const words& step) {
+  understudy::record<recorded::Members> record{view, step[1]};
   if (step[0] == "del" && step.size() == 2) {
     record.erase();
     return true;
@@ -162,8 +162,8 @@ bool write_set(us::record_view& view, const words& step) {
   return true;
 }
 
-std::string show_set(us::record_view& view, const std::string& key) {
-  us::record<recorded::Members> record{view, key};
+std::string show_set(understudy::record_view& view, const std::string& key) {
+  understudy::record<recorded::Members> record{view, key};
   std::vector<std::string> members;
   for (const auto each : record.read().getMembers()) members.push_back(text_of(each));
   return braced(members);
@@ -171,8 +171,8 @@ std::string show_set(us::record_view& view, const std::string& key) {
 
 // -- map
 
-bool write_map(us::record_view& view, const words& step) {
-  us::record<recorded::Fields> record{view, step[1]};
+bool write_map(understudy::record_view& view, const words& step) {
+  understudy::record<recorded::Fields> record{view, step[1]};
   if (step[0] == "del" && step.size() == 2) {
     record.erase();
     return true;
@@ -196,8 +196,8 @@ bool write_map(us::record_view& view, const words& step) {
   return true;
 }
 
-std::string show_map(us::record_view& view, const std::string& key) {
-  us::record<recorded::Fields> record{view, key};
+std::string show_map(understudy::record_view& view, const std::string& key) {
+  understudy::record<recorded::Fields> record{view, key};
   std::vector<std::string> fields;
   for (const auto each : record.read().getFields())
     fields.push_back(text_of(each.getName()) + "=" + text_of(each.getValue()));
@@ -209,8 +209,8 @@ std::string show_map(us::record_view& view, const std::string& key) {
 /// Which column of the record has which name in this timeline.
 class row_type {
  public:
-  bool write(us::record_view& view, const words& step) {
-    us::record<recorded::Row> record{view, step[1]};
+  bool write(understudy::record_view& view, const words& step) {
+    understudy::record<recorded::Row> record{view, step[1]};
     if (step[0] == "del" && step.size() == 2) {
       record.erase();
       return true;
@@ -222,8 +222,8 @@ class row_type {
     return true;
   }
 
-  std::string show(us::record_view& view, const std::string& key) const {
-    us::record<recorded::Row> record{view, key};
+  std::string show(understudy::record_view& view, const std::string& key) const {
+    understudy::record<recorded::Row> record{view, key};
     if (!record.exists()) return "nil";
     std::vector<std::string> columns;
     const capnp::DynamicStruct::Reader row = record.read();
@@ -250,13 +250,13 @@ class row_type {
 
 // -- expiry
 
-bool is_there(us::record_view& view, us::record<recorded::Expiring>& record) {
+bool is_there(understudy::record_view& view, understudy::record<recorded::Expiring>& record) {
   const auto until = record.read().getExpiresMillis();
   return record.exists() && (until == 0 || until > view.now_ms());
 }
 
-bool write_expiring(us::record_view& view, const words& step) {
-  us::record<recorded::Expiring> record{view, step[1]};
+bool write_expiring(understudy::record_view& view, const words& step) {
+  understudy::record<recorded::Expiring> record{view, step[1]};
   if (step[0] == "del" && step.size() == 2) {
     record.erase();
   } else if (step[0] == "set" && step.size() == 3) {
@@ -275,8 +275,8 @@ bool write_expiring(us::record_view& view, const words& step) {
   return true;
 }
 
-std::string show_expiring(us::record_view& view, const std::string& key) {
-  us::record<recorded::Expiring> record{view, key};
+std::string show_expiring(understudy::record_view& view, const std::string& key) {
+  understudy::record<recorded::Expiring> record{view, key};
   if (!is_there(view, record)) return "nil";
   const auto until = record.read().getExpiresMillis();
   const auto left = until == 0 ? "never" : std::to_string((until - view.now_ms()) / second_ms);
@@ -284,16 +284,16 @@ std::string show_expiring(us::record_view& view, const std::string& key) {
 }
 
 template <class T>
-us::crdt::merge_plans plans_of() {
-  us::service s{"timeline"};
+understudy::crdt::merge_plans plans_of() {
+  understudy::service s{"timeline"};
   s.kind<T>("");
-  auto made = us::crdt::merge_plans::from_service(s, us::conflict_policy::newest);
+  auto made = understudy::crdt::merge_plans::from_service(s, understudy::conflict_policy::newest);
   if (!made) throw std::logic_error{made.error().text};
   return *made;
 }
 
-us::crdt::merge_plans all_versions() {
-  return *us::crdt::merge_plans::from_service(us::service{"timeline"}, us::conflict_policy::siblings);
+understudy::crdt::merge_plans all_versions() {
+  return *understudy::crdt::merge_plans::from_service(understudy::service{"timeline"}, understudy::conflict_policy::siblings);
 }
 
 }  // namespace
@@ -311,8 +311,8 @@ std::optional<timeline_type> make_timeline_type(const std::string& name) {
   if (name == "existence") {
     const auto rows = std::make_shared<row_type>();
     return timeline_type{
-        [rows](us::record_view& view, const words& step) { return rows->write(view, step); },
-        [rows](us::record_view& view, const std::string& key) { return rows->show(view, key); },
+        [rows](understudy::record_view& view, const words& step) { return rows->write(view, step); },
+        [rows](understudy::record_view& view, const std::string& key) { return rows->show(view, key); },
         plans_of<recorded::Row>()};
   }
   const auto at = types.find(name);
@@ -320,4 +320,4 @@ std::optional<timeline_type> make_timeline_type(const std::string& name) {
   return at->second;
 }
 
-}  // namespace us::test::vectors
+}  // namespace understudy::test::vectors

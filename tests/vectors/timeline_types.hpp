@@ -10,17 +10,17 @@
 #include <string>
 #include <vector>
 
-namespace us::test::vectors {
+namespace understudy::test::vectors {
 
 struct timeline_type {
   /// `words`: the operation, the record's key, what else it names. False: there is no such one.
-  std::function<bool(us::record_view& view, const std::vector<std::string>& words)> write;
+  std::function<bool(understudy::record_view& view, const std::vector<std::string>& words)> write;
   /// As the files write it; "nil": there is no record.
-  std::function<std::string(us::record_view& view, const std::string& key)> show;
-  us::crdt::merge_plans plans = {};
+  std::function<std::string(understudy::record_view& view, const std::string& key)> show;
+  understudy::crdt::merge_plans plans = {};
 };
 
 /// For one timeline. nullopt: there are no records of that type.
 std::optional<timeline_type> make_timeline_type(const std::string& name);
 
-}  // namespace us::test::vectors
+}  // namespace understudy::test::vectors

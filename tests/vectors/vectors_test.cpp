@@ -16,7 +16,7 @@
 #include <set>
 #include <sstream>
 
-namespace us::test::vectors {
+namespace understudy::test::vectors {
 namespace {
 
 using testing::ElementsAre;
@@ -122,4 +122,4 @@ TEST(Vectors, OfAnotherFormAreRefusedWithTheirLine) {
 }
 
 }  // namespace
-}  // namespace us::test::vectors
+}  // namespace understudy::test::vectors

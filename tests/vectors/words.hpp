@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test::vectors {
+namespace understudy::test::vectors {
 
 inline std::vector<std::string> parted(const std::string& text, const std::string& by) {
   std::vector<std::string> parts;
@@ -24,4 +24,4 @@ inline std::vector<std::string> words_of(const std::string& text) {
   return words;
 }
 
-}  // namespace us::test::vectors
+}  // namespace understudy::test::vectors

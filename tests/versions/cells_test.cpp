@@ -4,7 +4,7 @@
 
 #include <random>
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 const origin_id cells_a{7};
@@ -86,4 +86,4 @@ TEST(Cells, AreReadBackAndRefusedWhenMalformed) {
 }
 
 }  // namespace
-}  // namespace us::versions
+}  // namespace understudy::versions

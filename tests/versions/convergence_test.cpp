@@ -2,7 +2,7 @@
 // that its vector covers, told by a second, naive implementation.
 #include "tests/versions/random_replicas.hpp"
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 using model_value = std::pair<std::uint64_t, std::string>;        // stamp, value
@@ -108,4 +108,4 @@ TEST(Convergence, WhatIsThereFollowsFromTheSetOfEntries) {
 }
 
 }  // namespace
-}  // namespace us::versions
+}  // namespace understudy::versions

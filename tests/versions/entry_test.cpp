@@ -4,7 +4,7 @@
 
 #include <random>
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 entry entry_of(dot id, version_vector seen, std::vector<change> changes) {
@@ -140,4 +140,4 @@ TEST(Bundle, OfANewerFormatSaysSo) {
 }
 
 }  // namespace
-}  // namespace us::versions
+}  // namespace understudy::versions

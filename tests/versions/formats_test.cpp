@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 std::string hex(std::string_view bytes) {
@@ -171,4 +171,4 @@ TEST(Formats, EntriesThatGoByALandmarkMatchTheirGoldenSample) {
 }
 
 }  // namespace
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -5,7 +5,7 @@
 
 #include <limits>
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 TEST(StampClock, FollowsTheTimeAndNeverGoesBack) {
@@ -181,4 +181,4 @@ TEST(Landmarks, AreReadBack) {
 }
 
 }  // namespace
-}  // namespace us::versions
+}  // namespace understudy::versions

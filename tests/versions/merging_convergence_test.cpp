@@ -7,7 +7,7 @@
 
 #include "tests/versions/merges.capnp.h"
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 const merge_plans& article_plans() {
@@ -228,4 +228,4 @@ TEST(MergingConvergence, WhatIsThereFollowsFromTheSetOfOperations) {
 }
 
 }  // namespace
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -10,7 +10,7 @@
 
 #include "tests/versions/merges.capnp.h"
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 using testing::ElementsAre;
@@ -219,4 +219,4 @@ TEST(Merging, AsksForWhatThereIs) {
 }
 
 }  // namespace
-}  // namespace us::versions
+}  // namespace understudy::versions

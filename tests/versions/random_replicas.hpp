@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-namespace us::crdt {
+namespace understudy::crdt {
 
 /// Told apart from runtime/versions/vector: the naive implementations share no code with it.
 using seen_numbers = std::map<origin_id, std::uint64_t>;
@@ -230,4 +230,4 @@ class random_replicas {
   std::vector<replica> replicas_;
 };
 
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 /// A replica that writes: a start of a node.
@@ -252,4 +252,4 @@ TEST(Records, RefuseAMalformedPiece) {
 }
 
 }  // namespace
-}  // namespace us::versions
+}  // namespace understudy::versions

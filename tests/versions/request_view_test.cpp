@@ -5,7 +5,7 @@
 
 #include <map>
 
-namespace us::crdt {
+namespace understudy::crdt {
 namespace {
 
 const dot view_first{{1}, 1};
@@ -94,4 +94,4 @@ TEST(RequestView, MarksChangeWithTheRecords) {
 }
 
 }  // namespace
-}  // namespace us::versions
+}  // namespace understudy::versions

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -187,7 +187,7 @@ TEST(ActivePassive, APassiveHasTheFormerActiveFencedBeforeItTakesOver) {
   well = true;
   ASSERT_TRUE(group.settles("b"));
   EXPECT_EQ(asked->back().victim, "a");
-  EXPECT_GT(asked->back().epoch, us::epoch{1});
+  EXPECT_GT(asked->back().epoch, understudy::epoch{1});
 }
 
 TEST(ActivePassive, OfThreeTheNextInRankTakesOver) {
@@ -251,4 +251,4 @@ TEST(ActivePassiveLease, AHandOverIsShortAndNeverTwo) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -45,7 +45,7 @@ TEST(GuardConfig, HasDefaultsOfTheProfile) {
   ASSERT_TRUE(read) << read.error().text;
   EXPECT_EQ((*read).timing.heartbeat, 20ms);
   EXPECT_EQ((*read).timing.lease, 100ms);
-  EXPECT_EQ((*read).safety, us::active_passive::safety::heartbeat);
+  EXPECT_EQ((*read).safety, understudy::active_passive::safety::heartbeat);
   EXPECT_EQ((*read).addresses.size(), 2u);
   EXPECT_EQ((*read).nodes.at("a").priority, 150u);
   EXPECT_EQ((*read).nodes.at("b").priority, 100u);

@@ -10,7 +10,7 @@
 #include <sstream>
 #include <sys/wait.h>
 
-namespace us::test {
+namespace understudy::test {
 
 guard_hosts::guard_hosts(guard_options how) : probed_hosts(how.hosts) {
   if (how.second_path) net().add_second_switch();
@@ -98,4 +98,4 @@ bool guard_hosts::log_has(const std::string& host, const std::string& text) {
   return eventually([&] { return log(host).find(text) != std::string::npos; });
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

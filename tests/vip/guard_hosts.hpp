@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 struct guard_options {
   std::vector<std::string> hosts{"a", "b"};
@@ -44,4 +44,4 @@ class guard_hosts : public probed_hosts {
   std::map<std::string, int> pids_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -8,7 +8,7 @@
 #include <cstdio>
 #include <fstream>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using std::chrono::duration_cast;
@@ -301,4 +301,4 @@ TEST_F(Guard, WithoutCapabilitiesSaysWhichItNeeds) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

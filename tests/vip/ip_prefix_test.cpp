@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 TEST(IpPrefix, ReadsBothFamiliesWithAndWithoutALength) {
@@ -20,4 +20,4 @@ TEST(IpPrefix, RefusesWhatCannotMove) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 
 #include <array>
 
-namespace us::active_passive {
+namespace understudy::active_passive {
 namespace {
 
 using namespace std::chrono_literals;
@@ -78,4 +78,4 @@ INSTANTIATE_TEST_SUITE_P(On, PromiseFile,
                          [](const auto& of) { return test::to_string(of.param); });
 
 }  // namespace
-}  // namespace us::active_passive
+}  // namespace understudy::active_passive

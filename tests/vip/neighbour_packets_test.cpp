@@ -4,7 +4,7 @@
 
 #include <cstdio>
 
-namespace us {
+namespace understudy {
 namespace {
 
 constexpr hardware_address own{2, 0, 0, 0, 0, 1};
@@ -66,4 +66,4 @@ TEST(NeighbourPackets, CutAnywhereAreNoClaims) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -15,7 +15,7 @@
 
 extern char** environ;
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -200,4 +200,4 @@ void probed_hosts::ask(int s) {
   ::close(s);
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

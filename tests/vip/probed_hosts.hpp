@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 using test_clock = std::chrono::steady_clock;
 
@@ -66,4 +66,4 @@ class probed_hosts {
 /// A program in the background with both outputs appended to a file; its process id.
 int spawn_program(const std::vector<std::string>& words, const std::string& output);
 
-}  // namespace us::test
+}  // namespace understudy::test

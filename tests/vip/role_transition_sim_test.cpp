@@ -6,11 +6,11 @@
 
 #include "messages/active_passive.capnp.h"
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
-using namespace us::active_passive;
+using namespace understudy::active_passive;
 
 /// More than the actors of a node take from one role to the next.
 constexpr int steps = 40;
@@ -156,4 +156,4 @@ TEST(ActivePassiveNews, WhoStopsWhileItTakesOverLeavesNobodyWaiting) {
 }
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

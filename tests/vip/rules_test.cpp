@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace us::active_passive::rules {
+namespace understudy::active_passive::rules {
 namespace {
 
 using namespace std::chrono_literals;
@@ -156,4 +156,4 @@ TEST(Roles, ChangeAlongTheTableOnly) {
 }
 
 }  // namespace
-}  // namespace us::active_passive::rules
+}  // namespace understudy::active_passive::rules

@@ -4,7 +4,7 @@
 
 #include <caf/actor_system.hpp>
 
-namespace us::test {
+namespace understudy::test {
 
 namespace {
 
@@ -76,4 +76,4 @@ bool sim_group::settles(const std::string& node, duration limit) {
   return false;
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-namespace us::test {
+namespace understudy::test {
 
 struct sim_group_options {
   std::vector<std::string> nodes{"a", "b"};
@@ -67,4 +67,4 @@ void sim_group::tell_now(const std::string& node, Message message) {
     post(replica, std::move(message));
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

@@ -9,7 +9,7 @@
 #include <cstdio>
 #include <set>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -112,4 +112,4 @@ INSTANTIATE_TEST_SUITE_P(
     [](const auto& with) { return with.param.name; });
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

@@ -10,7 +10,7 @@
 #include <poll.h>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
@@ -385,4 +385,4 @@ TEST(NetworkCapabilities, AreSaidToBeMissing) {
 }
 
 }  // namespace
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 #include "messages/request.capnp.h"
 #include "messages/status.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -35,7 +35,7 @@ class admin_actor final : public node_actor {
     dispatch_table table{
         {on_frame<message::ServiceStatus>(std::bind_front(&admin_actor::handle_service_status, this)),
          on<message::TransferReply>(std::bind_front(&admin_actor::handle_transfer_reply, this)),
-         on<message::LeaderChanged>([this](auto changed, const us::sender& from) {
+         on<message::LeaderChanged>([this](auto changed, const understudy::sender& from) {
            on_leader_changed({changed.getLeader()}, from);
          }),
          members_client_->handler()}};
@@ -87,7 +87,7 @@ class admin_actor final : public node_actor {
     if (!unqueried_replicas_.empty()) after({}, [this] { send_status_requests(); });
   }
 
-  void handle_service_status(const frame& f, const us::sender& from) {
+  void handle_service_status(const frame& f, const understudy::sender& from) {
     if (from.node != node().id || view_callbacks_.empty()) return;
     opened_frame opened{f};
     const auto status = opened.body<message::ServiceStatus>();
@@ -108,7 +108,7 @@ class admin_actor final : public node_actor {
   void start_transfer(const leader_transfer_command& command) {
     const auto id = ++last_transfer_id_;
     pending_transfers_.emplace(id, pending_transfer{command});
-    const us::address replica{node().id, replica_key(command.service, command.partition)};
+    const understudy::address replica{node().id, replica_key(command.service, command.partition)};
     (void)send_frame<message::WatchLeader>(
         replica, {}, [](auto) {}, 4);
     (void)send_frame<message::TransferRequest>(replica, {},
@@ -132,7 +132,7 @@ class admin_actor final : public node_actor {
     });
   }
 
-  void handle_transfer_reply(message::TransferReply::Reader reply, const us::sender& from) {
+  void handle_transfer_reply(message::TransferReply::Reader reply, const understudy::sender& from) {
     const auto it = pending_transfers_.find(reply.getNonce());
     if (from.node != node().id || it == pending_transfers_.end()) return;
     if (!reply.getStarted()) return finish_transfer(it, change_outcome::kind::rejected, reply.getReason());
@@ -144,7 +144,7 @@ class admin_actor final : public node_actor {
                  " already, and stays");
   }
 
-  void on_leader_changed(node_id leader, const us::sender& from) {
+  void on_leader_changed(node_id leader, const understudy::sender& from) {
     if (from.node != node().id) return;
     for (auto it = pending_transfers_.begin(); it != pending_transfers_.end();) {
       const auto current = it++;
@@ -196,4 +196,4 @@ caf::actor spawn_admin(caf::actor_system& system, node_ptr node,
   return system.spawn<admin_actor>(std::move(node), std::move(services), std::move(node_table));
 }
 
-}  // namespace us
+}  // namespace understudy

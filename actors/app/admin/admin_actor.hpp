@@ -20,7 +20,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// A service whose seats tell their status.
 struct reported_service {
@@ -67,4 +67,4 @@ caf::actor spawn_admin(caf::actor_system& system, node_ptr node,
                        std::vector<reported_service> services,
                        std::shared_ptr<const node_status_table> node_table);
 
-}  // namespace us
+}  // namespace understudy

@@ -20,7 +20,7 @@
 #include "actors/app/cluster_status.capnp.h"
 #include "messages/status.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -192,14 +192,14 @@ void admin_api::handle_health(const http_reply& reply) const {
                   is_busy ? http_response{200, "{\"status\":\"at work\"}"}
                         : error_response(503, "the node's loop did not answer within 1 s"));
   if (auto admin = node_->registry->find(admin_key()))
-    us::post(admin, task{[reply] { reply.send({200, "{\"status\":\"ok\"}"}); }});
+    understudy::post(admin, task{[reply] { reply.send({200, "{\"status\":\"ok\"}"}); }});
 }
 
 void admin_api::with_node_view(const http_reply& reply,
                           std::function<void(const node_view&)> callback) const {
   reply.set_fallback(status_timeout, error_response(503, "the node does not answer"));
   if (auto admin = node_->registry->find(admin_key()))
-    us::post(admin, node_view_query{[reply, callback = std::move(callback)](const view_ptr& view) {
+    understudy::post(admin, node_view_query{[reply, callback = std::move(callback)](const view_ptr& view) {
                reply.run_on_worker([view, callback] { callback(*view); });
              }});
 }
@@ -292,7 +292,7 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
   };
   const auto* settings = find_config(name);
   const bool has_explicit_reads = settings == nullptr || options.read_only || options.idempotency_key != 0;
-  us::post(gateway, execute_request{type.id, std::move(request), std::move(on_outcome), options,
+  understudy::post(gateway, execute_request{type.id, std::move(request), std::move(on_outcome), options,
                                     has_explicit_reads ? read_policy{} : settings->reads});
 }
 
@@ -334,7 +334,7 @@ http_response admin_api::handle_singleton_handover(std::string_view target) cons
     return error_response(409, std::string{name} + " does not live on this node");
   auto group_supervisor = node_->registry->find(replica_key(name));
   if (!group_supervisor) return error_response(503, "the node is not serving");
-  us::post(group_supervisor, active_passive::handover_command{});
+  understudy::post(group_supervisor, active_passive::handover_command{});
   return {202, "{\"status\":\"asked\"}"};
 }
 
@@ -374,4 +374,4 @@ void admin_api::handle_leader_transfer(const std::string& service, const peer& t
   transfer_group_leaders(*node_, service, target, led, reply);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -18,7 +18,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 class admin_api {
  public:
@@ -72,4 +72,4 @@ extern const std::string_view dashboard_page;
 /// This project's version.
 std::string_view version();
 
-}  // namespace us
+}  // namespace understudy

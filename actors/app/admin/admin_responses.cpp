@@ -2,7 +2,7 @@
 
 #include "actors/app/admin/json.hpp"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -42,4 +42,4 @@ http_response unknown_response(std::string_view text) {
   return failure_response(504, "unknown", "timedOut", text);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// What a request to the node's loop may take beyond its own timeout.
 constexpr std::chrono::milliseconds event_loop_grace{1000};
@@ -27,4 +27,4 @@ http_response failure_response(int status, const char* outcome, const std::strin
 http_response rejected_response(message::Reason reason, std::string_view text);
 http_response unknown_response(std::string_view text);
 
-}  // namespace us
+}  // namespace understudy

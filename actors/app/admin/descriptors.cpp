@@ -13,7 +13,7 @@
 #include <system_error>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -116,4 +116,4 @@ std::pair<unique_fd, unique_fd> make_pipe() {
   return {unique_fd{ends[0]}, unique_fd{ends[1]}};
 }
 
-}  // namespace us
+}  // namespace understudy

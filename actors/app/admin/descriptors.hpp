@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 class unique_fd {
  public:
@@ -90,4 +90,4 @@ class wakeup {
 /// Non-blocking; both ends are closed by exec.
 std::pair<unique_fd, unique_fd> make_pipe();
 
-}  // namespace us
+}  // namespace understudy

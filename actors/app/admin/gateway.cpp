@@ -8,7 +8,7 @@
 #include <unordered_map>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -172,4 +172,4 @@ caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string s
                                std::move(partitions));
 }
 
-}  // namespace us
+}  // namespace understudy

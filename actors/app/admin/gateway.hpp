@@ -15,7 +15,7 @@
 #include <memory>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 /// An outcome that owns its reply.
 struct call_outcome {
@@ -23,7 +23,7 @@ struct call_outcome {
   message::Reason reason = message::Reason::NONE;
   std::string text;
   std::string reply;  ///< done: a Cap'n Proto stream message
-  log_index index;    ///< as in us::outcome
+  log_index index;    ///< as in understudy::outcome
   std::optional<duration> age;
   std::string session_token = {};
   std::uint64_t etag = 0;
@@ -45,4 +45,4 @@ caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string s
                          actor_key target = {}, bool final_rejections = false,
                          partitioning partitions = {});
 
-}  // namespace us
+}  // namespace understudy

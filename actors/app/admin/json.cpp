@@ -10,7 +10,7 @@
 #include <limits>
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -226,4 +226,4 @@ status from_json(std::string_view text, capnp::DynamicStruct::Builder out,
   }
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// Throws kj::Exception for what JSON cannot say (a field of type AnyPointer or an interface).
 std::string to_json(capnp::DynamicStruct::Reader value);
@@ -28,4 +28,4 @@ enum class unknown_fields { reject, skip };
 status from_json(std::string_view text, capnp::DynamicStruct::Builder out,
                  unknown_fields unknown = unknown_fields::reject);
 
-}  // namespace us
+}  // namespace understudy

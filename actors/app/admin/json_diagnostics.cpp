@@ -12,7 +12,7 @@
 #include <exception>
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -223,4 +223,4 @@ std::string find_missing_key_field(std::string_view json, const service::request
   });
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// Of a text that the schema does not take: the first place where it is no JSON; else the first
 /// member that is no field, or has a value of another type. Empty: none of that.
@@ -21,4 +21,4 @@ std::string diagnose_json(std::string_view json, capnp::StructSchema schema);
 std::string find_missing_key_field(std::string_view json, const service::request_type& type,
                         capnp::AnyPointer::Reader request);
 
-}  // namespace us
+}  // namespace understudy

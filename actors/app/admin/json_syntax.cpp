@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -117,4 +117,4 @@ std::string find_syntax_error(std::string_view json) {
   return json_scanner{json}.run();
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -4,10 +4,10 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// "character 3: there is name instead of a name in double quotes". Empty: it is one JSON value, or
 /// is nested too deeply to tell.
 std::string find_syntax_error(std::string_view json);
 
-}  // namespace us
+}  // namespace understudy

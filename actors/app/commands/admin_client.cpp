@@ -6,7 +6,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -78,4 +78,4 @@ std::chrono::milliseconds call_timeout(const cluster_config& config) {
   return config.timing.request_timeout + std::chrono::milliseconds{2000};
 }
 
-}  // namespace us
+}  // namespace understudy

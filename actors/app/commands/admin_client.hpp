@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// Why this node does not answer a request that is meant for another; nullopt: it is not.
 std::optional<http_response> reject_if_misdirected(const node_context& node, const http_request& request);
@@ -37,4 +37,4 @@ int print_response(const http_response& response);
 /// How long a request to a service may take until its answer comes.
 std::chrono::milliseconds call_timeout(const cluster_config& config);
 
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 
 #include <cstdio>
 
-namespace us {
+namespace understudy {
 
 int call_service(const app& application, const cluster_config& config, const call_options& options) {
   auto service = options.service;
@@ -28,4 +28,4 @@ int call_service(const app& application, const cluster_config& config, const cal
   return code;
 }
 
-}  // namespace us
+}  // namespace understudy

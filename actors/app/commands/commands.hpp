@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 constexpr int exit_ok = 0;
 constexpr int exit_failed = 1;
@@ -100,4 +100,4 @@ int transfer_leadership(const cluster_config& config, lead_options options);
 
 int call_service(const app& application, const cluster_config& config, const call_options& options);
 
-}  // namespace us
+}  // namespace understudy

@@ -10,7 +10,7 @@
 #include <cstdio>
 #include <map>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -102,4 +102,4 @@ int transfer_leadership(const cluster_config& config, lead_options options) {
   return all_succeeded ? exit_ok : exit_failed;
 }
 
-}  // namespace us
+}  // namespace understudy

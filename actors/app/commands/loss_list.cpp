@@ -12,7 +12,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -97,4 +97,4 @@ std::string request_json(const listed_loss& entry) {
   }
 }
 
-}  // namespace us
+}  // namespace understudy

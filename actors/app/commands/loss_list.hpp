@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct listed_loss {
   std::string directory;  ///< of the journal
@@ -47,4 +47,4 @@ std::string format_keys(const loss& lost);
 /// it.
 std::string request_json(const listed_loss& entry);
 
-}  // namespace us
+}  // namespace understudy

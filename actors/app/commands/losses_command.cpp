@@ -10,7 +10,7 @@
 #include <ctime>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -107,4 +107,4 @@ int list_losses(const app& application, const losses_options& options) {
   return exit_ok;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include <optional>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -246,4 +246,4 @@ int run_members_command(const cluster_config& config, const members_options& opt
   return print_response(*response);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include <set>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -218,4 +218,4 @@ int replay_losses(const app& application, const cluster_config& config,
   return progress.failed + progress.uncertain + progress.changed == 0 ? exit_ok : exit_failed;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -14,7 +14,7 @@
 #include <unistd.h>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -143,4 +143,4 @@ int run_nodes(const app_factory& make_app, const cluster_config& config, const r
   return runner.run();
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -12,7 +12,7 @@
 #include <system_error>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -107,4 +107,4 @@ bool shutdown_coordinator::all_exited() {
   return exited;
 }
 
-}  // namespace us
+}  // namespace understudy

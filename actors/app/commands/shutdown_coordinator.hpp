@@ -14,7 +14,7 @@
 #include <memory>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// To be made before any thread starts: it takes the process's signals.
 class shutdown_coordinator {
@@ -48,4 +48,4 @@ class shutdown_coordinator {
   bool failed_ = false;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include <cstdlib>
 #include <set>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -243,4 +243,4 @@ int show_status(const cluster_config& config, const status_options& options) {
   return exit_ok;
 }
 
-}  // namespace us
+}  // namespace understudy

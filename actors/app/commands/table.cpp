@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 void print(const text_table& rows) {
   std::vector<std::size_t> widths;
@@ -21,4 +21,4 @@ void print(const text_table& rows) {
   }
 }
 
-}  // namespace us
+}  // namespace understudy

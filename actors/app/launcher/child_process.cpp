@@ -9,7 +9,7 @@
 #include <system_error>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -113,4 +113,4 @@ std::optional<std::string> line_splitter::next() {
   return line;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -14,7 +14,7 @@
 #include <sys/types.h>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 class child_process {
  public:
@@ -61,4 +61,4 @@ class line_splitter {
   std::string buffer_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -1,6 +1,6 @@
 #include "actors/app/admin/admin_api.hpp"
 
-namespace us {
+namespace understudy {
 
 // Everything that comes from the node is put in as text, never as markup.
 const std::string_view dashboard_page = R"html(<!doctype html>
@@ -82,4 +82,4 @@ refresh();
 </html>
 )html";
 
-}  // namespace us
+}  // namespace understudy

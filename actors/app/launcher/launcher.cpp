@@ -11,7 +11,7 @@
 #include <system_error>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -215,4 +215,4 @@ void launcher::flush() {
   while (terminal_.has_pending_output() && poll(&out, 1, 1000) > 0) terminal_.write_some();
 }
 
-}  // namespace us
+}  // namespace understudy

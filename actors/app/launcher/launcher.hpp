@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 class launcher {
  public:
@@ -65,4 +65,4 @@ class launcher {
   int exit_code_ = exit_ok;
 };
 
-}  // namespace us
+}  // namespace understudy

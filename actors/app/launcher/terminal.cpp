@@ -6,7 +6,7 @@
 #include <cerrno>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 
 void terminal::print_line(std::string_view text) {
   if (buffer_.size() + text.size() > buffer_bytes_max) {
@@ -29,4 +29,4 @@ void terminal::write_some() {
     buffer_.clear();  // nobody reads any more
 }
 
-}  // namespace us
+}  // namespace understudy

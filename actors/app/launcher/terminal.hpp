@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 class terminal {
  public:
@@ -25,4 +25,4 @@ class terminal {
   std::size_t dropped_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <map>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -129,4 +129,4 @@ bool has_member(cluster_status::Reader cluster, std::string_view service, std::s
   return false;
 }
 
-}  // namespace us
+}  // namespace understudy

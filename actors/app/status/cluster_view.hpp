@@ -13,7 +13,7 @@
 
 #include "actors/app/cluster_status.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// Asks every node, one after another; one that does not answer is listed with the reason.
 void collect_cluster_status(const cluster_config& config, message::ClusterStatus::Builder out);
@@ -48,4 +48,4 @@ const pattern_labels& vocabulary_of(const cluster_config& config, std::string_vi
 std::string validate_node_name(const cluster_config& config, message::ClusterStatus::Reader cluster,
                         const std::string& service, const std::string& node);
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <memory>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -94,4 +94,4 @@ void transfer_group_leaders(const node_context& node, const std::string& service
   });
 }
 
-}  // namespace us
+}  // namespace understudy

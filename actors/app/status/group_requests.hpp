@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// `what`: of which partition is set here.
 void change_group_members(const node_context& node, const members_client::change_request& change,
@@ -23,4 +23,4 @@ void change_group_members(const node_context& node, const members_client::change
 void transfer_group_leaders(const node_context& node, const std::string& service, const peer& target,
                        const std::vector<partition_id>& groups, const http_reply& reply);
 
-}  // namespace us
+}  // namespace understudy

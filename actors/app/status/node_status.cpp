@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <chrono>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -125,4 +125,4 @@ bool has_member(const node_view& view, const std::string& service, std::string_v
   return false;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 
 #include "messages/status.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// Adds what the app knows to the status.
 using status_extension = std::function<void(const node_context&, message::NodeStatus::Builder)>;
@@ -30,4 +30,4 @@ std::string services_with_full_disk(const node_view& view);
 /// Whether any group of the service has a member of that name.
 bool has_member(const node_view& view, const std::string& service, std::string_view name);
 
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 #include <array>
 #include <map>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -132,4 +132,4 @@ std::vector<std::uint32_t> partitions_led_by(const service_view& view, const std
   return led;
 }
 
-}  // namespace us
+}  // namespace understudy

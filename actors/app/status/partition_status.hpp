@@ -6,7 +6,7 @@
 
 #include "messages/status.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// Whether that node executes the requests of the group's clients, by what it says of itself: each
 /// pattern has a word of its own for that role.
@@ -26,4 +26,4 @@ std::string replica_unready_reason(const std::string& name, message::ServiceStat
 /// The partitions that this node leads, by what their seats said.
 std::vector<std::uint32_t> partitions_led_by(const service_view& view, const std::string& node);
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include <memory>
 #include <optional>
 
-namespace us::compare {
+namespace understudy::compare {
 
 /// What came back from a node.
 struct node_reply {
@@ -47,4 +47,4 @@ class client_transport {
                    std::function<void(const node_reply&)> callback) = 0;
 };
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -8,11 +8,11 @@
 #include <set>
 #include <utility>
 
-namespace us::compare {
+namespace understudy::compare {
 
 using namespace std::chrono_literals;
 
-load_generator::load_generator(client_transport& transport, const combination& combo, const us::service& service,
+load_generator::load_generator(client_transport& transport, const combination& combo, const understudy::service& service,
                  const workload& load, client_options options, random_source& random)
     : transport_(transport),
       combo_(combo),
@@ -191,4 +191,4 @@ std::optional<std::map<std::uint32_t, write_id_set>> load_generator::read_all(du
   return std::move(progress->write_ids);
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

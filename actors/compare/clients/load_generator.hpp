@@ -17,12 +17,12 @@
 #include <string>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 class load_generator {
  public:
   /// All of them outlive this. `service`: as its nodes run it, for the keys of requests.
-  load_generator(client_transport& transport, const combination& combo, const us::service& service,
+  load_generator(client_transport& transport, const combination& combo, const understudy::service& service,
           const workload& load, client_options options, random_source& random);
 
   /// Whether every node answers a request of the workload within the limit: a cluster that works.
@@ -62,7 +62,7 @@ class load_generator {
 
   client_transport& transport_;
   const combination& combo_;
-  const us::service& service_;
+  const understudy::service& service_;
   const workload& load_;
   const client_options options_;
   random_source& random_;
@@ -77,4 +77,4 @@ class load_generator {
   bool stopped_ = false;
 };
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -4,7 +4,7 @@
 
 using Cxx = import "/capnp/c++.capnp";
 using Merge = import "/messages/merge.capnp";
-$Cxx.namespace("us::compare::message");
+$Cxx.namespace("understudy::compare::message");
 
 struct TrackedRequest {
   key @0 :Data;            # of the record that it is about; empty: it names none

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <utility>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -64,7 +64,7 @@ class change_detecting_view final : public record_view {
 
 /// `Marks`: the struct that they are kept in.
 template <class Record>
-void execute_tracked(const us::service& inner, record_view& records, message::TrackedRequest::Reader request,
+void execute_tracked(const understudy::service& inner, record_view& records, message::TrackedRequest::Reader request,
              message::TrackedReply::Builder reply) {
   record<Record> stored{records, write_ids_key(request.getKey())};
   write_id_set ids{stored.read().getWriteIds()};
@@ -86,7 +86,7 @@ void execute_tracked(const us::service& inner, record_view& records, message::Tr
 }
 
 /// Whether of two writes that had not seen each other both have an effect.
-bool has_mergeable_records(const us::service& inner) {
+bool has_mergeable_records(const understudy::service& inner) {
   return std::ranges::any_of(inner.kinds().all(), [](const record_kinds::kind& each) {
     const auto plan = crdt::merge_plan::from_schema(each.type);
     return each.merge || (plan && !(*plan).merged_fields.empty());
@@ -94,7 +94,7 @@ bool has_mergeable_records(const us::service& inner) {
 }
 
 template <class Record>
-us::service wrap_service(const us::service& inner) {
+understudy::service wrap_service(const understudy::service& inner) {
   auto outer = inner;  // with its kinds of records, and how they merge
   outer.kind<Record>(kind_name);
   outer.on_raw<message::TrackedRequest, message::TrackedReply>(
@@ -148,10 +148,10 @@ void write(const tracked_request& from, message::TrackedRequest::Builder to) {
   to.setBody(from.body.asBytes());
 }
 
-us::service with_write_tracking(const us::service& inner) {
+understudy::service with_write_tracking(const understudy::service& inner) {
   if (const auto error = inner.validate(); !error.empty()) throw std::invalid_argument{error};
   return has_mergeable_records(inner) ? wrap_service<message::MergedWriteIds>(inner)
                        : wrap_service<message::WriteIds>(inner);
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

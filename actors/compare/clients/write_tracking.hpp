@@ -17,7 +17,7 @@
 
 #include "actors/compare/clients/tracked.capnp.h"
 
-namespace us::compare {
+namespace understudy::compare {
 
 class write_id_set {
  public:
@@ -54,6 +54,6 @@ void write(const tracked_request& from, message::TrackedRequest::Builder to);
 
 /// The same service for requests of type Marked. Throws std::invalid_argument for one that cannot
 /// work: see service::mistake().
-us::service with_write_tracking(const us::service& inner);
+understudy::service with_write_tracking(const understudy::service& inner);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 class leader_tracker {
  public:
@@ -35,4 +35,4 @@ class leader_tracker {
   std::vector<role_report> reports_;
 };
 
-}  // namespace us::compare
+}  // namespace understudy::compare

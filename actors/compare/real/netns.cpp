@@ -13,7 +13,7 @@
 
 extern char** environ;
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -145,4 +145,4 @@ netns_topology::scope::~scope() {
   if (::setns(original_namespace_, CLONE_NEWNET) != 0) std::terminate();  // all else would run on that host
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

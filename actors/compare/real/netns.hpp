@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 class netns_topology {
  public:
@@ -62,4 +62,4 @@ class netns_topology {
   std::vector<rack> racks_;
 };
 
-}  // namespace us::compare
+}  // namespace understudy::compare

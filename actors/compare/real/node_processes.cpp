@@ -14,7 +14,7 @@
 #include <unistd.h>
 #include <utility>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -179,4 +179,4 @@ std::string node_processes::recent_output() const {
   return output;
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 class node_processes {
  public:
@@ -73,4 +73,4 @@ class node_processes {
   std::vector<node> nodes_;
 };
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace us::compare {
+namespace understudy::compare {
 
 using namespace std::chrono_literals;
 
@@ -44,4 +44,4 @@ void role_poller::record_role(std::size_t node, std::string role) {
   roles_.record(node, role, transport_.now() - started_at_);
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

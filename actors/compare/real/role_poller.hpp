@@ -7,7 +7,7 @@
 
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 class role_poller {
  public:
@@ -30,4 +30,4 @@ class role_poller {
   duration started_at_;
 };
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -8,7 +8,7 @@
 #include <stdexcept>
 #include <utility>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -119,4 +119,4 @@ resource_usage measure_real_usage(const experiment& spec, const combination& com
   return usage;
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

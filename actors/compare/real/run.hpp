@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 /// Those of this framework, and the other systems of peers/ among them: each beside those that
 /// clients reach the same way.
@@ -22,4 +22,4 @@ run_record run_real(const experiment& spec, const combination& combo, const faul
                         std::uint64_t seed);
 resource_usage measure_real_usage(const experiment& spec, const combination& combo, std::uint64_t seed);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -2,7 +2,7 @@
 
 #include <optional>
 
-namespace us::compare {
+namespace understudy::compare {
 
 void socket_transport::send(std::uint32_t client, std::size_t node,
                       std::shared_ptr<const tracked_request> request,
@@ -23,4 +23,4 @@ void socket_transport::query_node(std::size_t node, const tcp_request& request,
   loop_.call(request, std::chrono::milliseconds{500}, std::move(callback));
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -12,7 +12,7 @@
 #include "actors/compare/real/node_processes.hpp"
 #include "actors/compare/real/system_under_test.hpp"
 
-namespace us::compare {
+namespace understudy::compare {
 
 class socket_transport final : public client_transport {
  public:
@@ -50,4 +50,4 @@ class socket_transport final : public client_transport {
   leader_tracker leaders_;
 };
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 /// It does not begin to work, or does not go on once everything is healed.
 struct system_unavailable : std::runtime_error {
@@ -70,4 +70,4 @@ class system_under_test {
   virtual counter_names counters() const = 0;
 };
 
-}  // namespace us::compare
+}  // namespace understudy::compare

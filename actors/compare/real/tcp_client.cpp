@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -131,4 +131,4 @@ void tcp_client::receive(std::list<connection>::iterator conn) {
   complete(conn, std::move(conn->receive_buffer));
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -16,7 +16,7 @@
 #include <map>
 #include <string>
 
-namespace us::compare {
+namespace understudy::compare {
 
 struct tcp_request {
   endpoint address;
@@ -66,4 +66,4 @@ class tcp_client {
   std::list<connection> connections_;
 };
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -8,13 +8,13 @@
 #include <csignal>
 #include <stdexcept>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
 using namespace std::chrono_literals;
 
-std::unique_ptr<system_under_test> make_system(const combination& combo, const us::service& service,
+std::unique_ptr<system_under_test> make_system(const combination& combo, const understudy::service& service,
                                               bool track_writes) {
   if (const auto* product = find_baseline(combo))
     return product->make(find_program(product->program), combo, track_writes);
@@ -127,4 +127,4 @@ real_testbed::traffic real_testbed::read_traffic() {
   return sum;
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -12,7 +12,7 @@
 #include <optional>
 #include <set>
 
-namespace us::compare {
+namespace understudy::compare {
 
 class real_testbed {
  public:
@@ -43,7 +43,7 @@ class real_testbed {
   void start(std::size_t node);
   void heal(std::size_t node);
 
-  us::service service_;
+  understudy::service service_;
   sim::random_stream random_;
   std::unique_ptr<system_under_test> system_;
   node_processes nodes_;
@@ -52,4 +52,4 @@ class real_testbed {
   role_poller roles_;
 };
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -15,7 +15,7 @@
 
 #include "messages/status.capnp.h"
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -43,9 +43,9 @@ std::optional<int> run_as_node(int argc, char** argv, const experiment& spec) {
   run_as_node_called = true;
   const std::string_view first = argc > 1 ? argv[1] : "";
   if (first == tracked_node_arg)
-    return us::main(argc - 1, argv + 1, [factory = spec.service] { return with_write_tracking(factory()); });
-  if (first == stateful_node_arg) return us::main(argc - 1, argv + 1, spec.service);
-  if (first == stateless_node_arg) return us::main(argc - 1, argv + 1, spec.stateless_service);
+    return understudy::main(argc - 1, argv + 1, [factory = spec.service] { return with_write_tracking(factory()); });
+  if (first == stateful_node_arg) return understudy::main(argc - 1, argv + 1, spec.service);
+  if (first == stateless_node_arg) return understudy::main(argc - 1, argv + 1, spec.stateless_service);
   return std::nullopt;
 }
 
@@ -53,7 +53,7 @@ void understudy_system::configure(const std::string& directory, const std::vecto
   if (!run_as_node_called)
     throw std::invalid_argument{
         "a comparison with real nodes needs a program whose main() begins "
-        "with us::compare::run_as_node()"};
+        "with understudy::compare::run_as_node()"};
   nodes_ = nodes;
   vip_ = {vip_address, nodes.front().client_address.port};
   config_path_ = directory + "/cluster.toml";
@@ -146,7 +146,7 @@ std::optional<role_report> understudy_system::decode_status(std::size_t, const s
   const auto response = read_response(raw);
   if (!response || response->status != 200) return std::nullopt;
   capnp::MallocMessageBuilder memory;
-  auto status = memory.initRoot<us::message::NodeStatus>();
+  auto status = memory.initRoot<understudy::message::NodeStatus>();
   if (!from_json(response->body, capnp::toDynamic(status), unknown_fields::skip))
     return std::nullopt;
   const auto group = combo_.uses_vip() ? leader_address_name(service_.name()) : service_.name();
@@ -161,4 +161,4 @@ std::optional<role_report> understudy_system::decode_status(std::size_t, const s
   return found.role.empty() ? std::nullopt : std::optional{found};
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -7,12 +7,12 @@
 #include "runtime/http/message.hpp"
 #include "runtime/service/service.hpp"
 
-namespace us::compare {
+namespace understudy::compare {
 
 class understudy_system final : public system_under_test {
  public:
   /// Both outlive this. `marks`: the service leaves them; else requests are sent as they are.
-  understudy_system(const combination& combo, const us::service& service, bool track_writes)
+  understudy_system(const combination& combo, const understudy::service& service, bool track_writes)
       : combo_(combo), service_(service), track_writes_(track_writes) {}
 
   void configure(const std::string& directory, const std::vector<node_layout>& nodes) override;
@@ -33,11 +33,11 @@ class understudy_system final : public system_under_test {
   std::optional<std::size_t> index_of(std::string_view name) const;
 
   const combination& combo_;
-  const us::service& service_;
+  const understudy::service& service_;
   bool track_writes_;
   std::vector<node_layout> nodes_;
   endpoint vip_;  ///< the address that follows the leader, with active-passive
   std::string config_path_;
 };
 
-}  // namespace us::compare
+}  // namespace understudy::compare

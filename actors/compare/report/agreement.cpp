@@ -7,7 +7,7 @@
 
 #include <algorithm>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -79,4 +79,4 @@ std::string describe_agreement(const std::vector<result_pair>& pairs) {
   return text + "\n";
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 inline constexpr double agreement_factor = 2;
 // What may lie between two runs by chance: an election, and the writes that clients send meanwhile.
@@ -40,4 +40,4 @@ std::vector<result_pair> pair_results(const comparison& simulated, const compari
 /// a line for each that does not.
 std::string describe_agreement(const std::vector<result_pair>& pairs);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

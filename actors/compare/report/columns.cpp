@@ -1,6 +1,6 @@
 #include "actors/compare/report/columns.hpp"
 
-namespace us::compare {
+namespace understudy::compare {
 
 const std::vector<column_info>& column_descriptions() {
   static const std::vector<column_info> all{
@@ -26,4 +26,4 @@ const std::vector<column_info>& column_descriptions() {
   return all;
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

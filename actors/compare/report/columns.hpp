@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 struct column_info {
   std::string name;
@@ -13,4 +13,4 @@ struct column_info {
 
 const std::vector<column_info>& column_descriptions();
 
-}  // namespace us::compare
+}  // namespace understudy::compare

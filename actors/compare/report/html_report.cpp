@@ -11,7 +11,7 @@
 #include <optional>
 #include <string_view>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -177,4 +177,4 @@ std::string to_html(const std::vector<report_section>& sections) {
   return page;
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

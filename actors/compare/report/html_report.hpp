@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 /// One of the comparisons that a page can show.
 struct report_section {
@@ -22,4 +22,4 @@ struct report_section {
 /// Of the same combinations and bound; the first one is shown when the page is opened.
 std::string to_html(const std::vector<report_section>& sections);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -9,7 +9,7 @@
 #include <optional>
 #include <sstream>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -130,4 +130,4 @@ std::string column_help() {
   return text;
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -5,11 +5,11 @@
 
 #include <string>
 
-namespace us::compare {
+namespace understudy::compare {
 
 std::string to_text(const comparison& result);
 
 /// What the columns mean, for people.
 std::string column_help();
 
-}  // namespace us::compare
+}  // namespace understudy::compare

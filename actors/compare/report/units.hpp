@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-namespace us::compare {
+namespace understudy::compare {
 
 inline double to_ms(duration d) {
   return std::chrono::duration<double, std::milli>(d).count();
@@ -17,4 +17,4 @@ inline double percent(std::uint64_t part, std::uint64_t total) {
   return total == 0 ? 0 : 100 * static_cast<double>(part) / static_cast<double>(total);
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

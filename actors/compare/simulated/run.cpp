@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -18,7 +18,7 @@ using namespace std::chrono_literals;
 constexpr std::uint64_t retained_bytes = 16u << 20;
 
 /// A node's program: the service under that combination.
-node_program program_of(const std::function<us::service()>& factory, const combination& combo,
+node_program program_of(const std::function<understudy::service()>& factory, const combination& combo,
                         std::size_t nodes, vip_tracker& addresses, bool track_writes) {
   auto config = simulated_config();
   config.log.retain_bytes = retained_bytes;
@@ -80,7 +80,7 @@ class simulated_testbed {
 
  private:
   vip_tracker addresses_;
-  us::service service_;
+  understudy::service service_;
   simulated_cluster cluster_;
   simulated_transport transport_;
   compare::load_generator clients_;
@@ -182,4 +182,4 @@ resource_usage measure_simulated_usage(const experiment& spec, const combination
   return usage;
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -4,7 +4,7 @@
 #include "actors/compare/combinations.hpp"
 #include "actors/compare/compare.hpp"
 
-namespace us::compare {
+namespace understudy::compare {
 
 /// Plays the plan under load, heals everything, and reads what is left. Throws
 /// simulation_failure when a replica breaks an invariant, or when the healed cluster does not
@@ -15,4 +15,4 @@ run_record run_simulated(const experiment& spec, const combination& combo, const
 /// What a write costs beyond what passes when nobody asks, without faults.
 resource_usage measure_simulated_usage(const experiment& spec, const combination& combo, std::uint64_t seed);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

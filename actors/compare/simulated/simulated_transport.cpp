@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -76,7 +76,7 @@ void simulated_transport::submit(std::uint32_t client, std::size_t node,
     after(client_latency, [callback, reply] { callback(reply); });
   };
   if (!is_listening(node)) return send_reply({node_reply::kind::rejected});
-  auto pending = connection(node, client).call_any([&](us::message::Request::Builder to) {
+  auto pending = connection(node, client).call_any([&](understudy::message::Request::Builder to) {
     if (track_writes_) {
       to.setType(capnp::typeId<message::TrackedRequest>());
       return write(*request, to.getBody().initAs<message::TrackedRequest>());
@@ -100,4 +100,4 @@ void simulated_transport::wait_for_resume(std::size_t node) {
   });
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 class simulated_transport final : public client_transport {
  public:
@@ -72,4 +72,4 @@ class simulated_transport final : public client_transport {
   std::map<std::size_t, std::vector<std::function<void()>>> socket_backlog_;  ///< by node
 };
 
-}  // namespace us::compare
+}  // namespace understudy::compare

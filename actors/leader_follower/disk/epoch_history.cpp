@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <iterator>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -13,13 +13,13 @@ constexpr std::size_t range_bytes = 16;
 
 }  // namespace
 
-void epoch_history::record(us::epoch epoch, log_index index) {
+void epoch_history::record(understudy::epoch epoch, log_index index) {
   if (ranges_.empty() || ranges_.back().epoch != epoch) ranges_.push_back({index, epoch});
   if (ranges_.size() > ranges_max_) ranges_.pop_front();
   last_index_ = index;
 }
 
-std::optional<us::epoch> epoch_history::epoch_at(log_index index) const {
+std::optional<understudy::epoch> epoch_history::epoch_at(log_index index) const {
   if (ranges_.empty() || index < ranges_.front().first || index > last_index_) return std::nullopt;
   const auto after = std::upper_bound(ranges_.begin(), ranges_.end(), index,
                                       [](log_index i, const epoch_range& r) { return i < r.first; });
@@ -48,4 +48,4 @@ bool epoch_history::load(std::string_view from) {
   return true;
 }
 
-}  // namespace us
+}  // namespace understudy

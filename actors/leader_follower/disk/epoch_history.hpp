@@ -14,16 +14,16 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 class epoch_history {
  public:
   explicit epoch_history(std::size_t ranges_max = 4096) : ranges_max_(ranges_max) {}
 
   /// The next committed entry.
-  void record(us::epoch epoch, log_index index);
+  void record(understudy::epoch epoch, log_index index);
   /// nullopt: it is not committed yet, or forgotten.
-  std::optional<us::epoch> epoch_at(log_index index) const;
+  std::optional<understudy::epoch> epoch_at(log_index index) const;
 
   // -- in a snapshot
   void save(std::string& to) const;
@@ -33,11 +33,11 @@ class epoch_history {
  private:
   struct epoch_range {
     log_index first;
-    us::epoch epoch;
+    understudy::epoch epoch;
   };
   std::size_t ranges_max_;
   std::deque<epoch_range> ranges_;
   log_index last_index_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 
 #include <utility>
 
-namespace us::quorum_loss_detector {
+namespace understudy::quorum_loss_detector {
 
 namespace {
 
@@ -89,4 +89,4 @@ std::string no_leader_reason(const candidate_actor& self) {
          std::to_string(needed) + " of " + std::to_string(voters) + " nodes are needed";
 }
 
-}  // namespace us::surveying
+}  // namespace understudy::surveying

@@ -14,7 +14,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us {
+namespace understudy {
 
 struct candidate_state;
 struct leader_state;
@@ -42,4 +42,4 @@ void handle_reply(role_actor<candidate_state>* self, message::RecoveryStateReply
 std::string no_leader_reason(const role_actor<candidate_state>& self);
 
 }  // namespace surveying
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 #include <algorithm>
 #include <stdexcept>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -160,4 +160,4 @@ bootstrap_decision decide_bootstrap(node_id self, const recovery_state& local_st
 }
 
 }  // namespace rules
-}  // namespace us
+}  // namespace understudy

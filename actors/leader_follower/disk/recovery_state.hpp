@@ -39,7 +39,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us {
+namespace understudy {
 
 enum class recovery_kind : std::uint8_t { fresh = 1, recovering = 2, member = 3 };
 
@@ -114,4 +114,4 @@ constexpr std::size_t admission_quorum(std::size_t voters) {
 }
 
 }  // namespace rules
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 void durable_marks::update(const durable_mark& mark) {
   const auto it = std::ranges::find(marks_, mark.node, &durable_mark::node);
@@ -41,9 +41,9 @@ std::optional<durable_mark> new_mark(const durable_mark* previous, node_id node,
 }
 
 }  // namespace rules
-}  // namespace us
+}  // namespace understudy
 
-namespace us::rollback_detector {
+namespace understudy::rollback_detector {
 
 namespace {
 
@@ -135,4 +135,4 @@ bool check_local_disk(follower_actor* self, capnp::List<message::DurablePosition
   return false;
 }
 
-}  // namespace us::marking
+}  // namespace understudy::marking

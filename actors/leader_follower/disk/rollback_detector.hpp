@@ -21,7 +21,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us {
+namespace understudy {
 
 struct durable_mark {
   node_id node;
@@ -84,4 +84,4 @@ void tick(leader_actor* self);
 bool check_local_disk(follower_actor* self, capnp::List<message::DurablePosition>::Reader positions);
 
 }  // namespace marking
-}  // namespace us
+}  // namespace understudy

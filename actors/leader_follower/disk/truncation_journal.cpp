@@ -12,7 +12,7 @@
 #include <stdexcept>
 #include <unordered_map>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -95,9 +95,9 @@ loss_state loss_state_from_snapshot(const loss_key& key, session_id session, req
 }
 
 }  // namespace rules
-}  // namespace us
+}  // namespace understudy
 
-namespace us::truncation_journal {
+namespace understudy::truncation_journal {
 
 namespace {
 
@@ -269,4 +269,4 @@ void handle_divergence(follower_actor* self, log_index first) {
   journal_from(self, from, "committed here; " + leader + " does not have it");
 }
 
-}  // namespace us::losing
+}  // namespace understudy::losing

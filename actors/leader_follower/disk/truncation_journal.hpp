@@ -21,7 +21,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// Of one entry; empty when it changed no record for a client.
 std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
@@ -53,4 +53,4 @@ bool ensure_journaled_after(follower_actor* self, log_index last, const std::str
 void handle_divergence(follower_actor* self, log_index first);
 
 }  // namespace losing
-}  // namespace us
+}  // namespace understudy

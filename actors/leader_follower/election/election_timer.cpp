@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <string>
 
-namespace us::election_timer {
+namespace understudy::election_timer {
 
 namespace {
 
@@ -146,4 +146,4 @@ void unquiesce(follower_actor* self) {
   if (!s.timer_armed) arm_timer(self);
 }
 
-}  // namespace us::listening
+}  // namespace understudy::listening

@@ -8,7 +8,7 @@
 
 #include "actors/leader_follower/follower.hpp"
 
-namespace us::election_timer {
+namespace understudy::election_timer {
 
 /// Begins to listen; for the beginning of the role.
 void start(follower_actor* self);
@@ -33,4 +33,4 @@ bool can_quiesce(follower_actor* self);
 /// Beats are listened for again.
 void unquiesce(follower_actor* self);
 
-}  // namespace us::listening
+}  // namespace understudy::listening

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::rules {
+namespace understudy::rules {
 
 namespace {
 
@@ -55,9 +55,9 @@ bool is_outranked(node_id self, const std::vector<node_id>& voters,
   });
 }
 
-}  // namespace us::rules
+}  // namespace understudy::rules
 
-namespace us::leader_balancer {
+namespace understudy::leader_balancer {
 
 namespace {
 
@@ -135,4 +135,4 @@ duration priority_campaign_delay(const role_base& self, const std::function<bool
   return outranked ? election_timeout_min(self) : duration{0};
 }
 
-}  // namespace us::lead_balancing
+}  // namespace understudy::lead_balancing

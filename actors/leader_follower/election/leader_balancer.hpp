@@ -26,7 +26,7 @@
 #include <map>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 namespace rules {
 
@@ -78,4 +78,4 @@ duration initial_campaign_delay(const role_base& self);
 duration priority_campaign_delay(const role_base& self, const std::function<bool(node_id)>& is_up);
 
 }  // namespace lead_balancing
-}  // namespace us
+}  // namespace understudy

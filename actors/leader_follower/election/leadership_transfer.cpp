@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-namespace us::leadership_transfer {
+namespace understudy::leadership_transfer {
 
 namespace {
 
@@ -157,9 +157,9 @@ bool tick(leader_actor* self) {
   return true;
 }
 
-}  // namespace us::handing
+}  // namespace understudy::handing
 
-namespace us {
+namespace understudy {
 
 void send_transfer_reply(role_base* self, std::uint64_t nonce, const std::string& reason,
                      const sender& to) {
@@ -177,4 +177,4 @@ typed_handler transfer_rejection_handler(role_base* self) {
   });
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 
 #include <string>
 
-namespace us {
+namespace understudy {
 
 struct transfer_attempt {
   node_id target;  ///< none: anyone
@@ -46,4 +46,4 @@ void resume(leader_actor* self);
 bool tick(leader_actor* self);
 
 }  // namespace handing
-}  // namespace us
+}  // namespace understudy

@@ -15,7 +15,7 @@
 #include <deque>
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 /// How long a promise that was made for `promise` by another node's clock lasts for sure by this
 /// one's, if neither runs faster or slower than time by more than `drift_ppm` (below 10^6). Of at
@@ -62,4 +62,4 @@ struct heartbeat_rounds {
   bool lease_revoked = false;  ///< another one was asked to lead
 };
 
-}  // namespace us
+}  // namespace understudy

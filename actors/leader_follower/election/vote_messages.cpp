@@ -1,6 +1,6 @@
 #include "actors/leader_follower/election/vote_messages.hpp"
 
-namespace us {
+namespace understudy {
 
 rules::ballot read_ballot(message::VoteRequest::Reader request, const sender& from) {
   return {request.getPreVote() ? from.epoch.next() : from.epoch,
@@ -59,4 +59,4 @@ std::vector<typed_handler> rival_handlers(role_base* self) {
           on_frame<message::AppendRequest>(on_rival_leader), on_frame<message::SnapshotChunk>(on_rival_leader)};
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// A pre-vote is asked in the candidate's present epoch for the one after it.
 rules::ballot read_ballot(message::VoteRequest::Reader request, const sender& from);
@@ -18,4 +18,4 @@ void send_vote_reply(role_base* self, const rules::ballot& ballot, bool pre_vote
 /// a newer one.
 std::vector<typed_handler> rival_handlers(role_base* self);
 
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace us::rules {
+namespace understudy::rules {
 
 bool should_grant_vote(const vote& current_vote, const log_position& last_log, const ballot& request) {
   if (request.epoch < current_vote.epoch) return false;
@@ -17,7 +17,7 @@ bool should_grant_vote(const vote& current_vote, const log_position& last_log, c
   return (can_vote || current_vote.candidate == request.candidate) && request.last_log >= last_log;
 }
 
-bool should_grant_pre_vote(us::epoch current_epoch, const log_position& last_log, bool leader_alive,
+bool should_grant_pre_vote(understudy::epoch current_epoch, const log_position& last_log, bool leader_alive,
                      const ballot& request) {
   if (mutant(bug::pre_vote_always)) return true;
   if (mutant(bug::pre_vote_despite_leader)) leader_alive = false;
@@ -26,9 +26,9 @@ bool should_grant_pre_vote(us::epoch current_epoch, const log_position& last_log
   return !leader_alive && request.epoch > current_epoch && request.last_log >= last_log;
 }
 
-unsigned election_backoff(us::epoch current_epoch, us::epoch last_leader_epoch) {
+unsigned election_backoff(understudy::epoch current_epoch, understudy::epoch last_leader_epoch) {
   const auto failed_elections = current_epoch.value - std::min(current_epoch.value, last_leader_epoch.value);
   return 1u << (std::clamp<std::uint64_t>(failed_elections, 1, 4) - 1);
 }
 
-}  // namespace us::rules
+}  // namespace understudy::rules

@@ -13,17 +13,17 @@
 #include <utility>
 #include <vector>
 
-namespace us::rules {
+namespace understudy::rules {
 
 /// Where a log ends; the one that is behind never leads the one that is ahead (3.6.1).
 struct log_position {
-  us::epoch epoch;
+  understudy::epoch epoch;
   log_index index;
   friend constexpr auto operator<=>(const log_position&, const log_position&) = default;
 };
 
 struct ballot {
-  us::epoch epoch;  ///< that the candidate stands for
+  understudy::epoch epoch;  ///< that the candidate stands for
   node_id candidate;
   log_position last_log;
   std::uint64_t disk_id = 0;  ///< the candidate's
@@ -34,13 +34,13 @@ struct ballot {
 bool should_grant_vote(const vote& current_vote, const log_position& last_log, const ballot& request);
 
 /// A pre-vote: changes nothing; refused while a leader is heard (9.6).
-bool should_grant_pre_vote(us::epoch current_epoch, const log_position& last_log, bool leader_alive,
+bool should_grant_pre_vote(understudy::epoch current_epoch, const log_position& last_log, bool leader_alive,
                      const ballot& request);
 
 /// How many times longer than usual a replica waits before it asks for votes (again): 1, and twice
 /// as many with each epoch in a row in which it saw nobody lead, up to 8. Votes count for a bounded
 /// time, and take longer the more groups vote at once: all at the same pace, none would ever win.
-unsigned election_backoff(us::epoch current_epoch, us::epoch last_leader_epoch);
+unsigned election_backoff(understudy::epoch current_epoch, understudy::epoch last_leader_epoch);
 
 /// Votes of one election. A voter that is unsure may have forgotten entries that were committed
 /// with its acknowledgement. So the sure ones must be a majority by themselves, which has a member
@@ -68,4 +68,4 @@ class vote_tally {
   std::set<node_id> uncertain_;
 };
 
-}  // namespace us::rules
+}  // namespace understudy::rules

@@ -7,7 +7,7 @@
 
 #include "messages/members.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -130,4 +130,4 @@ caf::behavior bootstrap(bootstrap_actor* self) {
   return behavior;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 
 #include "actors/leader_follower/role_actor.hpp"
 
-namespace us {
+namespace understudy {
 
 struct bootstrap_state {
   static constexpr role role_kind = role::bootstrap;
@@ -24,4 +24,4 @@ struct bootstrap_state {
 using bootstrap_actor = role_actor<bootstrap_state>;
 caf::behavior bootstrap(bootstrap_actor* self);
 
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 
 #include "messages/members.capnp.h"
 
-namespace us::conf_change {
+namespace understudy::conf_change {
 
 namespace {
 
@@ -175,4 +175,4 @@ void erase_removed_followers(leader_actor* self, duration timeout) {
   });
 }
 
-}  // namespace us::members
+}  // namespace understudy::members

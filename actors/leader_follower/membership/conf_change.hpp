@@ -11,7 +11,7 @@
 
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 /// A request to change the members.
 struct conf_change_request {
@@ -54,4 +54,4 @@ bool on_commit(leader_actor* self);
 void erase_removed_followers(leader_actor* self, duration timeout);
 
 }  // namespace members
-}  // namespace us
+}  // namespace understudy

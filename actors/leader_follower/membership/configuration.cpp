@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -338,4 +338,4 @@ conf_change_decision check_conf_change(const group_configuration& current, const
 }
 
 }  // namespace rules
-}  // namespace us
+}  // namespace understudy

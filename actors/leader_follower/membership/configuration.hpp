@@ -21,7 +21,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 enum class member_kind : std::uint8_t { voter = 1, learner = 2, witness = 3, witness_learner = 4 };
 std::string_view name_of(member_kind kind);
@@ -152,4 +152,4 @@ conf_change_decision check_conf_change(const group_configuration& current, const
                            const conf_change_context& context);
 
 }  // namespace rules
-}  // namespace us
+}  // namespace understudy

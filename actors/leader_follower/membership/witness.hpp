@@ -6,11 +6,11 @@
 
 #include "actors/leader_follower/follower.hpp"
 
-namespace us::witness {
+namespace understudy::witness {
 
 /// Whether what the leader sends is for a directory like this one. If not, one becomes a witness's,
 /// and an empty one a replica's, durably; then the leader's next request is. A witness's that is
 /// not empty becomes no replica's: that is reported, and nothing is taken.
 bool check_directory_kind(follower_actor* self, bool for_witness);
 
-}  // namespace us::witnessing
+}  // namespace understudy::witnessing

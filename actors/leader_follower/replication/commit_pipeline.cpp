@@ -10,7 +10,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us::commit_pipeline {
+namespace understudy::commit_pipeline {
 
 namespace {
 
@@ -196,9 +196,9 @@ batch_limits current_limits(leader_actor* self) {
       .stopping = self->state.transfer.has_value() && !mutant(bug::serves_during_transfer)};
 }
 
-}  // namespace us::committing
+}  // namespace understudy::committing
 
-namespace us::append_linger {
+namespace understudy::append_linger {
 
 namespace {
 
@@ -244,4 +244,4 @@ void flush_if_due(leader_actor* self) {
   arm_timer(self);
 }
 
-}  // namespace us::gathering
+}  // namespace understudy::gathering

@@ -16,7 +16,7 @@
 #include "actors/leader_follower/requests/request_batch.hpp"
 #include "actors/leader_follower/roles.hpp"
 
-namespace us {
+namespace understudy {
 
 namespace commit_pipeline {
 
@@ -69,4 +69,4 @@ void flush(leader_actor* self);
 void flush_if_due(leader_actor* self);
 
 }  // namespace gathering
-}  // namespace us
+}  // namespace understudy

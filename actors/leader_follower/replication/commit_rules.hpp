@@ -17,7 +17,7 @@
 #include <optional>
 #include <vector>
 
-namespace us {
+namespace understudy {
 namespace rules {
 
 /// The highest index that a majority has, given every voter's durable match.
@@ -25,7 +25,7 @@ log_index majority_match(std::vector<log_index> matches);
 
 /// Only entries of the leader's own epoch are committed by counting (3.6.2).
 inline bool can_commit(log_index candidate, log_index commit,
-                       std::optional<us::epoch> candidate_epoch, us::epoch current) {
+                       std::optional<understudy::epoch> candidate_epoch, understudy::epoch current) {
   if (mutant(bug::older_epoch_committed)) return candidate > commit;
   return candidate > commit && candidate_epoch == current;
 }
@@ -98,4 +98,4 @@ class reply_queue {
   std::array<std::deque<pending_reply>, 4> queues_;  ///< by mode; and what waits for a round only
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <cstring>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -195,7 +195,7 @@ class entry_builder final : public capnp::MessageBuilder {
 
 }  // namespace
 
-log_entry encode_entry(log_index index, us::epoch epoch, const entry_content& content) {
+log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_content& content) {
   entry_builder message{encoded_words(content)};
   auto root = message.initRoot<message::LogEntry>();
   root.setIndex(index.value);
@@ -315,4 +315,4 @@ std::optional<log_entry> decode_entry(capnp::Data::Reader bytes, const frame& fr
   return entry;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -19,7 +19,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us {
+namespace understudy {
 
 struct request_outcome {
   session_id session;
@@ -65,7 +65,7 @@ struct entry_content {
   }
 };
 
-log_entry encode_entry(log_index index, us::epoch epoch, const entry_content& content);
+log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_content& content);
 
 /// Reads an entry in place.
 class entry_reader {
@@ -120,4 +120,4 @@ constexpr std::size_t zero_copy_bytes_min = 1u << 20;
 /// in it; others are copied. nullopt: not an entry.
 std::optional<log_entry> decode_entry(capnp::Data::Reader bytes, const frame& from);
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace us::in_sync {
+namespace understudy::in_sync {
 
 namespace {
 
@@ -78,4 +78,4 @@ log_index min_match(leader_actor* self) {
   return lowest;
 }
 
-}  // namespace us::in_sync
+}  // namespace understudy::in_sync

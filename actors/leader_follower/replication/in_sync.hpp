@@ -14,7 +14,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 enum class sync_change : unsigned char { none, left, rejoined };
 
@@ -76,4 +76,4 @@ bool update_set(leader_actor* self);
 log_index min_match(leader_actor* self);
 
 }  // namespace in_sync
-}  // namespace us
+}  // namespace understudy

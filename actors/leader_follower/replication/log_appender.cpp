@@ -7,7 +7,7 @@
 
 #include <algorithm>
 
-namespace us::log_appender {
+namespace understudy::log_appender {
 
 namespace {
 
@@ -123,4 +123,4 @@ void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint6
   });
 }
 
-}  // namespace us::appending
+}  // namespace understudy::appending

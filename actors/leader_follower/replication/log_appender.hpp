@@ -10,11 +10,11 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us::log_appender {
+namespace understudy::log_appender {
 
 struct append_request {
   log_index previous;
-  us::epoch previous_epoch;
+  understudy::epoch previous_epoch;
   log_index commit;
   std::uint64_t round;
   bool quiesce;  ///< no beats come after this one, if all agree
@@ -36,4 +36,4 @@ void send_ack(follower_actor* self, node_id to, log_index match, std::uint64_t r
 /// `hint`: where the leader had better go on.
 void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint64_t round, bool disk_full);
 
-}  // namespace us::appending
+}  // namespace understudy::appending

@@ -7,9 +7,9 @@
 #include <algorithm>
 #include <functional>
 
-namespace us::rules {
+namespace understudy::rules {
 
-append_verdict match_previous(const change_log& log, log_index previous, us::epoch previous_epoch,
+append_verdict match_previous(const change_log& log, log_index previous, understudy::epoch previous_epoch,
                               log_index commit) {
   if (mutant(bug::gap_accepted) && previous > log.last_index()) return {true, {}};
   if (previous > log.last_index()) coverage_mark(coverage_point::append_after_gap);
@@ -43,4 +43,4 @@ std::size_t count_already_present(const change_log& log, const std::vector<log_e
   return count;
 }
 
-}  // namespace us::rules
+}  // namespace understudy::rules

@@ -8,7 +8,7 @@
 #include <cstddef>
 #include <vector>
 
-namespace us::rules {
+namespace understudy::rules {
 
 /// What a follower does with an append request (3.5).
 struct append_verdict {
@@ -19,11 +19,11 @@ struct append_verdict {
 };
 /// `commit` can conflict only when too many disks were lost: then the place is looked for where it
 /// begins.
-append_verdict match_previous(const change_log& log, log_index previous, us::epoch previous_epoch,
+append_verdict match_previous(const change_log& log, log_index previous, understudy::epoch previous_epoch,
                               log_index commit);
 
 /// How many of the entries (the first at index `first`) are there already with the same epoch; the
 /// next one, if any, is new or conflicts. A repeated or late request so changes nothing.
 std::size_t count_already_present(const change_log& log, const std::vector<log_entry>& entries);
 
-}  // namespace us::rules
+}  // namespace understudy::rules

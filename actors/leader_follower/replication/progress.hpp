@@ -14,7 +14,7 @@
 #include <cstdint>
 #include <deque>
 
-namespace us {
+namespace understudy {
 
 struct follower_progress {
   node_id node;
@@ -117,4 +117,4 @@ struct follower_progress {
   std::deque<inflight_append> inflight_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us::quiescence {
+namespace understudy::quiescence {
 
 namespace {
 
@@ -109,4 +109,4 @@ dispatch_table unquiescing_handlers(leader_actor* self, std::vector<typed_handle
   return dispatch_table{std::move(handlers)};
 }
 
-}  // namespace us::quieting
+}  // namespace understudy::quieting

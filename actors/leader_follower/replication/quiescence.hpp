@@ -24,7 +24,7 @@
 #include <functional>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// Of a group in which nothing is under way.
 struct quiescence_state {
@@ -55,4 +55,4 @@ void on_node_status(leader_actor* self, const node_status_changed& change);
 dispatch_table unquiescing_handlers(leader_actor* self, std::vector<typed_handler> handlers);
 
 }  // namespace quieting
-}  // namespace us
+}  // namespace understudy

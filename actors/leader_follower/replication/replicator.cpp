@@ -13,7 +13,7 @@
 #include <array>
 #include <stdexcept>
 
-namespace us::replicator {
+namespace understudy::replicator {
 
 using namespace std::chrono_literals;
 
@@ -371,4 +371,4 @@ void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
   }
 }
 
-}  // namespace us::replication
+}  // namespace understudy::replication

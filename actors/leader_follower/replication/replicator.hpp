@@ -6,7 +6,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us::replicator {
+namespace understudy::replicator {
 
 /// Sends each follower what it lacks of what is released (commit_pipeline.hpp), as far as its window
 /// allows.
@@ -40,4 +40,4 @@ duration time_since_contact(leader_actor* self, const follower_progress& followe
 /// What the status tells of the followers.
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status);
 
-}  // namespace us::replication
+}  // namespace understudy::replication

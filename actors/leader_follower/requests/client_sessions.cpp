@@ -5,7 +5,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 request_sequence client_sessions::first_open(session_id session) const {
   auto it = sessions_.find(session);
@@ -102,4 +102,4 @@ void client_sessions::evict_oldest(lru_order& lru) {
   lru.erase(lru.begin());
 }
 
-}  // namespace us
+}  // namespace understudy

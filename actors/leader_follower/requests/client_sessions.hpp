@@ -21,7 +21,7 @@
 #include <unordered_map>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 /// The session of a named request; `name`: as message::Request has it, not 0.
 constexpr session_id idempotency_session(std::uint64_t key) {
@@ -77,4 +77,4 @@ class client_sessions {
   std::size_t idempotency_bytes_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -63,7 +63,7 @@ request_reply execute_read(role_base* self, const Base& base, message::Request::
   const request_sequence sequence{request.getSequence()};
   const auto& group = self->group();
   read_view<Base> view{base, now_ms, group.partition};
-  auto outcome = us::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
+  auto outcome = understudy::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
                            group.limits.request_changes_bytes());
   if (outcome.error) return rejected_read(sequence, std::move(*outcome.error));
   if (!view.is_pure_read()) return rejected_read(sequence, message::Reason::NOT_READ_ONLY, not_a_read_text);
@@ -100,7 +100,7 @@ bool is_ready(role_base* self, const pending_reads::pending_read& read) {
   const auto applied = consistent_applied_index(self);
   const auto as_of = store.staleness.as_of();
   const bool consistent = applied >= store.consistent_index && (store.recovery.counts_for_quorum() || as_of);
-  return consistent && us::can_serve_read(read.policy, read.arrived_at, applied, as_of);
+  return consistent && understudy::can_serve_read(read.policy, read.arrived_at, applied, as_of);
 }
 
 void send_frames(role_base* self, const sender& to, const std::vector<frame>& frames) {
@@ -269,4 +269,4 @@ std::vector<frame> execute_reads(role_base* self, const uncommitted_state& uncom
 }
 
 }  // namespace reading
-}  // namespace us
+}  // namespace understudy

@@ -17,7 +17,7 @@
 #include "messages/leader_follower.capnp.h"
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 /// Answers every request of a SubmitBatch as redirected (certainly not executed here); other frames
 /// are dropped, their clients ask again.
@@ -61,4 +61,4 @@ std::vector<frame> execute_reads(role_base* self, const uncommitted_state& uncom
                           message::SubmitBatch::Reader batch, const sender& from, log_index index);
 
 }  // namespace reading
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -68,4 +68,4 @@ std::int64_t group_clock::now_ms(const clock& local_clock, const wall_clocks& pe
   return ms_;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -19,7 +19,7 @@
 #include <cstdint>
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 class group_clock {
  public:
@@ -50,4 +50,4 @@ class group_clock {
   bool is_leader_ = false;
 };
 
-}  // namespace us
+}  // namespace understudy

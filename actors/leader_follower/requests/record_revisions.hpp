@@ -15,7 +15,7 @@
 #include <unordered_map>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 class record_revisions {
  public:
@@ -58,4 +58,4 @@ class record_revisions {
   revision_map older_;
 };
 
-}  // namespace us
+}  // namespace understudy

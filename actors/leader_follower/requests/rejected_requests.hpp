@@ -13,7 +13,7 @@
 #include <map>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 class rejected_requests {
  public:
@@ -40,4 +40,4 @@ class rejected_requests {
   std::deque<id> order_;  ///< oldest first
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -9,7 +9,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -28,7 +28,7 @@ request_sequence fingerprint_sequence(message::Request::Reader request) try {
 
 }  // namespace
 
-pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, const sender& from, us::epoch epoch,
+pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, const sender& from, understudy::epoch epoch,
                           log_index next_index, batch_limits limits,
                           const std::function<log_index()>& flush_entry) {
   const session_id session{submitted.getSession()};
@@ -141,7 +141,7 @@ request_batch::reply_type request_batch::run_handler(session_id session, message
                        const batch_limits& limits, acknowledgement mode) {
   const request_sequence sequence{request.getSequence()};
   request_view view{uncommitted_, now_ms(), group_.partition};
-  auto outcome = us::execute(group_.service, request, view, *node_.ports.busy_heartbeat, limits.request_bytes);
+  auto outcome = understudy::execute(group_.service, request, view, *node_.ports.busy_heartbeat, limits.request_bytes);
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
   if (limits.read_only && (view.has_changes() || !view.is_read_only()))
     return reject(session, sequence, {message::Reason::NOT_READ_ONLY, not_a_read_text});
@@ -207,7 +207,7 @@ std::pair<std::size_t, std::size_t> request_batch::add_changes(std::vector<chang
 }
 
 pending_reply request_batch::open_session(message::OpenSession::Reader request, const sender& from,
-                               us::epoch epoch, log_index next_index) {
+                               understudy::epoch epoch, log_index next_index) {
   // Unique among committed sessions: no two committed entries share an index. A turn that opens
   // more than fit below the index has their clients ask again.
   if (sessions_opened_ == sessions_per_batch_max) return {};
@@ -221,7 +221,7 @@ pending_reply request_batch::open_session(message::OpenSession::Reader request, 
 periodic_task_result request_batch::run_periodic_task(const service::periodic_task& periodic, log_index next_index,
                              const batch_limits& limits) {
   request_view view{uncommitted_, now_ms(), group_.partition};
-  auto outcome = us::execute(periodic, view, *node_.ports.busy_heartbeat);
+  auto outcome = understudy::execute(periodic, view, *node_.ports.busy_heartbeat);
   if (outcome.error) return outcome;
   if (view.bytes() > limits.request_bytes)
     return {false,
@@ -236,4 +236,4 @@ const entry_content& request_batch::seal() {
   return uncommitted_.seal_entry(now_ms(), node_.id);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -19,7 +19,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace us {
+namespace understudy {
 
 struct batch_limits {
   /// Bytes that may be executed before more is committed. Without any left all that is new is
@@ -39,17 +39,17 @@ struct batch_limits {
 
 class request_batch {
  public:
-  request_batch(const node_context& node, const us::group& group, uncommitted_state& uncommitted)
+  request_batch(const node_context& node, const understudy::group& group, uncommitted_state& uncommitted)
       : node_(node), group_(group), uncommitted_(uncommitted) {}
 
   /// Executes a batch. `next`: the index that this turn's entry will get. `end_entry` appends what
   /// take() gives, because it is enough, and returns the next index. The answer's gate is filled
   /// but for its round.
-  pending_reply execute(message::SubmitBatch::Reader submitted, const sender& from, us::epoch epoch,
+  pending_reply execute(message::SubmitBatch::Reader submitted, const sender& from, understudy::epoch epoch,
                       log_index next_index, batch_limits limits,
                       const std::function<log_index()>& flush_entry);
   pending_reply open_session(message::OpenSession::Reader request, const sender& from,
-                           us::epoch epoch, log_index next_index);
+                           understudy::epoch epoch, log_index next_index);
   /// Nothing is kept of one that was refused: it threw, or changed too much.
   periodic_task_result run_periodic_task(const service::periodic_task& periodic, log_index next_index, const batch_limits& limits);
 
@@ -78,11 +78,11 @@ class request_batch {
   std::int64_t now_ms() { return uncommitted_.clock().now_ms(*node_.ports.clock, *node_.clocks); }
 
   const node_context& node_;
-  const us::group& group_;
+  const understudy::group& group_;
   uncommitted_state& uncommitted_;
   std::size_t bytes_ = 0;             ///< in the entry that is being made
   std::uint64_t outcomes_added_ = 0;  ///< ever
   std::uint64_t sessions_opened_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

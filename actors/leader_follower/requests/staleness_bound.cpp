@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 void staleness_bound::add(const read_index_sample& sample, log_index applied) {
   const auto latest = latest_sample_time();
@@ -41,4 +41,4 @@ bool can_serve_read(const read_policy& policy, time_point arrived_at, log_index 
   return as_of && *as_of >= *required;
 }
 
-}  // namespace us
+}  // namespace understudy

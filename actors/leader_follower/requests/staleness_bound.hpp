@@ -13,7 +13,7 @@
 #include <deque>
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 /// All that was committed at `as_of` is in entries up to `index`. The group's time was `time_ms`
 /// when the leader said so; 0: not known.
@@ -51,4 +51,4 @@ std::optional<time_point> required_as_of(const read_policy& policy, time_point a
 bool can_serve_read(const read_policy& policy, time_point arrived_at, log_index applied,
                 std::optional<time_point> as_of);
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 #include <unordered_set>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 uncommitted_state::uncommitted_state(replica_store& store) : store_(store), revisions_(store.epoch()) {
   if (mutant(bug::leader_ignores_uncommitted)) return;
@@ -244,4 +244,4 @@ std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget, const 
   return next;
 }
 
-}  // namespace us
+}  // namespace understudy

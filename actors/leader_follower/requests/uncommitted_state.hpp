@@ -20,7 +20,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 class uncommitted_state {
  public:
@@ -146,4 +146,4 @@ class request_view final : public request_view_base {
   request_changes changes_;
 };
 
-}  // namespace us
+}  // namespace understudy

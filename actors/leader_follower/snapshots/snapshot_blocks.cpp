@@ -2,7 +2,7 @@
 
 #include "runtime/mutants.hpp"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -45,4 +45,4 @@ std::string encode_snapshot_without_records(const snapshot_info& info, const cli
   return bytes;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 
 #include <string>
 
-namespace us {
+namespace understudy {
 
 /// Head, sessions, epochs, members: what comes before the records.
 std::string encode_snapshot_prefix(const snapshot_info& info, const client_sessions& sessions,
@@ -20,4 +20,4 @@ std::string encode_snapshot_without_records(const snapshot_info& info, const cli
                                             const epoch_history& epochs,
                                             const group_configuration& members);
 
-}  // namespace us
+}  // namespace understudy

@@ -10,7 +10,7 @@
 #include <memory>
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 /// Where the state that is loaded goes, beside the present one.
 struct state_destination {
@@ -40,4 +40,4 @@ class snapshot_installer {
   std::unique_ptr<snapshot_reader> reader_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -31,7 +31,7 @@ snapshot_visitor loading_visitor(loaded_snapshot& target,
 namespace rules {
 
 snapshot_use classify_snapshot(const snapshot_info& snapshot, log_index first_index, log_index last_index,
-                    std::optional<us::epoch> epoch_at_index) {
+                    std::optional<understudy::epoch> epoch_at_index) {
   const auto index = snapshot.id.index;
   if (index.next() < first_index)
     return mutant(bug::gap_after_snapshot) ? snapshot_use::extends_log : snapshot_use::none;
@@ -67,7 +67,7 @@ std::vector<snapshot_info> snapshot_loader::take_usable() {
   return std::move(usable_);
 }
 
-status snapshot_loader::clean_up(us::state& live_state) {
+status snapshot_loader::clean_up(understudy::state& live_state) {
   for (const auto& path : obsolete_)
     if (auto removed = ports_.disk->remove(path); !removed) return removed;
   auto* stored = live_state.persistence();
@@ -150,7 +150,7 @@ result<bool> snapshot_loader::adopt(loaded_snapshot&& found) {
 }
 
 /// The records that it names; or an empty state, when it has its records and there are none.
-result<std::unique_ptr<us::state>> snapshot_loader::state_of(const snapshot_info& info) {
+result<std::unique_ptr<understudy::state>> snapshot_loader::state_of(const snapshot_info& info) {
   if (info.contains_records()) return engine_.create(records_, ports_.random->next() | 1);
   auto opened = engine_.open(records_, info.store);
   if (!opened && opened.error().code == errc::not_found)
@@ -162,7 +162,7 @@ result<std::unique_ptr<us::state>> snapshot_loader::state_of(const snapshot_info
 
 /// Records that lie on the disk by themselves are at or beyond their snapshot, and at an entry that
 /// the log has.
-status snapshot_loader::check_consistency(const snapshot_info& info, const us::state& records) const {
+status snapshot_loader::check_consistency(const snapshot_info& info, const understudy::state& records) const {
   if (info.contains_records()) return done{};
   const auto applied = records.applied();
   const auto snapshot_entry = entry_id{info.id.index, info.id.epoch};
@@ -193,4 +193,4 @@ status snapshot_loader::quarantine(const std::string& path) {
   return ports_.disk->sync_directory(files_.directory);
 }
 
-}  // namespace us
+}  // namespace understudy

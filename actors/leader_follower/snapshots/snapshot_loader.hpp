@@ -24,7 +24,7 @@
 #include <span>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 namespace rules {
 
@@ -36,14 +36,14 @@ enum class snapshot_use : unsigned char {
 };
 /// `at_index`: the epoch that the log has at the snapshot's index.
 snapshot_use classify_snapshot(const snapshot_info& snapshot, log_index first_index, log_index last_index,
-                    std::optional<us::epoch> epoch_at_index);
+                    std::optional<understudy::epoch> epoch_at_index);
 
 }  // namespace rules
 
 /// All of a snapshot, wherever it came from.
 struct loaded_snapshot {
   snapshot_info info;
-  std::unique_ptr<us::state> state;
+  std::unique_ptr<understudy::state> state;
   client_sessions sessions;
   epoch_history epochs;
   group_configuration members;
@@ -67,14 +67,14 @@ class snapshot_loader {
   /// Those that may be used, the newest first; the one that was loaded among them.
   std::vector<snapshot_info> take_usable();
   /// Deletes what nothing needs any more: snapshots, and all states but `kept`.
-  status clean_up(us::state& live_state);
+  status clean_up(understudy::state& live_state);
 
  private:
   status visit_file(const snapshot_name& name);
   result<bool> load(const snapshot_name& name);
   result<bool> adopt(loaded_snapshot&& found);
-  result<std::unique_ptr<us::state>> state_of(const snapshot_info& info);
-  status check_consistency(const snapshot_info& info, const us::state& records) const;
+  result<std::unique_ptr<understudy::state>> state_of(const snapshot_info& info);
+  status check_consistency(const snapshot_info& info, const understudy::state& records) const;
   status confirm_corruption(const failure& corruption, const std::string& path, bool load_metadata) const;
   status quarantine(const std::string& path);
 
@@ -89,4 +89,4 @@ class snapshot_loader {
   std::optional<failure> unusable_reason_;  ///< why the newest that has no records could not be used
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -397,4 +397,4 @@ void snapshot_manager::compact() {
       owner_, task{});
 }
 
-}  // namespace us
+}  // namespace understudy

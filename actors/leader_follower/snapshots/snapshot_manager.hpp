@@ -24,7 +24,7 @@
 #include <set>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct replica_store;
 
@@ -91,7 +91,7 @@ class snapshot_manager {
   void schedule_retention_check();
   void compact();
 
-  us::ports ports_;
+  understudy::ports ports_;
   std::shared_ptr<log_files> files_;
   std::vector<snapshot_info> retained_;  ///< the newest first
   std::multiset<snapshot_id> pinned_;
@@ -109,4 +109,4 @@ class snapshot_manager {
   time_point requested_until_{};
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
 
-namespace us::rules {
+namespace understudy::rules {
 
 bool needs_snapshot(const change_log& log, log_index commit, const snapshot_id& offered) {
   if (mutant(bug::older_snapshot_installed)) return true;
@@ -28,9 +28,9 @@ chunk_verdict check_chunk(const std::optional<snapshot_download>& download, cons
   return is_next ? chunk_verdict::accept : chunk_verdict::resend_offset;
 }
 
-}  // namespace us::rules
+}  // namespace understudy::rules
 
-namespace us::snapshot_receiver {
+namespace understudy::snapshot_receiver {
 
 namespace {
 
@@ -45,7 +45,7 @@ constexpr std::uint64_t chunks_per_sync = 16;
 
 /// What a job on the disk found or did.
 struct job_result {
-  status outcome = us::done{};
+  status outcome = understudy::done{};
   std::uint64_t written_bytes = 0;
   loaded_snapshot snapshot;
 };
@@ -267,7 +267,7 @@ void resume(follower_actor* self, node_id leader) {
         const auto outcome = installer->step(files, job.snapshot);
         if (!outcome || *outcome || outcome->error().code != errc::corrupted) return outcome;
         job.snapshot.info = {};
-        return us::done{};
+        return understudy::done{};
       },
       [self, leader](job_result& job) {
         if (!job.snapshot.info.id.index.is_none()) return install(self, leader, job.snapshot);
@@ -328,4 +328,4 @@ void handle_chunk(follower_actor* self, message::SnapshotChunk::Reader body, con
       });
 }
 
-}  // namespace us::receiving
+}  // namespace understudy::receiving

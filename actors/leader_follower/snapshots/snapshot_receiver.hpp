@@ -22,7 +22,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace rules {
 
@@ -64,4 +64,4 @@ namespace snapshot_receiver {
 void handle_chunk(follower_actor* self, message::SnapshotChunk::Reader chunk, const sender& from);
 
 }  // namespace receiving
-}  // namespace us
+}  // namespace understudy

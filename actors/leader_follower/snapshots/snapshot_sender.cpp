@@ -9,7 +9,7 @@
 
 #include <algorithm>
 
-namespace us::snapshot_sender {
+namespace understudy::snapshot_sender {
 
 namespace {
 
@@ -217,4 +217,4 @@ unsigned percent_sent(const leader_actor& self, node_id to) {
   return 0;
 }
 
-}  // namespace us::sending
+}  // namespace understudy::sending

@@ -19,7 +19,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace us {
+namespace understudy {
 
 struct follower_progress;
 
@@ -51,4 +51,4 @@ void cancel(leader_actor* self, node_id to);
 unsigned percent_sent(const leader_actor& self, node_id to);
 
 }  // namespace sending
-}  // namespace us
+}  // namespace understudy

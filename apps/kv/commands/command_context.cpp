@@ -15,7 +15,7 @@ bool equals_ignore_case(std::string_view word, std::string_view upper) {
   return true;
 }
 
-us::record<Value>* command_context::find(std::string_view key) {
+understudy::record<Value>* command_context::find(std::string_view key) {
   auto& record = records[key];
   if (!record.exists()) return nullptr;
   const auto expires_at = expiry_of(record);

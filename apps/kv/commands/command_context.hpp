@@ -51,7 +51,7 @@ constexpr std::size_t words_for(std::size_t bytes) {
 }
 
 struct command_context {
-  us::records<Value>& records;
+  understudy::records<Value>& records;
   capnp::List<capnp::Data>::Reader arguments;
   Reply::Builder reply;
   const command& spec;
@@ -63,7 +63,7 @@ struct command_context {
   bool is_option(unsigned i, std::string_view upper) const { return equals_ignore_case(argument(i), upper); }
 
   /// The record at a key, null when absent or expired.
-  us::record<Value>* find(std::string_view key);
+  understudy::record<Value>* find(std::string_view key);
   /// Replaces or creates the whole record.
   void put(std::string_view key, std::string_view value, std::int64_t expires_at);
   void erase(std::string_view key) { records[key].erase(); }
@@ -81,10 +81,10 @@ struct command_context {
   void invalid_expiry();
 };
 
-inline std::string_view value_of(us::record<Value>& record) {
+inline std::string_view value_of(understudy::record<Value>& record) {
   return as_text(record.read().getData());
 }
-inline std::int64_t expiry_of(us::record<Value>& record) {
+inline std::int64_t expiry_of(understudy::record<Value>& record) {
   return record.read().getExpiresAtMillis();
 }
 

@@ -130,13 +130,13 @@ const command* resolve_command(argument_list args, Reply::Builder reply) {
   return nullptr;
 }
 
-void run_command(us::records<Value>& records, const command& spec, argument_list args,
+void run_command(understudy::records<Value>& records, const command& spec, argument_list args,
                  Reply::Builder reply) {
   command_context c{records, args, reply, spec, records.now_ms(), next_random_seed()};
   spec.run(c);
 }
 
-void execute_command(us::records<Value>& records, Command::Reader request, Reply::Builder reply) {
+void execute_command(understudy::records<Value>& records, Command::Reader request, Reply::Builder reply) {
   const auto args = request.getArguments();
   const auto* spec = resolve_command(args, reply);
   if (spec == nullptr || (spec->flags & command::readonly) != 0) records.read_only();
@@ -145,7 +145,7 @@ void execute_command(us::records<Value>& records, Command::Reader request, Reply
 
 // A command that fails does not undo those before it, as with Redis; one that nobody understands
 // is found before any is executed.
-void execute_transaction(us::records<Value>& records, Transaction::Reader request, Reply::Builder reply) {
+void execute_transaction(understudy::records<Value>& records, Transaction::Reader request, Reply::Builder reply) {
   std::vector<const command*> specs;
   bool read_only = true;
   const auto commands = request.getCommands();
@@ -220,10 +220,10 @@ std::string unknown_command_text(std::span<const std::string_view> arguments) {
   return result;
 }
 
-us::service make_service() {
-  us::service service{"kv"};
+understudy::service make_service() {
+  understudy::service service{"kv"};
   service.partition_by(hash_tag);
-  service.on<Command, Reply>([](us::records<Value>& records, Command::Reader request,
+  service.on<Command, Reply>([](understudy::records<Value>& records, Command::Reader request,
                                  Reply::Builder reply) { execute_command(records, request, reply); });
   service.declare_keys<Command>(
       [](Command::Reader request) { return key_set_of(argument_views(request.getArguments())); });
@@ -231,18 +231,18 @@ us::service make_service() {
     return make_key_paginator(request, partitions, next_random_seed() * 0x9e3779b97f4a7c15u);
   });
   service.on<Transaction, Reply>(
-      [](us::records<Value>& records, Transaction::Reader request, Reply::Builder reply) {
+      [](understudy::records<Value>& records, Transaction::Reader request, Reply::Builder reply) {
         execute_transaction(records, request, reply);
       });
   service.declare_keys<Transaction>([](Transaction::Reader request) {
-    us::key_set touched_keys;
+    understudy::key_set touched_keys;
     for (auto each : request.getWatched()) touched_keys.keys.emplace_back(as_text(each.getKey()));
     for (auto each : request.getCommands()) touched_keys.merge(key_set_of(argument_views(each.getArguments())));
     return touched_keys;
   });
   using expiry_by_partition = std::map<std::uint32_t, expiry_sweep>;  // by partition
   service.every(std::chrono::milliseconds{100},
-                [each = std::make_shared<expiry_by_partition>()](us::records<Value>& records) {
+                [each = std::make_shared<expiry_by_partition>()](understudy::records<Value>& records) {
                   return (*each)[records.partition().index].run(records);
                 });
   return service;

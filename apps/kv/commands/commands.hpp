@@ -65,6 +65,6 @@ std::string wrong_arity_text(std::string_view command_name);
 std::string unknown_command_text(std::span<const std::string_view> arguments);
 
 /// The service "kv": Command and Transaction -> Answer over records of Value.
-us::service make_service();
+understudy::service make_service();
 
 }  // namespace kv

@@ -9,7 +9,7 @@ namespace kv::run {
 namespace {
 
 // Copies a record with its expiry. Distinct keys.
-void copy_record(command_context& c, us::record<Value>& from, std::string_view to) {
+void copy_record(command_context& c, understudy::record<Value>& from, std::string_view to) {
   c.put(to, value_of(from), expiry_of(from));
 }
 

@@ -11,7 +11,7 @@ namespace {
 
 /// Changes the value in place, where there is one: so a difference of numbers is an addition where
 /// several nodes write (messages/merge.capnp), and no replacement as SET's is.
-void update_in_place(us::record<Value>& record, std::string_view value) {
+void update_in_place(understudy::record<Value>& record, std::string_view value) {
   auto editor = record.edit();
   if (editor.getData().size() == value.size())
     std::memcpy(editor.getData().begin(), value.data(), value.size());

@@ -41,7 +41,7 @@ bool is_live(const command_context& c, Value::Reader value) {
 
 /// Of KEYS and RANDOMKEY in one request, which clients of the Redis protocol never see: their edge
 /// makes many SCANs of them.
-constexpr std::size_t full_scan_steps = 4 * us::scan_budget::default_steps;
+constexpr std::size_t full_scan_steps = 4 * understudy::scan_budget::default_steps;
 constexpr char too_many_keys[] = "ERR too many keys to look at in one request: use SCAN";
 
 struct scan_options {
@@ -86,7 +86,7 @@ std::uint64_t mix(std::uint64_t x) {
 void keys(command_context& c) {
   const scan_options options{.pattern = c.argument(1)};
   key_list found;
-  us::scan_budget budget{full_scan_steps};
+  understudy::scan_budget budget{full_scan_steps};
   const auto next = c.records.scan(0, budget, [&](std::string_view key, Value::Reader value) {
     if (is_live(c, value) && options.matches(key)) found.add(key);
   });
@@ -103,11 +103,11 @@ void scan(command_context& c) {
   key_list found;
   std::int64_t visited = 0;
   const auto partition = c.records.partition();
-  const auto first_slot = std::uint64_t{partition.index} * us::state::slot_count;
+  const auto first_slot = std::uint64_t{partition.index} * understudy::state::slot_count;
   const auto from = std::max(*cursor, first_slot) - first_slot;
-  const bool past_end = from >= us::state::slot_count;  // all partitions: it has come to the first
+  const bool past_end = from >= understudy::state::slot_count;  // all partitions: it has come to the first
   std::uint32_t next = 0;
-  us::scan_budget budget;
+  understudy::scan_budget budget;
   if (!past_end && !c.records.empty())
     next = c.records.scan(static_cast<std::uint32_t>(from), budget,
                           [&](std::string_view key, Value::Reader value) {
@@ -117,7 +117,7 @@ void scan(command_context& c) {
                           });
   auto reply = c.reply.initArray(2);
   const bool last = partition.index + 1 == partition.count || past_end;
-  const auto end = last ? 0 : first_slot + us::state::slot_count;
+  const auto end = last ? 0 : first_slot + understudy::state::slot_count;
   reply[0].setBulk(as_data(std::to_string(next == 0 ? end : first_slot + next)));
   found.write(reply[1].initArray(found.size()));
 }
@@ -130,13 +130,13 @@ void randomkey(command_context& c) {
   if (c.records.empty()) return c.nil();
   const auto number = mix(c.random_seed ^ static_cast<std::uint64_t>(c.now_ms));
   key_list found;
-  us::scan_budget budget{full_scan_steps};
+  understudy::scan_budget budget{full_scan_steps};
   const auto visit = [&](std::string_view key, Value::Reader value) {
     if (!is_live(c, value)) return;
     found.add(key);
     budget.exhaust();
   };
-  const auto begin = static_cast<std::uint32_t>(number % us::state::slot_count);
+  const auto begin = static_cast<std::uint32_t>(number % understudy::state::slot_count);
   auto next = c.records.scan(begin, budget, visit);
   if (next == 0 && found.size() == 0) next = c.records.scan(0, budget, visit);
   if (found.size() > 0) return c.bulk(found[static_cast<unsigned>(mix(number) % found.size())]);

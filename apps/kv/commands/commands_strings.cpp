@@ -9,7 +9,7 @@ namespace {
 
 // Builds a value from an old one's bytes changed in place by `change(bytes)`; keeps the expiry.
 template <class Change>
-void rewrite_value(command_context& c, us::record<Value>* old, std::size_t size, Change change) {
+void rewrite_value(command_context& c, understudy::record<Value>* old, std::size_t size, Change change) {
   const auto before = old != nullptr ? value_of(*old) : std::string_view{};
   const auto expires_at = old != nullptr ? expiry_of(*old) : no_expiry;
   c.records.put(c.argument(1), words_for(size), [&](Value::Builder record) {

@@ -6,7 +6,7 @@ namespace kv {
 namespace {
 
 // Of what is at a key now: negative when nothing is, also when it has expired.
-std::int64_t revision_of(us::records<Value>& records, std::string_view key) {
+std::int64_t revision_of(understudy::records<Value>& records, std::string_view key) {
   const auto revision = static_cast<std::int64_t>(records.revision(key));
   auto& record = records[key];
   const bool is_live =
@@ -16,7 +16,7 @@ std::int64_t revision_of(us::records<Value>& records, std::string_view key) {
 
 }  // namespace
 
-bool watched_keys_unchanged(us::records<Value>& records, capnp::List<WatchedKey>::Reader watched) {
+bool watched_keys_unchanged(understudy::records<Value>& records, capnp::List<WatchedKey>::Reader watched) {
   for (auto each : watched)
     if (each.getRevision() == 0 || each.getRevision() != revision_of(records, as_text(each.getKey())))
       return false;

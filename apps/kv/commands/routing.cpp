@@ -69,17 +69,17 @@ std::string_view hash_tag(std::string_view key) {
   return key.substr(open + 1, close - open - 1);
 }
 
-us::key_set key_set_of(std::span<const std::string_view> arguments) {
+understudy::key_set key_set_of(std::span<const std::string_view> arguments) {
   const auto* spec = arguments.empty() ? nullptr : find_command(arguments[0]);
   // What is wrong with it is said by whoever executes it: any partition.
   if (spec == nullptr || spec->run == nullptr || !spec->accepts_argument_count(arguments.size())) return {};
   if (spec->name == "scan")
-    return {.partition = parse_cursor(arguments[1]).value_or(0) / us::state::slot_count};
-  if (spec->name == "dbsize") return us::all_partitions<Reply>(merge_sum);
-  if (spec->name == "randomkey") return us::all_partitions<Reply>(merge_pick_one);
-  if (spec->name == "keys") return us::all_partitions<Reply>(merge_concatenate);
-  if (spec->first_key == 0) return us::all_partitions<Reply>(merge_ok);
-  us::key_set records;
+    return {.partition = parse_cursor(arguments[1]).value_or(0) / understudy::state::slot_count};
+  if (spec->name == "dbsize") return understudy::all_partitions<Reply>(merge_sum);
+  if (spec->name == "randomkey") return understudy::all_partitions<Reply>(merge_pick_one);
+  if (spec->name == "keys") return understudy::all_partitions<Reply>(merge_concatenate);
+  if (spec->first_key == 0) return understudy::all_partitions<Reply>(merge_ok);
+  understudy::key_set records;
   const auto count = static_cast<int>(arguments.size());
   const int last = spec->last_key_index(arguments);
   for (int i = spec->first_key; i <= last && i < count; i += spec->key_step)
@@ -87,9 +87,9 @@ us::key_set key_set_of(std::span<const std::string_view> arguments) {
   return records;
 }
 
-us::request_route route_of(std::span<const std::string_view> arguments, std::uint32_t partitions) {
+understudy::request_route route_of(std::span<const std::string_view> arguments, std::uint32_t partitions) {
   if (partitions <= 1) return {};
-  return us::route_of(key_set_of(arguments), partitions, hash_tag);
+  return understudy::route_of(key_set_of(arguments), partitions, hash_tag);
 }
 
 bool pipeline_write_tracker::prepend(std::span<const std::string_view> arguments) {

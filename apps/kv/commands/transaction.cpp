@@ -81,12 +81,12 @@ void transaction::for_each(OnCommand on_command, OnReply on_reply) const {
   }
 }
 
-us::request_route transaction::route(std::uint32_t partitions) const {
-  us::key_set keys;
+understudy::request_route transaction::route(std::uint32_t partitions) const {
+  understudy::key_set keys;
   for (const auto& [key, revision] : watched_) keys.keys.push_back(key);
   for_each([&](std::span<const std::string_view> arguments) { keys.merge(key_set_of(arguments)); },
        [](std::string_view) {});
-  return us::route_of(keys, partitions, hash_tag);
+  return understudy::route_of(keys, partitions, hash_tag);
 }
 
 std::size_t transaction::size_in_words() const {

@@ -54,7 +54,7 @@ class transaction {
   /// Of the message that fill() makes, about.
   std::size_t bytes() const { return encoded_bytes_ + watched_.bytes(); }
   /// Refused unless one partition has all its keys.
-  us::request_route route(std::uint32_t partitions) const;
+  understudy::request_route route(std::uint32_t partitions) const;
   std::size_t size_in_words() const;
   void fill(Transaction::Builder out) const;
   /// EXEC's reply, of the service's answer.

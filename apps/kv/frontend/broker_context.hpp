@@ -11,12 +11,12 @@
 
 namespace kv {
 
-class broker_context : public us::counted_broker {
+class broker_context : public understudy::counted_broker {
  public:
-  broker_context(caf::actor_config& config, us::node_ptr node)
+  broker_context(caf::actor_config& config, understudy::node_ptr node)
       : counted_broker(config), node_(std::move(node)) {}
 
-  const us::node_ptr& local_node() const { return node_; }
+  const understudy::node_ptr& local_node() const { return node_; }
 
   /// Returns the number of times that the event loop has resumed this actor.
   std::uint64_t resume_count() const { return iterations(); }
@@ -34,17 +34,17 @@ class broker_context : public us::counted_broker {
   /// Runs `f` in this actor after the messages that are already in the mailbox.
   template <class F>
   void defer(F f) {
-    send(this, us::task{std::move(f)});
+    send(this, understudy::task{std::move(f)});
   }
 
   /// Runs `f` in this actor after `delay`.
   template <class F>
-  void after(us::duration delay, F f) {
-    node_->ports.clock->after(delay, caf::actor_cast<caf::actor>(this), us::task{std::move(f)});
+  void after(understudy::duration delay, F f) {
+    node_->ports.clock->after(delay, caf::actor_cast<caf::actor>(this), understudy::task{std::move(f)});
   }
 
  private:
-  us::node_ptr node_;
+  understudy::node_ptr node_;
 };
 
 }  // namespace kv

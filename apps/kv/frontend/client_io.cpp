@@ -34,7 +34,7 @@ client_io::client_io(broker_context& context, client_table& clients, backpressur
       evictions_(node_.metrics->make_counter("kv_clients_cut_off_total",
                                              "Clients that broke the protocol or did not read")) {}
 
-void client_io::start(us::owned_socket listener) {
+void client_io::start(understudy::owned_socket listener) {
   acceptor_ = context_.add_doorman(listener.release());
   schedule_tick();
 }
@@ -45,7 +45,7 @@ void client_io::on_accepted(caf::io::connection_handle handle) {
   if (draining_ || server_.clients >= options_.clients_max) return reject_connection(handle);
   session initial;
   initial.id = ++last_serial_;
-  initial.peer = us::peer_address_text(static_cast<int>(handle.id()));
+  initial.peer = understudy::peer_address_text(static_cast<int>(handle.id()));
   initial.reads = server_.default_reads;
   initial.connected_at = node_.ports.clock->now();
   clients_.add(handle, std::move(initial));
@@ -58,7 +58,7 @@ void client_io::reject_connection(caf::io::connection_handle handle) {
   if (!draining_) {
     (void)send_nonblocking(static_cast<int>(handle.id()), "-ERR max number of clients reached\r\n");
     if (!std::exchange(limit_logged_, true))
-      node_.ports.log->write(us::severity::warning, "redis_clients_max",
+      node_.ports.log->write(understudy::severity::warning, "redis_clients_max",
                              {{"clients", server_.clients}});
   }
   context_.close(handle);
@@ -141,7 +141,7 @@ void client_io::close_gracefully(redis_client& client) {
   const bool protocol_error = client.protocol.has_protocol_error();
   if (protocol_error) {
     evictions_.add();
-    node_.ports.log->write(us::severity::warning, "redis_protocol_error",
+    node_.ports.log->write(understudy::severity::warning, "redis_protocol_error",
                            {{"client", client.protocol.client_session().peer}});
   }
   const bool may_be_sending = protocol_error || (draining_ && client.socket.active());
@@ -152,7 +152,7 @@ void client_io::close_gracefully(redis_client& client) {
 
 /// Closes the connection and discards the unsent replies.
 void client_io::evict(redis_client& client, const char* reason) {
-  node_.ports.log->write(us::severity::warning, "redis_client_cut_off",
+  node_.ports.log->write(understudy::severity::warning, "redis_client_cut_off",
                          {{"client", client.protocol.client_session().peer}, {"why", reason}});
   evictions_.add();
   client.socket.discard_unsent();

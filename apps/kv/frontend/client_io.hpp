@@ -20,7 +20,7 @@ class client_io {
             scan_scheduler& scans, server_info& server, const redis_options& options);
 
   /// Starts accepting clients and checking their timeouts.
-  void start(us::owned_socket listener);
+  void start(understudy::owned_socket listener);
 
   void on_accepted(caf::io::connection_handle handle);
   void on_data(const caf::io::new_data_msg& message);
@@ -50,14 +50,14 @@ class client_io {
 
   /// Calls `f` with the client after `delay`, unless the client is gone by then.
   template <class F>
-  void after(us::duration delay, const redis_client& client, F f) {
+  void after(understudy::duration delay, const redis_client& client, F f) {
     context_.after(delay, [this, id = client.id, f] {
       if (auto* found = clients_.find(id)) f(*found);
     });
   }
 
   broker_context& context_;
-  const us::node_context& node_;
+  const understudy::node_context& node_;
   client_table& clients_;
   backpressure& backpressure_;
   scan_scheduler& scans_;
@@ -67,8 +67,8 @@ class client_io {
   std::uint64_t last_serial_ = 0;
   bool draining_ = false;
   bool limit_logged_ = false;  ///< The log already says that `clients_max` is reached.
-  us::metrics::gauge clients_gauge_;
-  us::metrics::counter evictions_;
+  understudy::metrics::gauge clients_gauge_;
+  understudy::metrics::counter evictions_;
 };
 
 }  // namespace kv

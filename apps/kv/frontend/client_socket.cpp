@@ -107,7 +107,7 @@ void client_socket::shrink_read_buffer() {
 }
 
 bool client_socket::detach() {
-  duplicate_ = us::owned_socket{::fcntl(descriptor(), F_DUPFD_CLOEXEC, 0)};
+  duplicate_ = understudy::owned_socket{::fcntl(descriptor(), F_DUPFD_CLOEXEC, 0)};
   if (!duplicate_) return false;
   buffered_bytes_ = 0;
   state_ = state::detached;

@@ -85,7 +85,7 @@ class client_socket {
   broker_context& context_;
   caf::io::connection_handle handle_;
   state state_ = state::open;
-  us::owned_socket duplicate_;  ///< Valid in the state `detached`.
+  understudy::owned_socket duplicate_;  ///< Valid in the state `detached`.
   std::size_t read_size_ = 0;
   std::uint64_t reading_since_;             ///< A resume count.
   std::optional<std::uint64_t> paused_at_;  ///< A resume count; set while reading is paused.

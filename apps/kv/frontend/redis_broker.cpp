@@ -13,14 +13,14 @@ constexpr char cross_partition_error[] =
 constexpr char draining_error[] = "TRYAGAIN this node is stopping; the command was not executed";
 
 /// Writes the reply for `outcome` into a slot of `protocol`.
-void complete_slot(connection& protocol, std::uint32_t slot, const us::outcome& outcome) {
+void complete_slot(connection& protocol, std::uint32_t slot, const understudy::outcome& outcome) {
   auto& replies = protocol.replies();
-  if (outcome.kind != us::outcome_kind::done)
+  if (outcome.kind != understudy::outcome_kind::done)
     return replies.fail(slot, error_reply_for(outcome, replies.context(slot).read_only));
   protocol.client_session().observe(outcome);
   try {
-    const auto words = us::as_words(outcome.reply);
-    capnp::FlatArrayMessageReader reader{words, us::reader_options(words.size())};
+    const auto words = understudy::as_words(outcome.reply);
+    capnp::FlatArrayMessageReader reader{words, understudy::reader_options(words.size())};
     protocol.complete(slot, reader.getRoot<Reply>());
   } catch (const kj::Exception&) {
     replies.fail(slot, text::unreadable);
@@ -29,9 +29,9 @@ void complete_slot(connection& protocol, std::uint32_t slot, const us::outcome& 
 
 }  // namespace
 
-redis_broker::redis_broker(caf::actor_config& config, us::node_ptr node, redis_options options,
-                           us::endpoint address, std::uint32_t partitions,
-                           std::shared_ptr<us::owned_socket> listener)
+redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node, redis_options options,
+                           understudy::endpoint address, std::uint32_t partitions,
+                           std::shared_ptr<understudy::owned_socket> listener)
     : broker_context(config, node),
       options_(options),
       partitions_(partitions),
@@ -43,10 +43,10 @@ redis_broker::redis_broker(caf::actor_config& config, us::node_ptr node, redis_o
       io_(*this, clients_, backpressure_, scans_, server_, options_),
       commands_counter_(
           node->metrics->make_counter("kv_commands_total", "Commands that clients sent")) {
-  address.port = us::bound_port(*listener_);
+  address.port = understudy::bound_port(*listener_);
   server_.node = node->name;
   server_.cluster = node->cluster;
-  server_.listen_address = us::to_string(address);
+  server_.listen_address = understudy::to_string(address);
   server_.port = address.port;
   server_.clients_max = options_.clients_max;
   server_.default_reads = options_.reads;
@@ -71,8 +71,8 @@ caf::behavior redis_broker::make_behavior() {
   io_.start(std::move(*listener_));
   return {
       [this](const caf::io::new_data_msg& m) { io_.on_data(m); },
-      [this](const us::frame& f) { on_frame(f); },
-      [this](const us::task& work) {
+      [this](const understudy::frame& f) { on_frame(f); },
+      [this](const understudy::task& work) {
         work();
         io_.flush();
       },
@@ -88,14 +88,14 @@ caf::behavior redis_broker::make_behavior() {
 /// Creates the service client and registers this actor as the receiver of the client's replies.
 void redis_broker::connect_to_service() {
   const auto self = caf::actor_cast<caf::actor>(this);
-  const auto key = us::actor_key_of("kv/redis");
-  auto service = us::partitioned_client::make(
+  const auto key = understudy::actor_key_of("kv/redis");
+  auto service = understudy::partitioned_client::make(
       local_node(), self, key,
       {.service = "kv", .pending_max = options_.in_flight_max + connection::batch_commands_max},
-      partitions_, [this](us::request_sequence sequence, const us::outcome& outcome) {
+      partitions_, [this](understudy::request_sequence sequence, const understudy::outcome& outcome) {
         on_outcome(sequence, outcome);
       });
-  frame_handlers_ = us::dispatch_table{service->handlers()};
+  frame_handlers_ = understudy::dispatch_table{service->handlers()};
   batcher_.set_service(std::move(service));
   local_node()->registry->add(key, self);
   attach_functor([node = local_node(), key, address = self.address()] {
@@ -166,13 +166,13 @@ const char* redis_broker::submit_command(redis_client& client, std::uint32_t slo
   return added ? nullptr : cross_partition_error;
 }
 
-void redis_broker::on_frame(const us::frame& received) {
-  if (frame_handlers_.dispatch(received) != us::dispatch_result::handled)
-    us::report_dropped(*local_node(), received, "not_for_an_edge");
+void redis_broker::on_frame(const understudy::frame& received) {
+  if (frame_handlers_.dispatch(received) != understudy::dispatch_result::handled)
+    understudy::report_dropped(*local_node(), received, "not_for_an_edge");
   io_.flush();
 }
 
-void redis_broker::on_outcome(us::request_sequence sequence, const us::outcome& outcome) {
+void redis_broker::on_outcome(understudy::request_sequence sequence, const understudy::outcome& outcome) {
   const auto origin = batcher_.resolve(sequence, outcome);
   if (!origin) return;
   if (origin->is_scan) return scans_.on_outcome(origin->client, outcome);

@@ -28,9 +28,9 @@ namespace kv {
 
 class redis_broker final : public broker_context {
  public:
-  redis_broker(caf::actor_config& config, us::node_ptr node, redis_options options,
-               us::endpoint address, std::uint32_t partitions,
-               std::shared_ptr<us::owned_socket> listener);
+  redis_broker(caf::actor_config& config, understudy::node_ptr node, redis_options options,
+               understudy::endpoint address, std::uint32_t partitions,
+               std::shared_ptr<understudy::owned_socket> listener);
   ~redis_broker() override;
 
   void on_exit() override;
@@ -46,20 +46,20 @@ class redis_broker final : public broker_context {
   const char* submit_command(redis_client& client, std::uint32_t slot,
                              std::span<const std::string_view> arguments,
                              const transaction* executed);
-  void on_frame(const us::frame& received);
-  void on_outcome(us::request_sequence sequence, const us::outcome& outcome);
+  void on_frame(const understudy::frame& received);
+  void on_outcome(understudy::request_sequence sequence, const understudy::outcome& outcome);
 
   redis_options options_;
   std::uint32_t partitions_;
-  std::shared_ptr<us::owned_socket> listener_;
+  std::shared_ptr<understudy::owned_socket> listener_;
   server_info server_;
   client_table clients_;
   request_batcher batcher_;
   scan_scheduler scans_;
   backpressure backpressure_;
   client_io io_;
-  us::dispatch_table frame_handlers_;
-  us::metrics::counter commands_counter_;
+  understudy::dispatch_table frame_handlers_;
+  understudy::metrics::counter commands_counter_;
 };
 
 }  // namespace kv

@@ -25,34 +25,34 @@ std::size_t limit_clients_to_open_files(std::size_t requested) {
   return std::min(requested, files > 2 * reserved_files ? files - reserved_files : files / 2);
 }
 
-us::result<caf::actor> start_frontend(redis_options options, caf::actor_system& system,
-                                      const us::node_ptr& node, const us::endpoint& address,
-                                      const us::service_config& service) {
+understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_system& system,
+                                      const understudy::node_ptr& node, const understudy::endpoint& address,
+                                      const understudy::service_config& service) {
   options.reads = service.reads;
-  auto listener = us::listen_on(address, "redis");
+  auto listener = understudy::listen_on(address, "redis");
   if (!listener) return listener.error();
   (void)::listen(listener->get(), listen_backlog);
   const auto requested = options.clients_max;
   options.clients_max = limit_clients_to_open_files(requested);
   if (options.clients_max < requested)
     node->ports.log->write(
-        us::severity::warning, "redis_clients_limited",
+        understudy::severity::warning, "redis_clients_limited",
         {{"clients_max", options.clients_max}, {"reason", "the limit of open files (ulimit -n)"}});
   auto bound = address;
-  bound.port = us::bound_port(*listener);
-  node->ports.log->write(us::severity::info, "redis_listens", {{"at", us::to_string(bound)}});
+  bound.port = understudy::bound_port(*listener);
+  node->ports.log->write(understudy::severity::info, "redis_listens", {{"at", understudy::to_string(bound)}});
   caf::actor_config config{&system.middleman().backend()};
   return system.spawn_class<redis_broker, caf::no_spawn_options>(
       config, node, options, address, service.partitions,
-      std::make_shared<us::owned_socket>(std::move(*listener)));
+      std::make_shared<understudy::owned_socket>(std::move(*listener)));
 }
 
 }  // namespace
 
-us::frontend redis_frontend(redis_options options) {
+understudy::frontend redis_frontend(redis_options options) {
   return {"redis", "kv",
-          [options](caf::actor_system& system, const us::node_ptr& node,
-                    const us::endpoint& address, const us::service_config& service) {
+          [options](caf::actor_system& system, const understudy::node_ptr& node,
+                    const understudy::endpoint& address, const understudy::service_config& service) {
             return start_frontend(options, system, node, address, service);
           }};
 }

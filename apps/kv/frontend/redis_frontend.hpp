@@ -7,6 +7,6 @@
 namespace kv {
 
 /// Returns a frontend that listens at the node's "redis" address and uses the service "kv".
-us::frontend redis_frontend(redis_options options = {});
+understudy::frontend redis_frontend(redis_options options = {});
 
 }  // namespace kv

@@ -18,7 +18,7 @@ struct redis_options {
   /// The frontend stops reading above this number of requests in flight, and resumes at half.
   std::size_t in_flight_max = 50'000;
   /// The read policy of new connections. The frontend copies it from the service's configuration.
-  us::read_policy reads = {};
+  understudy::read_policy reads = {};
 };
 
 }  // namespace kv

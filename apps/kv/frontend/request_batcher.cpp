@@ -12,38 +12,38 @@ namespace kv {
 
 namespace {
 
-using us::message::Reason;
+using understudy::message::Reason;
 
 /// Returns the durability and the read consistency for a command of `client`.
-us::submit_options submit_options_for(const session& client, std::string_view command_name) {
-  us::submit_options options{.acknowledge = client.acknowledge};
-  if (client.reads.mode == us::read_policy::kind::linearizable) return options;
+understudy::submit_options submit_options_for(const session& client, std::string_view command_name) {
+  understudy::submit_options options{.acknowledge = client.acknowledge};
+  if (client.reads.mode == understudy::read_policy::kind::linearizable) return options;
   // After WATCH, a stale read could make EXEC write a value that is derived from older data than
   // WATCH has seen.
   if (client.watched.size() > 0) return options;
   const auto* spec = find_command(command_name);
   if (spec == nullptr || (spec->flags & command::readonly) == 0) return options;
   options.reads = client.reads;
-  if (options.reads.mode != us::read_policy::kind::bounded) return options;
+  if (options.reads.mode != understudy::read_policy::kind::bounded) return options;
   options.reads.min_index = client.seen_index;
   options.reads.min_vector = client.seen_versions;
   return options;
 }
 
 /// Ignores `reads.after`, because a batch uses the maximum over its commands.
-bool can_share_batch(const us::submit_options& x, const us::submit_options& y) {
+bool can_share_batch(const understudy::submit_options& x, const understudy::submit_options& y) {
   return x.acknowledge == y.acknowledge && x.reads.mode == y.reads.mode &&
          x.reads.staleness == y.reads.staleness && x.reads.min_vector == y.reads.min_vector;
 }
 
 }  // namespace
 
-std::string error_reply_for(const us::outcome& outcome, bool read_only) {
+std::string error_reply_for(const understudy::outcome& outcome, bool read_only) {
   const bool timed_out =
-      outcome.kind == us::outcome_kind::unknown || outcome.reason == Reason::TIMED_OUT;
+      outcome.kind == understudy::outcome_kind::unknown || outcome.reason == Reason::TIMED_OUT;
   if (timed_out && read_only)
     return "TRYAGAIN the command timed out and changed nothing (" + outcome.text + ")";
-  if (outcome.kind == us::outcome_kind::unknown)
+  if (outcome.kind == understudy::outcome_kind::unknown)
     return "UNKNOWN the outcome is not known: the command may or may not have been executed (" +
            outcome.text + ")";
   switch (outcome.reason) {
@@ -78,7 +78,7 @@ void request_batcher::open_batch::clear() {
 bool request_batcher::add(request_origin origin, connection& source,
                           std::span<const std::string_view> arguments,
                           const transaction* executed) {
-  us::request_route route;
+  understudy::request_route route;
   if (partitions_ > 1)
     route = executed != nullptr ? executed->route(partitions_) : route_of(arguments, partitions_);
   if (!route.error.empty() && !origin.is_scan) return false;
@@ -104,14 +104,14 @@ bool request_batcher::add(request_origin origin, connection& source,
 
 /// A flush here never splits the commands of one client, because a client's options do not change
 /// while the client has commands in flight.
-void request_batcher::adopt_options(us::submit_options options) {
+void request_batcher::adopt_options(understudy::submit_options options) {
   if (!can_share_batch(open_.options, options)) flush();
   options.reads.min_index = std::max(options.reads.min_index, open_.options.reads.min_index);
   open_.options = options;
 }
 
 void request_batcher::fill_request(std::size_t position,
-                                   us::message::Request::Builder request) const {
+                                   understudy::message::Request::Builder request) const {
   if (!open_.transactions.empty())
     if (const auto entry = open_.transactions.find(position); entry != open_.transactions.end()) {
       request.setType(capnp::typeId<Transaction>());
@@ -122,7 +122,7 @@ void request_batcher::fill_request(std::size_t position,
   const auto count = static_cast<unsigned>(arguments.size());
   constexpr unsigned single_key_arguments_max = 6;  // Longer commands usually have several keys.
   if (count > 1 && count <= single_key_arguments_max)
-    request.setKeyHash(us::key_hash(arguments[1]));
+    request.setKeyHash(understudy::key_hash(arguments[1]));
   auto list = request.getBody().initAs<Command>().initArguments(count);
   for (unsigned i = 0; i < count; ++i) list.set(i, as_data(arguments[i]));
 }
@@ -157,8 +157,8 @@ void request_batcher::flush() {
     on_outcome_(sequence, outcome);
 }
 
-std::optional<request_origin> request_batcher::resolve(us::request_sequence sequence,
-                                                       const us::outcome& outcome) {
+std::optional<request_origin> request_batcher::resolve(understudy::request_sequence sequence,
+                                                       const understudy::outcome& outcome) {
   if (submitting_) {
     // The batch's sequence numbers are not known yet. A rejection holds no view of a reply, so the
     // copy stays valid.
@@ -167,7 +167,7 @@ std::optional<request_origin> request_batcher::resolve(us::request_sequence sequ
   }
   auto batch = std::upper_bound(
       submitted_.begin(), submitted_.end(), sequence,
-      [](us::request_sequence wanted, const submitted_batch& b) { return wanted < b.first; });
+      [](understudy::request_sequence wanted, const submitted_batch& b) { return wanted < b.first; });
   if (batch == submitted_.begin()) return std::nullopt;
   --batch;
   const auto position = static_cast<std::size_t>(sequence.value - batch->first.value);

@@ -26,7 +26,7 @@ struct request_origin {
 
 /// Returns the Redis error for an outcome that is rejected or unknown. A read-only command is
 /// always safe to retry, so its error is never UNKNOWN.
-std::string error_reply_for(const us::outcome& outcome, bool read_only);
+std::string error_reply_for(const understudy::outcome& outcome, bool read_only);
 
 class request_batcher {
  public:
@@ -36,11 +36,11 @@ class request_batcher {
 
   /// `on_outcome` must be the callback of the service client and must call resolve(). The batcher
   /// calls `on_outcome` again for the outcomes that resolve() has postponed.
-  request_batcher(std::uint32_t partitions, us::partitioned_client::outcome_callback on_outcome)
+  request_batcher(std::uint32_t partitions, understudy::partitioned_client::outcome_callback on_outcome)
       : partitions_(partitions), on_outcome_(std::move(on_outcome)) {}
 
   /// Sets the service client, which is needed for all other calls. Null releases the client.
-  void set_service(std::shared_ptr<us::partitioned_client> service) {
+  void set_service(std::shared_ptr<understudy::partitioned_client> service) {
     service_ = std::move(service);
   }
 
@@ -55,7 +55,7 @@ class request_batcher {
 
   /// Marks a request as finished and returns its origin. Returns nullopt for an unknown request,
   /// and for a rejection during flush(), which is postponed to the end of flush().
-  std::optional<request_origin> resolve(us::request_sequence sequence, const us::outcome& outcome);
+  std::optional<request_origin> resolve(understudy::request_sequence sequence, const understudy::outcome& outcome);
 
   bool batch_full() const { return open_.words > batch_bytes_target / sizeof(capnp::word); }
   /// Returns the number of commands in the open batch.
@@ -68,35 +68,35 @@ class request_batcher {
     std::vector<request_origin> origins;
     std::vector<std::string_view> arguments;  ///< Of all commands, concatenated.
     std::vector<std::size_t> argument_ends;   ///< One offset into `arguments` per command.
-    std::vector<us::request_route> routes;    ///< Empty if there is only one partition.
+    std::vector<understudy::request_route> routes;    ///< Empty if there is only one partition.
     std::unordered_map<std::size_t, const transaction*> transactions;  ///< By position.
     std::size_t words = 0;  ///< An estimate of the encoded size.
     bool has_reads = false;
     /// The length of the prefix that ends with the last write that follows a read.
     std::size_t read_write_prefix = 0;
-    us::submit_options options;
+    understudy::submit_options options;
 
     std::span<const std::string_view> arguments_of(std::size_t position) const;
     /// Keeps the allocated memory and the options.
     void clear();
   };
   struct submitted_batch {
-    us::request_sequence first;
+    understudy::request_sequence first;
     std::vector<request_origin> origins;
     std::size_t unresolved;
   };
 
-  void adopt_options(us::submit_options options);
-  void fill_request(std::size_t position, us::message::Request::Builder request) const;
+  void adopt_options(understudy::submit_options options);
+  void fill_request(std::size_t position, understudy::message::Request::Builder request) const;
   std::vector<bool> find_overwritten() const;
 
   std::uint32_t partitions_;
-  us::partitioned_client::outcome_callback on_outcome_;
-  std::shared_ptr<us::partitioned_client> service_;
+  understudy::partitioned_client::outcome_callback on_outcome_;
+  std::shared_ptr<understudy::partitioned_client> service_;
   open_batch open_;
   std::deque<submitted_batch> submitted_;  ///< Sorted by `first`.
   bool submitting_ = false;
-  std::vector<std::pair<us::request_sequence, us::outcome>> postponed_;
+  std::vector<std::pair<understudy::request_sequence, understudy::outcome>> postponed_;
 };
 
 }  // namespace kv

@@ -8,13 +8,13 @@ namespace {
 
 constexpr std::size_t scan_requests_max = 8;
 
-void record_scan_outcome(redis_client& client, const us::outcome& outcome) {
-  if (outcome.kind != us::outcome_kind::done)
+void record_scan_outcome(redis_client& client, const understudy::outcome& outcome) {
+  if (outcome.kind != understudy::outcome_kind::done)
     return client.scan->fail(error_reply_for(outcome, true));
   client.protocol.client_session().observe(outcome);
-  const auto words = us::as_words(outcome.reply);
+  const auto words = understudy::as_words(outcome.reply);
   try {
-    capnp::FlatArrayMessageReader reader{words, us::reader_options(words.size())};
+    capnp::FlatArrayMessageReader reader{words, understudy::reader_options(words.size())};
     client.scan->handle_reply(reader.getRoot<Reply>());
   } catch (const kj::Exception&) {
     client.scan->fail("ERR the keys that were found cannot be read");
@@ -61,7 +61,7 @@ void scan_scheduler::submit_requests() {
   }
 }
 
-void scan_scheduler::on_outcome(client_id id, const us::outcome& outcome) {
+void scan_scheduler::on_outcome(client_id id, const understudy::outcome& outcome) {
   --in_flight_;
   if (!runnable_.empty()) clients_.request_iteration();
   auto* client = clients_.find(id);

@@ -32,7 +32,7 @@ class scan_scheduler {
   void submit_requests();
 
   /// Handles the outcome of a SCAN request. The client may have disconnected.
-  void on_outcome(client_id id, const us::outcome& outcome);
+  void on_outcome(client_id id, const understudy::outcome& outcome);
 
   /// Schedules the next chunk of a finished scan's reply, if the previous chunk has been sent.
   void continue_reply(redis_client& client);

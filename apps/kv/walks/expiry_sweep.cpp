@@ -12,15 +12,15 @@ namespace {
 
 // Each record that is removed is a change that every replica applies.
 constexpr std::size_t removed_max = 256;
-constexpr std::size_t idle_steps = us::scan_budget::default_steps / 16;
+constexpr std::size_t idle_steps = understudy::scan_budget::default_steps / 16;
 constexpr std::size_t expired_ratio_divisor = 10;  // one in so many has expired
 
 }  // namespace
 
-bool expiry_sweep::run(us::records<Value>& records) {
+bool expiry_sweep::run(understudy::records<Value>& records) {
   if (records.empty()) return false;
   const auto now = records.now_ms();
-  us::scan_budget budget{idle_ ? idle_steps : us::scan_budget::default_steps};
+  understudy::scan_budget budget{idle_ ? idle_steps : understudy::scan_budget::default_steps};
   std::vector<std::string> expired;
   std::size_t visited = 0;
   cursor_ = records.scan(cursor_, budget, [&](std::string_view key, Value::Reader value) {

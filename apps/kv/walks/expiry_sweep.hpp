@@ -14,7 +14,7 @@ namespace kv {
 class expiry_sweep {
  public:
   /// One piece. True: much has expired around here, go on at once.
-  bool run(us::records<Value>& records);
+  bool run(understudy::records<Value>& records);
 
  private:
   std::uint32_t cursor_ = 0;

@@ -18,7 +18,7 @@ constexpr std::size_t chunk_bytes = 256u << 10;
 constexpr std::string_view keys_per_scan = "4096";
 constexpr char unreadable[] = "ERR the keys that were found cannot be read";
 
-class key_scan_paginator final : public us::paginator {
+class key_scan_paginator final : public understudy::paginator {
  public:
   key_scan_paginator(std::span<const std::string_view> arguments, key_scan::options settings)
       : scan_(arguments, settings) {}
@@ -34,7 +34,7 @@ class key_scan_paginator final : public us::paginator {
   std::string final_reply() override {
     capnp::MallocMessageBuilder builder;
     scan_.write(builder.initRoot<Reply>());
-    return us::to_bytes(builder);
+    return understudy::to_bytes(builder);
   }
 
  private:
@@ -46,13 +46,13 @@ class key_scan_paginator final : public us::paginator {
 key_scan::key_scan(std::span<const std::string_view> arguments, options settings)
     : options_(settings), is_random_key_(equals_ignore_case(arguments[0], "RANDOMKEY")) {
   if (is_random_key_) {
-    start_cursor_ = options_.random_seed % (std::uint64_t{options_.partitions} * us::state::slot_count);
+    start_cursor_ = options_.random_seed % (std::uint64_t{options_.partitions} * understudy::state::slot_count);
     pending_cursors_.push_back(start_cursor_);
     return;
   }
   pattern_ = arguments[1];
   while (partitions_started_ < std::min(parallel_partitions, options_.partitions))
-    pending_cursors_.push_back(std::uint64_t{partitions_started_++} * us::state::slot_count);
+    pending_cursors_.push_back(std::uint64_t{partitions_started_++} * understudy::state::slot_count);
 }
 
 std::optional<std::span<const std::string_view>> key_scan::next() {
@@ -110,10 +110,10 @@ void key_scan::append_keys(capnp::List<Reply>::Reader keys) {
 
 /// A cursor at a partition's end is the next one's beginning, which is walked through by itself.
 void key_scan::advance(std::uint64_t cursor) {
-  if (cursor % us::state::slot_count != 0)
+  if (cursor % understudy::state::slot_count != 0)
     pending_cursors_.push_back(cursor);
   else if (partitions_started_ < options_.partitions)
-    pending_cursors_.push_back(std::uint64_t{partitions_started_++} * us::state::slot_count);
+    pending_cursors_.push_back(std::uint64_t{partitions_started_++} * understudy::state::slot_count);
 }
 
 /// Once around, from where it began.
@@ -164,7 +164,7 @@ void key_scan::write(Reply::Builder to) const {
     }
 }
 
-std::unique_ptr<us::paginator> make_key_paginator(Command::Reader command, std::uint32_t partitions,
+std::unique_ptr<understudy::paginator> make_key_paginator(Command::Reader command, std::uint32_t partitions,
                                                std::uint64_t random_seed) {
   std::vector<std::string_view> arguments;
   for (auto argument : command.getArguments()) arguments.push_back(as_text(argument));

@@ -78,7 +78,7 @@ class key_scan {
 };
 
 /// For the clients of HTTP. Null: this command is none that looks at all keys.
-std::unique_ptr<us::paginator> make_key_paginator(Command::Reader command, std::uint32_t partitions,
+std::unique_ptr<understudy::paginator> make_key_paginator(Command::Reader command, std::uint32_t partitions,
                                                std::uint64_t random_seed);
 
 }  // namespace kv

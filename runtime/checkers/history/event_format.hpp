@@ -7,7 +7,7 @@
 
 #include <string>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 /// {"process":0,"type":"ok","f":"read","key":"x","value":3,"time_ns":17}
 result<history_event> parse_json_event(const std::string& line);
@@ -15,4 +15,4 @@ result<history_event> parse_json_event(const std::string& line);
 /// {:process 0, :type :ok, :f :get, :key "9", :value "x"}
 result<history_event> parse_porcupine_event(const std::string& line);
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 history::index history::invoke(invocation call) {
   ensure(!pending_.contains(call.process), call.process);
@@ -73,4 +73,4 @@ std::string to_text_with_location(const operation& op) {
   return text + ": " + to_text(op);
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

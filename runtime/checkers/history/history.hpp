@@ -21,7 +21,7 @@
 #include <string>
 #include <vector>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 enum class operation_outcome {
   done,    ///< it happened, between its two positions
@@ -90,4 +90,4 @@ std::string to_text(const operation& op);
 /// The same with who and where: "process 4, lines 12-15: write(3)".
 std::string to_text_with_location(const operation& op);
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -121,4 +121,4 @@ maybe_error history_builder::complete(const history_event& event) {
   return {};
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 enum class event_type { invoke, ok, fail, info };
 std::optional<event_type> parse_event_type(std::string_view name);
@@ -52,4 +52,4 @@ class history_builder {
   std::optional<std::int64_t> latest_ns_;
 };
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

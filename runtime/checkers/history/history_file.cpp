@@ -3,7 +3,7 @@
 #include "runtime/checkers/history/event_format.hpp"
 #include "runtime/checkers/history/history_builder.hpp"
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -63,4 +63,4 @@ result<history> read_history(std::istream& in, const std::string& name, object_m
   return builder.build();
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -26,7 +26,7 @@
 #include <ostream>
 #include <string>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 enum class history_format { json_lines, porcupine };
 
@@ -44,4 +44,4 @@ result<history> read_history(std::istream& in, const std::string& name, object_m
 /// UTF-8, which JSON cannot carry, or when the stream does.
 status write_history(std::ostream& out, const history& hist);
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -3,7 +3,7 @@
 #include <charconv>
 #include <cmath>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -60,4 +60,4 @@ history_value number_value(double number) {
   return number;
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -8,7 +8,7 @@
 #include <string>
 #include <variant>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 using history_value = std::variant<std::monostate, std::int64_t, double, std::string>;
 
@@ -22,4 +22,4 @@ inline bool is_null(const history_value& v) {
   return v.index() == 0;
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

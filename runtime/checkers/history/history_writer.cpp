@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -84,4 +84,4 @@ status write_history(std::ostream& out, const history& hist) {
   return done{};
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

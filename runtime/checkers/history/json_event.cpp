@@ -7,7 +7,7 @@
 #include <array>
 #include <string_view>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -183,4 +183,4 @@ result<history_event> parse_json_event(const std::string& line) {
   return e;
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

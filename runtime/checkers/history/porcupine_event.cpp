@@ -6,7 +6,7 @@
 #include <map>
 #include <string_view>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -152,4 +152,4 @@ result<history_event> parse_porcupine_event(const std::string& text) {
   return e;
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -221,4 +221,4 @@ bool kv_states::contains(std::uint32_t value, std::uint32_t text) const {
   return !has_substring_index_ || substring_index_.contains(pack_pair(value, text));
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -13,7 +13,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 class kv_states final : public object_states {
  public:
@@ -77,4 +77,4 @@ class kv_states final : public object_states {
   std::size_t last_read_invocation_ = 0;
 };
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

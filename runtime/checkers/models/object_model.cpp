@@ -1,6 +1,6 @@
 #include "runtime/checkers/models/object_model.hpp"
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 std::optional<object_model> parse_object_model(std::string_view name) {
   if (name == "register") return object_model::cas_register;
@@ -44,4 +44,4 @@ std::optional<kv_model::state> kv_model::step(const state& current, const operat
   return {};
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -20,7 +20,7 @@
 #include <string>
 #include <string_view>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 enum class object_model { cas_register, key_value };
 
@@ -59,4 +59,4 @@ struct kv_model {
 /// A value as the bytes that a key-value store keeps; nothing: null.
 std::optional<std::string> kv_bytes(const history_value& v);
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

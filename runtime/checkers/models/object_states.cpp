@@ -3,7 +3,7 @@
 #include "runtime/checkers/models/kv_states.hpp"
 #include "runtime/checkers/models/register_states.hpp"
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 std::optional<encoded_operation> encode_interval(const history& hist, std::size_t index,
                                             std::size_t until) {
@@ -24,4 +24,4 @@ std::unique_ptr<object_states> make_object_states(const history& hist,
   return std::make_unique<kv_states>(hist, subset, until);
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -16,7 +16,7 @@
 #include <optional>
 #include <vector>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 struct encoded_operation {
   enum class kind : std::uint8_t {
@@ -82,4 +82,4 @@ std::unique_ptr<object_states> make_object_states(const history& hist,
 /// The part of an operation's plan that every model shares; nothing: it is not seen before `until`.
 std::optional<encoded_operation> encode_interval(const history& hist, std::size_t index, std::size_t until);
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 using kind = enum encoded_operation::kind;
 
@@ -81,4 +81,4 @@ bool register_states::can_restore(const encoded_operation& mutation, const encod
   return mutation.to == op.from;
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

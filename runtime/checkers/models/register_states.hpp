@@ -5,7 +5,7 @@
 
 #include <unordered_map>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 class register_states final : public object_states {
  public:
@@ -41,4 +41,4 @@ class register_states final : public object_states {
   state initial_ = dead;
 };
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <bit>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -87,4 +87,4 @@ void candidate_set::keep_best(std::size_t count) {
   for (std::size_t i = 0; i < std::min(count, sorted.size()); ++i) add(sorted[i]);
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -15,7 +15,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 /// Where the parts of a candidate lie in its words.
 struct candidate_layout {
@@ -62,4 +62,4 @@ class candidate_set {
   std::size_t live_count_ = 0;
 };
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

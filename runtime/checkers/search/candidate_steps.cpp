@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 using kind = enum encoded_operation::kind;
 
@@ -159,4 +159,4 @@ void candidate_steps::collect_moves(candidate_view c, bool allow_sets, std::vect
   for (const auto& m : moves_) out.push_back(m.slot_index);
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

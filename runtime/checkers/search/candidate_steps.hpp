@@ -12,7 +12,7 @@
 #include <optional>
 #include <vector>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 class candidate_steps {
  public:
@@ -73,4 +73,4 @@ class candidate_steps {
   std::vector<move> moves_;
 };
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -67,4 +67,4 @@ void entry_list::unlift(entry call) {
   relink(call);
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

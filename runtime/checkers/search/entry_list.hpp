@@ -9,7 +9,7 @@
 
 #include <vector>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 class entry_list {
  public:
@@ -42,4 +42,4 @@ class entry_list {
   std::vector<node> nodes_;
 };
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -6,7 +6,7 @@
 #include <array>
 #include <limits>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -184,4 +184,4 @@ frontier_outcome search_frontier(object_states& states, const search_limits& lim
   return outcome;
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -21,7 +21,7 @@
 #include "runtime/checkers/models/object_states.hpp"
 #include "runtime/checkers/search/search_result.hpp"
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 struct frontier_outcome {
   enum verdict verdict = verdict::undecided;
@@ -31,4 +31,4 @@ struct frontier_outcome {
 
 frontier_outcome search_frontier(object_states& states, const search_limits& limits);
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 enum class verdict { linearizable, not_linearizable, undecided };
 
@@ -28,4 +28,4 @@ struct search_result {
   static constexpr std::size_t none = static_cast<std::size_t>(-1);
 };
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

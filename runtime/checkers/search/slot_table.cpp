@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -64,4 +64,4 @@ void slot_table::release(slot released) {
   for (auto& m : enabled_) clear_bit(m.data(), released);
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

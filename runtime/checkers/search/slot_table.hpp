@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <vector>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 class slot_table {
  public:
@@ -51,4 +51,4 @@ inline void clear_bit(std::uint64_t* words, std::uint32_t bit) {
   words[bit / 64] &= ~(std::uint64_t{1} << (bit % 64));
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

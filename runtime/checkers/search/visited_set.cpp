@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 namespace {
 
@@ -65,4 +65,4 @@ std::size_t visited_set::bytes() const {
          table_.size() * sizeof(std::uint32_t);
 }
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

@@ -10,7 +10,7 @@
 #include <memory>
 #include <vector>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 class visited_set {
  public:
@@ -37,4 +37,4 @@ class visited_set {
   std::vector<std::uint32_t> table_;  ///< row number + 1; 0: free
 };
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

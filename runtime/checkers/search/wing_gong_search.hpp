@@ -17,7 +17,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace us::checkers {
+namespace understudy::checkers {
 
 template <sequential_model Model>
 class wing_gong_search {
@@ -163,4 +163,4 @@ class wing_gong_search {
   search_result result_;
 };
 
-}  // namespace us::checkers
+}  // namespace understudy::checkers

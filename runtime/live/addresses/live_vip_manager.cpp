@@ -5,7 +5,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -63,4 +63,4 @@ bool live_vip_manager::is_link_up() const {
   return worker_->interface().up;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 #include "runtime/live/addresses/vip_worker.hpp"
 #include "runtime/ports/vip_manager.hpp"
 
-namespace us {
+namespace understudy {
 
 class live_vip_manager final : public vip_manager {
  public:
@@ -30,4 +30,4 @@ class live_vip_manager final : public vip_manager {
   std::unique_ptr<vip_worker> worker_;
 };
 
-}  // namespace us
+}  // namespace understudy

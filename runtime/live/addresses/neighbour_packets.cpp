@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
-namespace us::neighbour {
+namespace understudy::neighbour {
 
 namespace {
 
@@ -157,4 +157,4 @@ std::optional<claim> read_claim(std::span<const unsigned char> frame) {
   return std::nullopt;
 }
 
-}  // namespace us::neighbour
+}  // namespace understudy::neighbour

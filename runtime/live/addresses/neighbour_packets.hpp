@@ -11,7 +11,7 @@
 #include <span>
 #include <vector>
 
-namespace us::neighbour {
+namespace understudy::neighbour {
 
 using packet = std::vector<unsigned char>;
 
@@ -29,4 +29,4 @@ struct claim {
 /// but no probes. Neighbour discovery: advertisements.
 std::optional<claim> read_claim(std::span<const unsigned char> frame);
 
-}  // namespace us::neighbour
+}  // namespace understudy::neighbour

@@ -19,7 +19,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -282,4 +282,4 @@ bool netlink_monitor::read() {
   return error >= 0 || error == -NLE_AGAIN;
 }
 
-}  // namespace us
+}  // namespace understudy

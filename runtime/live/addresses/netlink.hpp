@@ -19,7 +19,7 @@
 #include <memory>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 /// Whether this process may do what the owner does: CAP_NET_ADMIN and CAP_NET_RAW.
 status check_network_capabilities();
@@ -82,4 +82,4 @@ class netlink_monitor {
   std::unique_ptr<impl> impl_;
 };
 
-}  // namespace us
+}  // namespace understudy

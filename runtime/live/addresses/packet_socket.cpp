@@ -9,7 +9,7 @@
 #include <linux/if_packet.h>
 #include <sys/socket.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -65,4 +65,4 @@ std::optional<neighbour::claim> packet_socket::next_claim() const {
   }
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 class packet_socket {
  public:
@@ -26,4 +26,4 @@ class packet_socket {
   owned_socket socket_;
 };
 
-}  // namespace us
+}  // namespace understudy

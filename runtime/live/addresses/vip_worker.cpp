@@ -10,7 +10,7 @@
 #include <unistd.h>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -298,4 +298,4 @@ const ip_prefix* vip_worker::find_managed(const ip_prefix& address) const {
   return nullptr;
 }
 
-}  // namespace us
+}  // namespace understudy

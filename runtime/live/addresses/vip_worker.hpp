@@ -22,7 +22,7 @@
 #include <thread>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct vip_options {
   std::string interface;
@@ -106,4 +106,4 @@ class vip_worker {
   std::thread thread_;
 };
 
-}  // namespace us
+}  // namespace understudy

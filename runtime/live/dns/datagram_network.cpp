@@ -20,7 +20,7 @@
 
 #include "messages/link.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -269,4 +269,4 @@ void datagram_network::read_errors(const path& from) {
   }
 }
 
-}  // namespace us
+}  // namespace understudy

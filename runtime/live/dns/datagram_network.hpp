@@ -25,7 +25,7 @@
 #include <thread>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// A network that joins the nodes; those that have no address on it are reached over others.
 struct datagram_path {
@@ -85,4 +85,4 @@ class datagram_network final : public network {
   std::thread thread_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -46,4 +46,4 @@ void dns_counters::flush() {
   for (std::size_t i = 0; i < code_count; ++i) flush_counter(codes_[i], codes_total_[i]);
 }
 
-}  // namespace us
+}  // namespace understudy

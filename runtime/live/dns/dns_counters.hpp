@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 class dns_counters {
  public:
@@ -38,4 +38,4 @@ class dns_counters {
   std::array<metrics::counter, code_count> codes_total_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -159,4 +159,4 @@ dns_tcp::~dns_tcp() {
   if (thread_.joinable()) thread_.join();
 }
 
-}  // namespace us
+}  // namespace understudy

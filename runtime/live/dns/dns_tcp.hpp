@@ -16,7 +16,7 @@
 #include <memory>
 #include <thread>
 
-namespace us {
+namespace understudy {
 
 struct dns_tcp_options {
   std::size_t connections_max = 256;
@@ -42,4 +42,4 @@ class dns_tcp {
   std::thread thread_;
 };
 
-}  // namespace us
+}  // namespace understudy

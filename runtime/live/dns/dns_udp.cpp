@@ -11,7 +11,7 @@
 #include <sys/time.h>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -190,4 +190,4 @@ dns_udp::~dns_udp() {
   if (thread_.joinable()) thread_.join();
 }
 
-}  // namespace us
+}  // namespace understudy

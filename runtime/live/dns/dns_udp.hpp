@@ -14,7 +14,7 @@
 #include <memory>
 #include <thread>
 
-namespace us {
+namespace understudy {
 
 struct dns_udp_options {
   std::uint32_t responses_per_second = 0;  ///< per source network; 0: no limit
@@ -41,4 +41,4 @@ class dns_udp {
   std::thread thread_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include <sys/eventfd.h>
 
-namespace us {
+namespace understudy {
 
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
@@ -111,4 +111,4 @@ void http_reply::run_on_worker(std::function<void()> job) const {
   });
 }
 
-}  // namespace us
+}  // namespace understudy

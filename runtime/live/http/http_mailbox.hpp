@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 http_response http_error(int code, const std::string& text);
 
@@ -71,4 +71,4 @@ struct http_mailbox : std::enable_shared_from_this<http_mailbox> {
   bool closed_ = false;
 };
 
-}  // namespace us
+}  // namespace understudy

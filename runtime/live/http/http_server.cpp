@@ -13,7 +13,7 @@
 #include <thread>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -266,4 +266,4 @@ http_server::~http_server() {
   if (impl_->worker.joinable()) impl_->worker.join();
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -27,7 +27,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct http_mailbox;
 
@@ -71,4 +71,4 @@ class http_server {
   std::unique_ptr<impl> impl_;
 };
 
-}  // namespace us
+}  // namespace understudy

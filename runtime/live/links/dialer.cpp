@@ -10,7 +10,7 @@
 #include <system_error>
 #include <unistd.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -105,4 +105,4 @@ dial_outcome dialer::attempt() {
   return last;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 #include <mutex>
 #include <thread>
 
-namespace us {
+namespace understudy {
 
 struct dial_outcome {
   owned_socket socket;   ///< connected and non-blocking, or none
@@ -43,4 +43,4 @@ class dialer {
   std::jthread thread_;
 };
 
-}  // namespace us
+}  // namespace understudy

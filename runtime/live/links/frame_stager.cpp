@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 void frame_stager::add(frame next) {
   const auto has_same_receiver = [&next](const staged_frame& earlier) {
@@ -49,4 +49,4 @@ void frame_stager::append_large(std::vector<char>& out) {
   sent_bytes_ = 0;
 }
 
-}  // namespace us
+}  // namespace understudy

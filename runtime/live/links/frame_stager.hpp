@@ -12,7 +12,7 @@
 #include <deque>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 class frame_stager {
  public:
@@ -43,4 +43,4 @@ class frame_stager {
   std::size_t sent_bytes_ = 0;  ///< bytes of the first large one that are out
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -5,7 +5,7 @@
 
 #include <sys/socket.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -388,4 +388,4 @@ void link_broker::on_transferred(const caf::io::data_transferred_msg& message) {
   if (other.writer().on_transferred(message.written, message.remaining)) flush_peer(other);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -32,7 +32,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// The result of a TCP connect. A dialer's thread sends this message to the broker.
 struct dial_finished {
@@ -117,4 +117,4 @@ class link_broker final : public caf::io::broker {
   std::uint64_t last_serial_ = 0;
 };
 
-}  // namespace us
+}  // namespace understudy

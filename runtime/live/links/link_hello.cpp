@@ -2,7 +2,7 @@
 
 #include "messages/link.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -87,4 +87,4 @@ link_rejection check_hello(const node_context& self, const hello& handshake, std
   return {std::move(reason), node_id_of(handshake.node)};
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// The version of the link protocol. A node rejects a peer that has a lower version.
 constexpr std::uint32_t link_version = 1;
@@ -59,4 +59,4 @@ inline bool should_dial(std::string_view self, std::string_view other) {
   return self < other;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -2,7 +2,7 @@
 
 #include "runtime/caf/post.hpp"
 
-namespace us {
+namespace understudy {
 
 link_network::link_network(const std::vector<peer>& nodes, node_id self,
                            const link_config& limits)
@@ -36,4 +36,4 @@ errc link_network::send(node_id to, const frame& f) {
   return errc::none;
 }
 
-}  // namespace us
+}  // namespace understudy

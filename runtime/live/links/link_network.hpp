@@ -15,7 +15,7 @@
 #include <string>
 #include <unordered_map>
 
-namespace us {
+namespace understudy {
 
 /// To the broker: outboxes have frames.
 struct link_flush {};
@@ -47,4 +47,4 @@ class link_network final : public network {
   std::atomic<bool> flush_pending_{false};
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -64,4 +64,4 @@ void link_peer::set_busy(bool busy) {
                        busy ? self_.timing.stall_timeout : self_.timing.heartbeat_timeout);
 }
 
-}  // namespace us
+}  // namespace understudy

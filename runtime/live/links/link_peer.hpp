@@ -12,7 +12,7 @@
 #include <memory>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 class link_peer;
 
@@ -74,4 +74,4 @@ class link_peer {
   bool busy_ = false;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 
 #include <sys/socket.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -60,4 +60,4 @@ void link_writer::count_written(std::size_t bytes) {
   bytes_sent_.add(static_cast<double>(bytes));
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -12,7 +12,7 @@
 #include <caf/io/connection_handle.hpp>
 #include <caf/io/fwd.hpp>
 
-namespace us {
+namespace understudy {
 
 class link_writer {
  public:
@@ -43,4 +43,4 @@ class link_writer {
   bool blocked_ = false;  ///< The socket is full, and CAF's buffer holds bytes.
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 
 #include <mutex>
 
-namespace us {
+namespace understudy {
 
 void local_network::join(const node_ptr& node) {
   std::unique_lock lock{mutex_};
@@ -28,4 +28,4 @@ errc local_network::send(node_id to, const frame& f) {
   return errc::none;
 }
 
-}  // namespace us
+}  // namespace understudy

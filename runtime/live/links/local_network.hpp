@@ -8,7 +8,7 @@
 #include <shared_mutex>
 #include <unordered_map>
 
-namespace us {
+namespace understudy {
 
 class local_network final : public network {
  public:
@@ -23,4 +23,4 @@ class local_network final : public network {
   std::unordered_map<node_id, std::weak_ptr<const node_context>> nodes_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 
 #include "messages/link.capnp.h"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -68,4 +68,4 @@ std::size_t outbox::inflight_bytes() const {
   return inflight_bytes_;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 #include <deque>
 #include <mutex>
 
-namespace us {
+namespace understudy {
 
 class outbox {
  public:
@@ -39,4 +39,4 @@ class outbox {
   std::deque<frame> urgent_;
 };
 
-}  // namespace us
+}  // namespace understudy

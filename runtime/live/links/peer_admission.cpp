@@ -1,6 +1,6 @@
 #include "runtime/live/links/peer_admission.hpp"
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -106,4 +106,4 @@ bool peer_admission::should_log(std::string kind) {
   return logged_kinds_.size() < logged_kinds_max && logged_kinds_.insert(std::move(kind)).second;
 }
 
-}  // namespace us
+}  // namespace understudy

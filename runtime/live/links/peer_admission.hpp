@@ -15,7 +15,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 class peer_admission {
  public:
@@ -73,4 +73,4 @@ class peer_admission {
   metrics::counter rejections_;
 };
 
-}  // namespace us
+}  // namespace understudy

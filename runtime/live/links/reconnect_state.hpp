@@ -10,7 +10,7 @@
 #include <optional>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 class reconnect_state {
  public:
@@ -71,4 +71,4 @@ class reconnect_state {
   std::chrono::milliseconds backoff_ = backoff_min;
 };
 
-}  // namespace us
+}  // namespace understudy

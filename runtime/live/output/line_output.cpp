@@ -18,7 +18,7 @@
 #include <unistd.h>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -179,4 +179,4 @@ bool is_stderr_writable() {
   return ::poll(&watched, 1, 0) == 1 && watched.revents == POLLOUT;
 }
 
-}  // namespace us
+}  // namespace understudy

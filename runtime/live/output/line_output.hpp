@@ -13,7 +13,7 @@
 #include <memory>
 #include <string>
 
-namespace us {
+namespace understudy {
 
 class line_output {
  public:
@@ -46,4 +46,4 @@ class line_output {
 /// be ended by SIGPIPE.
 bool is_stderr_writable();
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 #include <chrono>
 #include <ctime>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -101,4 +101,4 @@ void live_log_sink::write(severity level, std::string_view summary,
   output_->write(line_output::stream::err, timestamped_line(style_, level, summary, fields));
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -7,7 +7,7 @@
 
 #include <memory>
 
-namespace us {
+namespace understudy {
 
 class line_output;
 
@@ -33,4 +33,4 @@ class live_log_sink final : public log_sink {
 std::string format_log_line(const log_style& style, severity level, std::string_view summary,
                             std::initializer_list<log_field> fields);
 
-}  // namespace us
+}  // namespace understudy

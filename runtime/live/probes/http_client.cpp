@@ -12,7 +12,7 @@
 #include <string>
 #include <sys/socket.h>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -86,4 +86,4 @@ result<http_response> http_call(const endpoint& address, const http_request& req
   return std::move(*response);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -7,11 +7,11 @@
 
 #include <chrono>
 
-namespace us {
+namespace understudy {
 
 /// `timeout`: for all of it; a connection must stand within a second.
 /// unreachable: there was certainly no request. io_failed: there may have been one, but no answer.
 result<http_response> http_call(const endpoint& address, const http_request& request,
                                 std::chrono::milliseconds timeout);
 
-}  // namespace us
+}  // namespace understudy

@@ -16,7 +16,7 @@
 
 extern char** environ;
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -86,4 +86,4 @@ command_result result_of(int status) {
   return {code == 0, code == 0 ? "" : "exit code " + std::to_string(code)};
 }
 
-}  // namespace us
+}  // namespace understudy

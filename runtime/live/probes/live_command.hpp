@@ -9,7 +9,7 @@
 #include <sys/types.h>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 struct command_line {
   std::vector<std::string> arguments;        ///< the program, looked up in PATH, and its arguments
@@ -36,4 +36,4 @@ started_command start_without_output(const std::vector<std::string>& argv);
 /// How a program has ended, by waitpid()'s status.
 command_result result_of(int status);
 
-}  // namespace us
+}  // namespace understudy

@@ -13,7 +13,7 @@
 #include <unistd.h>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -142,4 +142,4 @@ void live_prober::run(const probe_request& request, std::chrono::milliseconds ti
   impl_->wake();
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -10,7 +10,7 @@
 #include <memory>
 #include <thread>
 
-namespace us {
+namespace understudy {
 
 class live_prober final : public prober {
  public:
@@ -26,4 +26,4 @@ class live_prober final : public prober {
   std::thread thread_;
 };
 
-}  // namespace us
+}  // namespace understudy

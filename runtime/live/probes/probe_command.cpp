@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -55,4 +55,4 @@ started_probe start_command(const std::vector<std::string>& command) {
   return {std::move(job), {}};
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <system_error>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -112,4 +112,4 @@ started_probe start_probe(const probe_request& probe) {
   return probe.kind == probe_kind::command ? start_command(probe.command) : start_connection(probe);
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -8,7 +8,7 @@
 #include <memory>
 #include <optional>
 
-namespace us {
+namespace understudy {
 
 class probe_job {
  public:
@@ -32,4 +32,4 @@ started_probe start_probe(const probe_request& probe);
 /// Defined beside the others in probe_command.cpp.
 started_probe start_command(const std::vector<std::string>& command);
 
-}  // namespace us
+}  // namespace understudy

@@ -4,7 +4,7 @@
 #include <array>
 #include <limits>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -82,4 +82,4 @@ std::string to_string(fault_kind kind) {
   return std::string{traits_of(kind).name};
 }
 
-}  // namespace us
+}  // namespace understudy

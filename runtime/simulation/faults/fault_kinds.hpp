@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 enum class fault_kind : std::uint8_t {
   // -- nodes: each of `nodes`
@@ -76,4 +76,4 @@ const fault_traits& traits_of(fault_kind kind);
 const fault_traits* find_fault_kind(std::string_view name);
 std::string to_string(fault_kind kind);
 
-}  // namespace us
+}  // namespace understudy

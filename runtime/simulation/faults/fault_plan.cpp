@@ -7,7 +7,7 @@
 #include <cstdio>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -203,4 +203,4 @@ fault_plan expand_plan(fault_plan plan, std::uint64_t seed,
   return plan;
 }
 
-}  // namespace us
+}  // namespace understudy

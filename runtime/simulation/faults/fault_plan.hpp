@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 /// In place of a node's name: whoever leads when the fault begins (see simulation::aim).
 inline constexpr const char* current_leader = "leader";
@@ -67,4 +67,4 @@ fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& n
 fault_plan expand_plan(fault_plan plan, std::uint64_t seed,
                           const std::vector<std::string>& nodes);
 
-}  // namespace us
+}  // namespace understudy

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::sim {
+namespace understudy::sim {
 
 namespace {
 
@@ -265,4 +265,4 @@ void heal_all(world& sim) {
   }
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

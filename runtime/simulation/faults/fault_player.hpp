@@ -3,7 +3,7 @@
 
 #include "runtime/simulation/faults/fault_plan.hpp"
 
-namespace us::sim {
+namespace understudy::sim {
 
 class world;
 
@@ -11,4 +11,4 @@ class world;
 fault_plan play(world& sim, fault_plan plan);
 void heal_all(world& sim);
 
-}  // namespace us::sim
+}  // namespace understudy::sim

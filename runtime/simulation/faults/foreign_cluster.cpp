@@ -2,7 +2,7 @@
 
 #include "runtime/simulation/world.hpp"
 
-namespace us::sim {
+namespace understudy::sim {
 
 namespace {
 
@@ -76,4 +76,4 @@ node* foreign_cluster::resolve_receiver(const node& from, node_id to) const {
   return find_node(to, world_.find(from.foreign()->target_node));
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -11,7 +11,7 @@
 
 #include <vector>
 
-namespace us::sim {
+namespace understudy::sim {
 
 class node;
 class world;
@@ -35,4 +35,4 @@ class foreign_cluster {
   std::vector<node*> nodes_;
 };
 
-}  // namespace us::sim
+}  // namespace understudy::sim

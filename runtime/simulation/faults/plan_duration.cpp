@@ -5,7 +5,7 @@
 #include <charconv>
 #include <cstdint>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -55,4 +55,4 @@ std::string format_duration(duration d) {
   return std::to_string(ns / suffix->ns) + std::string{suffix->name};
 }
 
-}  // namespace us
+}  // namespace understudy

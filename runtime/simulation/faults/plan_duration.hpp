@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 /// Longest duration that is read: 10,000 hours.
 constexpr duration parsed_duration_max = std::chrono::hours{10'000};
@@ -19,4 +19,4 @@ std::optional<duration> parse_duration(std::string_view text);
 /// In the largest of these units that holds it without decimals.
 std::string format_duration(duration d);
 
-}  // namespace us
+}  // namespace understudy

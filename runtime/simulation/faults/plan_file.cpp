@@ -8,7 +8,7 @@
 #include <charconv>
 #include <cstdio>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -185,4 +185,4 @@ std::string to_toml(const fault_plan& plan) {
   return text;
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -33,7 +33,7 @@
 #include <string>
 #include <string_view>
 
-namespace us {
+namespace understudy {
 
 class toml_reader;
 
@@ -44,4 +44,4 @@ result<fault_plan> read_fault_plan(std::string_view text, const std::string& nam
 result<fault_plan> load_fault_plan(const std::string& file);
 std::string to_toml(const fault_plan& plan);
 
-}  // namespace us
+}  // namespace understudy

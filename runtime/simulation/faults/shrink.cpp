@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -72,4 +72,4 @@ fault_plan shrink(const fault_plan& plan, const std::function<bool(const fault_p
   return shrinker{plan, fails, runs_max}.run();
 }
 
-}  // namespace us
+}  // namespace understudy

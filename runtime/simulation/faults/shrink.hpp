@@ -11,11 +11,11 @@
 #include <cstddef>
 #include <functional>
 
-namespace us {
+namespace understudy {
 
 /// `fails(plan)` runs the scenario and says whether it fails; called at most `runs_max` times.
 /// Returns a plan with which it failed; `plan` itself when nothing can be left out.
 fault_plan shrink(const fault_plan& plan, const std::function<bool(const fault_plan&)>& fails,
                   std::size_t runs_max);
 
-}  // namespace us
+}  // namespace understudy

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
-namespace us::sim {
+namespace understudy::sim {
 
 std::string to_string(const timeline_entry& entry) {
   char prefix[64];
@@ -31,4 +31,4 @@ std::size_t timeline::count(std::string_view text) const {
       [&](const timeline_entry& entry) { return entry.message.find(text) != std::string::npos; }));
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

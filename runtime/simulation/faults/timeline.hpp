@@ -9,7 +9,7 @@
 #include <deque>
 #include <string>
 
-namespace us::sim {
+namespace understudy::sim {
 
 struct timeline_entry {
   duration time;       ///< virtual time
@@ -37,4 +37,4 @@ class timeline {
   std::deque<timeline_entry> entries_;
 };
 
-}  // namespace us::sim
+}  // namespace understudy::sim

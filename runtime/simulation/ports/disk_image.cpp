@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-namespace us::sim {
+namespace understudy::sim {
 
 namespace {
 
@@ -277,4 +277,4 @@ status disk_image::sync(stored_file& f) {
   return failure{errc::io_failed, "fsync: input/output error (simulated)"};
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-namespace us::sim {
+namespace understudy::sim {
 
 namespace {
 
@@ -30,7 +30,7 @@ bool is_inside_data_directory(std::string_view path) {
          ("/" + std::string{path} + "/").find("/../") == std::string::npos;
 }
 
-class file_port final : public us::file {
+class file_port final : public understudy::file {
  public:
   file_port(std::shared_ptr<disk_access> access, std::shared_ptr<stored_file> content,
             bool writable)
@@ -76,7 +76,7 @@ class file_port final : public us::file {
   bool writable_;
 };
 
-class disk_port final : public us::disk {
+class disk_port final : public understudy::disk {
  public:
   explicit disk_port(std::shared_ptr<disk_access> access) : access_(std::move(access)) {}
 
@@ -150,8 +150,8 @@ disk_image* disk_access::begin_operation() {
   return image_;
 }
 
-std::shared_ptr<us::disk> make_disk_port(std::shared_ptr<disk_access> access) {
+std::shared_ptr<understudy::disk> make_disk_port(std::shared_ptr<disk_access> access) {
   return std::make_shared<disk_port>(std::move(access));
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

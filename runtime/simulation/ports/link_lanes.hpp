@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <vector>
 
-namespace us::sim {
+namespace understudy::sim {
 
 /// Frames of one lane keep their order.
 struct frame_lane {
@@ -44,4 +44,4 @@ class link_lanes {
   std::vector<large_frame> in_flight_;
 };
 
-}  // namespace us::sim
+}  // namespace understudy::sim

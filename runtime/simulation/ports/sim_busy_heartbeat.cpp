@@ -5,11 +5,11 @@
 
 #include <map>
 
-namespace us::sim {
+namespace understudy::sim {
 
 namespace {
 
-class busy_heartbeat_port final : public us::busy_heartbeat {
+class busy_heartbeat_port final : public understudy::busy_heartbeat {
  public:
   explicit busy_heartbeat_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
 
@@ -34,8 +34,8 @@ class busy_heartbeat_port final : public us::busy_heartbeat {
 
 }  // namespace
 
-std::shared_ptr<us::busy_heartbeat> make_busy_heartbeat_port(std::shared_ptr<incarnation> process) {
+std::shared_ptr<understudy::busy_heartbeat> make_busy_heartbeat_port(std::shared_ptr<incarnation> process) {
   return std::make_shared<busy_heartbeat_port>(std::move(process));
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

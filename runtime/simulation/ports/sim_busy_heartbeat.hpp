@@ -6,10 +6,10 @@
 
 #include <memory>
 
-namespace us::sim {
+namespace understudy::sim {
 
 class incarnation;
 
-std::shared_ptr<us::busy_heartbeat> make_busy_heartbeat_port(std::shared_ptr<incarnation> process);
+std::shared_ptr<understudy::busy_heartbeat> make_busy_heartbeat_port(std::shared_ptr<incarnation> process);
 
-}  // namespace us::sim
+}  // namespace understudy::sim

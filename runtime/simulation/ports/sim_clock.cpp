@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace us::sim {
+namespace understudy::sim {
 
 namespace {
 
@@ -13,7 +13,7 @@ constexpr std::int64_t million = 1'000'000;
 /// The wall clock at the start of every run: 2024-01-01, 00:00 UTC.
 constexpr std::int64_t wall_start_ms = 1'704'067'200'000;
 
-class clock_port final : public us::clock {
+class clock_port final : public understudy::clock {
  public:
   explicit clock_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
 
@@ -77,8 +77,8 @@ duration clock_state::virtual_delay(duration local) const {
   return duration{count / rate * million + (count % rate * million + rate - 1) / rate};
 }
 
-std::shared_ptr<us::clock> make_clock_port(std::shared_ptr<incarnation> process) {
+std::shared_ptr<understudy::clock> make_clock_port(std::shared_ptr<incarnation> process) {
   return std::make_shared<clock_port>(std::move(process));
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <memory>
 
-namespace us::sim {
+namespace understudy::sim {
 
 class incarnation;
 
@@ -44,6 +44,6 @@ class clock_state {
 };
 
 /// The clock port of one incarnation.
-std::shared_ptr<us::clock> make_clock_port(std::shared_ptr<incarnation> process);
+std::shared_ptr<understudy::clock> make_clock_port(std::shared_ptr<incarnation> process);
 
-}  // namespace us::sim
+}  // namespace understudy::sim

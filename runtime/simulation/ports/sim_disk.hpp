@@ -20,7 +20,7 @@
 #include <string>
 #include <vector>
 
-namespace us::sim {
+namespace understudy::sim {
 
 struct stored_file;
 
@@ -145,6 +145,6 @@ class disk_access {
   std::uint64_t operations_left_ = UINT64_MAX;
 };
 
-std::shared_ptr<us::disk> make_disk_port(std::shared_ptr<disk_access> access);
+std::shared_ptr<understudy::disk> make_disk_port(std::shared_ptr<disk_access> access);
 
-}  // namespace us::sim
+}  // namespace understudy::sim

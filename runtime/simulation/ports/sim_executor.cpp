@@ -6,7 +6,7 @@
 
 #include <utility>
 
-namespace us::sim {
+namespace understudy::sim {
 
 namespace {
 
@@ -32,7 +32,7 @@ std::uint64_t operations_before_crash(random_stream& random) {
 
 }  // namespace
 
-void executor_port::run(us::lane target_lane, std::function<void()> work, caf::actor receiver,
+void executor_port::run(understudy::lane target_lane, std::function<void()> work, caf::actor receiver,
                         task callback) {
   if (!incarnation_->alive) return;
   auto index = static_cast<std::size_t>(target_lane);
@@ -41,7 +41,7 @@ void executor_port::run(us::lane target_lane, std::function<void()> work, caf::a
   if (jobs.size() == 1) start_job(index);
 }
 
-void executor_port::try_run_inline(us::lane target_lane, std::function<void()> work, caf::actor receiver,
+void executor_port::try_run_inline(understudy::lane target_lane, std::function<void()> work, caf::actor receiver,
                               task callback) {
   if (!incarnation_->alive) return;
   const bool idle = lanes_[static_cast<std::size_t>(target_lane)].jobs.empty() && !image_.hanging();
@@ -93,4 +93,4 @@ void executor_port::drain() {
   }
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -12,19 +12,19 @@
 #include <memory>
 #include <utility>
 
-namespace us::sim {
+namespace understudy::sim {
 
 class incarnation;
 
-class executor_port final : public us::executor {
+class executor_port final : public understudy::executor {
  public:
   /// `chance` and `image` are the node's and outlive every use while the incarnation is alive.
   executor_port(std::shared_ptr<incarnation> process, random_stream& random, disk_image& image)
       : incarnation_(std::move(process)), random_(random), image_(image) {}
 
-  void run(us::lane target_lane, std::function<void()> job, caf::actor receiver, task callback) override;
+  void run(understudy::lane target_lane, std::function<void()> job, caf::actor receiver, task callback) override;
   /// At once half of the times that the lane is idle and the disk answers, else as run().
-  void try_run_inline(us::lane target_lane, std::function<void()> job, caf::actor receiver,
+  void try_run_inline(understudy::lane target_lane, std::function<void()> job, caf::actor receiver,
                  task callback) override;
 
   // -- for the world
@@ -56,4 +56,4 @@ class executor_port final : public us::executor {
   std::array<queue, lane_count> lanes_;
 };
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -6,7 +6,7 @@
 #include <cstring>
 #include <utility>
 
-namespace us::sim {
+namespace understudy::sim {
 
 namespace {
 
@@ -154,4 +154,4 @@ void stored_file::write_torn(const change& c, random_stream& random) {
   }
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

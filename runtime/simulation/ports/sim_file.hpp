@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-namespace us::sim {
+namespace understudy::sim {
 
 class random_stream;
 
@@ -65,4 +65,4 @@ struct stored_file {
   void write_torn(const change& c, random_stream& random);
 };
 
-}  // namespace us::sim
+}  // namespace understudy::sim

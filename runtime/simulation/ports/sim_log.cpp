@@ -5,7 +5,7 @@
 
 #include <utility>
 
-namespace us::sim {
+namespace understudy::sim {
 
 namespace {
 
@@ -41,4 +41,4 @@ std::shared_ptr<log_sink> make_log_port(std::shared_ptr<incarnation> process) {
   return std::make_shared<log_port>(std::move(process));
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

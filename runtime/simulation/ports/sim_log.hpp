@@ -6,10 +6,10 @@
 
 #include <memory>
 
-namespace us::sim {
+namespace understudy::sim {
 
 class incarnation;
 
 std::shared_ptr<log_sink> make_log_port(std::shared_ptr<incarnation> process);
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <bit>
 
-namespace us::sim {
+namespace understudy::sim {
 
 namespace {
 
@@ -37,7 +37,7 @@ void flip_random_bits(std::span<std::byte> bytes, random_stream& random) {
   }
 }
 
-class network_port final : public us::network {
+class network_port final : public understudy::network {
  public:
   explicit network_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
 
@@ -383,8 +383,8 @@ void sim_network::deliver_frame(link& l, node& receiver, frame f) {
   receiver.run_iteration(std::cref(deliver));  // a copy would take memory for each frame
 }
 
-std::shared_ptr<us::network> make_network_port(std::shared_ptr<incarnation> process) {
+std::shared_ptr<understudy::network> make_network_port(std::shared_ptr<incarnation> process) {
   return std::make_shared<network_port>(std::move(process));
 }
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -23,7 +23,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us::sim {
+namespace understudy::sim {
 
 class incarnation;
 struct frame_lane;
@@ -164,6 +164,6 @@ class sim_network {
 };
 
 /// The network port of one incarnation.
-std::shared_ptr<us::network> make_network_port(std::shared_ptr<incarnation> process);
+std::shared_ptr<understudy::network> make_network_port(std::shared_ptr<incarnation> process);
 
-}  // namespace us::sim
+}  // namespace understudy::sim

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace us {
+namespace understudy {
 
 namespace {
 
@@ -166,4 +166,4 @@ duration vip_tracker::longest_gap(duration from, duration to) const {
   return std::max(longest, to - std::min(covered, to));
 }
 
-}  // namespace us
+}  // namespace understudy

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-namespace us {
+namespace understudy {
 
 class sim_vip_manager;
 
@@ -64,4 +64,4 @@ class vip_tracker {
   std::map<std::string, std::weak_ptr<sim_vip_manager>> managers_;
 };
 
-}  // namespace us
+}  // namespace understudy

@@ -19,7 +19,7 @@
 
 namespace {
 
-using namespace us::test;
+using namespace understudy::test;
 
 /// How long after the fault is looked at, at least; a takeover that takes longer is waited for.
 constexpr std::chrono::milliseconds settle{1500};

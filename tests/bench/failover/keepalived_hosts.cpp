@@ -8,7 +8,7 @@
 #include <stdexcept>
 #include <sys/wait.h>
 
-namespace us::test {
+namespace understudy::test {
 
 keepalived_hosts::keepalived_hosts(const std::string& advert_s) : probed_hosts({"a", "b"}) {
   std::array<char, 32> name{"/tmp/keepalived-XXXXXX"};
@@ -65,4 +65,4 @@ void keepalived_hosts::stop(const std::string& host) {
   forget(host);
 }
 
-}  // namespace us::test
+}  // namespace understudy::test

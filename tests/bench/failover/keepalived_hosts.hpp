@@ -6,7 +6,7 @@
 #include <map>
 #include <string>
 
-namespace us::test {
+namespace understudy::test {
 
 class keepalived_hosts : public probed_hosts {
  public:
@@ -27,4 +27,4 @@ class keepalived_hosts : public probed_hosts {
   std::map<std::string, int> pids_;
 };
 
-}  // namespace us::test
+}  // namespace understudy::test

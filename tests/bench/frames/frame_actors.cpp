@@ -6,7 +6,7 @@
 
 #include "tests/bench/frames/payload.capnp.h"
 
-namespace us::bench {
+namespace understudy::bench {
 
 namespace {
 
@@ -18,7 +18,7 @@ class echo_actor final : public node_actor {
     register_as(echo_key());
   }
   caf::behavior make_behavior() override {
-    return serve(dispatch_table{{on<Payload>([this](Payload::Reader p, const us::sender& from) {
+    return serve(dispatch_table{{on<Payload>([this](Payload::Reader p, const understudy::sender& from) {
       (void)send_frame<Payload>(
           from.reply_address(), from.epoch, [&](Payload::Builder reply) { reply.setData(p.getData()); },
           words_of_payload);
@@ -36,7 +36,7 @@ class driver_actor final : public node_actor {
   caf::behavior make_behavior() override {
     std::memset(bytes_, 'x', sizeof bytes_);
     for (std::size_t i = 0; i < run_.window; ++i) send_one();
-    return serve(dispatch_table{{on<Payload>([this](Payload::Reader p, const us::sender&) {
+    return serve(dispatch_table{{on<Payload>([this](Payload::Reader p, const understudy::sender&) {
       if (p.getData().size() != payload_bytes) return;
       if (++back_ == run_.round_trips) return finish();
       if (sent_ < run_.round_trips) send_one();
@@ -65,7 +65,7 @@ class driver_actor final : public node_actor {
 
 }  // namespace
 
-us::actor_key echo_key() {
+understudy::actor_key echo_key() {
   return actor_key_of("echo");
 }
 
@@ -78,4 +78,4 @@ caf::actor spawn_driver(caf::actor_system& system, const node_ptr& node, const r
   return system.spawn<driver_actor>(node, what, std::move(done));
 }
 
-}  // namespace us::bench
+}  // namespace understudy::bench

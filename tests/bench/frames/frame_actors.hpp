@@ -10,12 +10,12 @@
 #include <cstdint>
 #include <functional>
 
-namespace us::bench {
+namespace understudy::bench {
 
 struct run {
   std::uint64_t round_trips = 0;
   std::size_t window = 1;
-  us::address echo;
+  understudy::address echo;
 };
 
 /// Builds a new frame with the bytes of each one that comes, and sends it back.
@@ -27,6 +27,6 @@ caf::actor spawn_driver(caf::actor_system& system, const node_ptr& node, const r
 
 constexpr std::size_t payload_bytes = 128;
 
-us::actor_key echo_key();
+understudy::actor_key echo_key();
 
-}  // namespace us::bench
+}  // namespace understudy::bench

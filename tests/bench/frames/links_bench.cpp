@@ -19,7 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-namespace us::bench {
+namespace understudy::bench {
 namespace {
 
 struct quiet_log final : log_sink {
@@ -80,7 +80,7 @@ std::uint16_t free_port() {
 }
 
 }  // namespace
-}  // namespace us::bench
+}  // namespace understudy::bench
 
 int main(int argc, char** argv) {
   const std::uint64_t round_trips = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 500'000;
@@ -90,18 +90,18 @@ int main(int argc, char** argv) {
   }
   char home[] = "/tmp/understudy-bench-XXXXXX";
   if (::mkdtemp(home) == nullptr) return 1;
-  us::cluster_config cluster;
+  understudy::cluster_config cluster;
   cluster.name = "bench";
   for (const char* name : {"a", "b"}) {
-    us::node_config node;
+    understudy::node_config node;
     node.name = name;
-    node.address = {"127.0.0.1", us::bench::free_port()};
+    node.address = {"127.0.0.1", understudy::bench::free_port()};
     node.data = std::string{home} + "/" + name;
     cluster.nodes.push_back(node);
   }
   auto child = ::fork();
-  if (child == 0) us::bench::be_the_echo(cluster);
-  us::bench::be_the_driver(cluster, round_trips);
+  if (child == 0) understudy::bench::be_the_echo(cluster);
+  understudy::bench::be_the_driver(cluster, round_trips);
   ::kill(child, SIGKILL);
   ::waitpid(child, nullptr, 0);
   std::filesystem::remove_all(home);

@@ -19,7 +19,7 @@
 #include <future>
 #include <vector>
 
-namespace us::bench {
+namespace understudy::bench {
 namespace {
 
 using bytes = std::vector<char>;
@@ -79,8 +79,8 @@ node_ptr make_node(live_system& system, actor_loop* loop) {
   node->id = node_id_of("bench");
   node->ports.clock = std::make_shared<live_clock>(system.actors());
   node->ports.log = std::make_shared<live_log_sink>(log_style{});
-  node->metrics = std::make_shared<us::metrics>();
-  node->registry = std::make_shared<us::actor_registry>();
+  node->metrics = std::make_shared<understudy::metrics>();
+  node->registry = std::make_shared<understudy::actor_registry>();
   node->loop = loop;
   return node;
 }
@@ -122,7 +122,7 @@ void measure(live_system& system, const char* name, actor_loop* loop, std::uint6
 }
 
 }  // namespace
-}  // namespace us::bench
+}  // namespace understudy::bench
 
 int main(int argc, char** argv) {
   const std::uint64_t round_trips = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 300'000;
@@ -130,7 +130,7 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "usage: frames_local_bench [ROUND_TRIPS=300000]\n");
     return 2;
   }
-  us::live_system system;
-  us::bench::measure(system, "loop", system.loop(), round_trips);
-  us::bench::measure(system, "scheduler", nullptr, round_trips);
+  understudy::live_system system;
+  understudy::bench::measure(system, "loop", system.loop(), round_trips);
+  understudy::bench::measure(system, "scheduler", nullptr, round_trips);
 }

@@ -2,7 +2,7 @@
 # What the frame benchmarks carry: 128 bytes, as the measurements of other systems do.
 
 using Cxx = import "/capnp/c++.capnp";
-$Cxx.namespace("us::bench");
+$Cxx.namespace("understudy::bench");
 
 struct Payload {
   data @0 :Data;

@@ -17,9 +17,9 @@
 namespace {
 
 using namespace std::chrono_literals;
-using us::bench::load_options;
-using us::bench::load_result;
-using us::test::process_cluster;
+using understudy::bench::load_options;
+using understudy::bench::load_result;
+using understudy::test::process_cluster;
 
 std::uint64_t applied_index(const process_cluster& cluster, const std::string& node) {
   const auto status = cluster.http_get(node, "/api/v1/status");

@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-namespace us::bench {
+namespace understudy::bench {
 
 namespace {
 
@@ -141,4 +141,4 @@ load_result run_copies_load(const load_options& how) {
   return copies_load{how}.run();
 }
 
-}  // namespace us::bench
+}  // namespace understudy::bench

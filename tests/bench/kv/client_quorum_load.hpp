@@ -5,9 +5,9 @@
 
 #include "tests/bench/kv/closed_loop.hpp"
 
-namespace us::bench {
+namespace understudy::bench {
 
 /// `connections` such clients, each connected to every one of `how.ports`. Only SETs.
 load_result run_copies_load(const load_options& how);
 
-}  // namespace us::bench
+}  // namespace understudy::bench

@@ -15,7 +15,7 @@
 #include <unistd.h>
 #include <utility>
 
-namespace us::bench {
+namespace understudy::bench {
 
 namespace {
 
@@ -249,4 +249,4 @@ load_result result_of(std::vector<float> latencies_us, double seconds, double cp
   return result;
 }
 
-}  // namespace us::bench
+}  // namespace understudy::bench

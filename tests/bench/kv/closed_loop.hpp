@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-namespace us::bench {
+namespace understudy::bench {
 
 struct load_options {
   std::vector<std::uint16_t> ports;  ///< connections are spread over these
@@ -44,4 +44,4 @@ load_result run_load(const load_options& how);
 double cpu_seconds();
 load_result result_of(std::vector<float> latencies_us, double seconds, double cpu_before);
 
-}  // namespace us::bench
+}  // namespace understudy::bench

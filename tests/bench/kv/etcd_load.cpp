@@ -28,8 +28,8 @@ namespace {
 using namespace std::chrono_literals;
 using namespace etcdserverpb;
 using clock_type = std::chrono::steady_clock;
-using us::bench::load_options;
-using us::bench::load_result;
+using understudy::bench::load_options;
+using understudy::bench::load_result;
 
 std::string at(std::uint16_t port) {
   return "127.0.0.1:" + std::to_string(port);
@@ -101,7 +101,7 @@ class load {
   load& operator=(const load&) = delete;
 
   load_result run() {
-    const auto cpu_before = us::bench::cpu_seconds();
+    const auto cpu_before = understudy::bench::cpu_seconds();
     const auto began = clock_type::now();
     until_ = began + std::chrono::duration_cast<clock_type::duration>(
                          std::chrono::duration<double>(how_.seconds));
@@ -114,7 +114,7 @@ class load {
       take(std::unique_ptr<call>{static_cast<call*>(tag)});
     }
     const auto seconds = std::chrono::duration<double>(clock_type::now() - began).count();
-    auto figures = us::bench::result_of(std::move(latencies_), seconds, cpu_before);
+    auto figures = understudy::bench::result_of(std::move(latencies_), seconds, cpu_before);
     figures.errors = errors_;
     figures.first_error = first_error_;
     return figures;
@@ -190,10 +190,10 @@ int run(int argc, char** argv) {
   const auto runner = [&](const load_options& each) { return load{each, connections}.run(); };
   const int runs = std::atoi(argv[1]);
   if (only.empty()) {
-    us::bench::measure_series(how, runs, runner);
+    understudy::bench::measure_series(how, runs, runner);
   } else {
-    const auto name = us::bench::take_shape(only, how);
-    us::bench::measure(name, how, runs, runner);
+    const auto name = understudy::bench::take_shape(only, how);
+    understudy::bench::measure(name, how, runs, runner);
   }
   return 0;
 }

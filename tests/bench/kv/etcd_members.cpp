@@ -14,7 +14,7 @@
 #include <unistd.h>
 #include <utility>
 
-namespace us::bench {
+namespace understudy::bench {
 
 namespace {
 
@@ -143,7 +143,7 @@ void etcd_members::run(std::size_t member) {
 
 std::size_t etcd_members::leader() const {
   std::size_t found = 3;
-  (void)us::test::eventually([&] {
+  (void)understudy::test::eventually([&] {
     for (std::size_t i = 0; i < 3 && found == 3; ++i)
       if (etcd_client{port(i)}.leads()) found = i;
     return found < 3;
@@ -160,4 +160,4 @@ void etcd_members::restart(std::size_t member) {
   run(member);
 }
 
-}  // namespace us::bench
+}  // namespace understudy::bench

@@ -8,7 +8,7 @@
 #include <sys/types.h>
 #include <vector>
 
-namespace us::bench {
+namespace understudy::bench {
 
 class etcd_client {
  public:
@@ -54,4 +54,4 @@ class etcd_members {
   std::vector<pid_t> pids_;
 };
 
-}  // namespace us::bench
+}  // namespace understudy::bench

@@ -13,7 +13,7 @@
 namespace {
 
 using namespace std::chrono_literals;
-using us::test::process_cluster;
+using understudy::test::process_cluster;
 
 /// User and system time of a process so far, in ms.
 double processor_ms(pid_t pid) {

@@ -31,8 +31,8 @@
 namespace {
 
 using namespace std::chrono_literals;
-using us::test::process_cluster;
-using us::test::redis_client;
+using understudy::test::process_cluster;
+using understudy::test::redis_client;
 using timer = std::chrono::steady_clock;
 
 constexpr int wait_timeout_ms = 60'000;
@@ -177,11 +177,11 @@ double median(std::vector<double> of) {
 }
 
 /// A load beside which `with` runs, if any.
-us::bench::load_result run_beside(const us::bench::load_options& how, disturbance* with) {
+understudy::bench::load_result run_beside(const understudy::bench::load_options& how, disturbance* with) {
   std::atomic<bool> stop{false};
   std::thread beside;
   if (with != nullptr) beside = std::thread{[&] { with->run(stop); }};
-  auto result = us::bench::run_load(how);
+  auto result = understudy::bench::run_load(how);
   stop = true;
   if (beside.joinable()) beside.join();
   return result;
@@ -216,7 +216,7 @@ void print(const char* load, double rate, const comparison& all) {
 }
 
 /// Runs `other` without and `with` in turns.
-comparison compare(const us::bench::load_options& how, int rounds, disturbance* other,
+comparison compare(const understudy::bench::load_options& how, int rounds, disturbance* other,
                    disturbance& with, disk_watch& disk) {
   const auto one_round = [&](disturbance* beside) {
     (void)disk.slowest_ms();
@@ -231,9 +231,9 @@ comparison compare(const us::bench::load_options& how, int rounds, disturbance* 
   return all;
 }
 
-double half_load(us::bench::load_options how) {
+double half_load(understudy::bench::load_options how) {
   how.seconds = 2;
-  return us::bench::run_load(how).per_second / 2;
+  return understudy::bench::run_load(how).per_second / 2;
 }
 
 /// Connections that are closed for violating the protocol: a line in the log each.
@@ -298,7 +298,7 @@ int run(const choices& chosen) {
   const auto leader = cluster.wait_for_leader();
   prepare(cluster, leader, chosen);
   const auto before = status_number(cluster, leader, "\"epoch\":");
-  us::bench::load_options how;
+  understudy::bench::load_options how;
   how.ports = {cluster.redis_port(leader)};
   how.connections = 64;
   std::string error;

@@ -31,11 +31,11 @@
 namespace {
 
 using namespace std::chrono_literals;
-using us::bench::load_options;
-using us::bench::run_load;
-using us::test::eventually;
-using us::test::process_cluster;
-using us::test::redis_client;
+using understudy::bench::load_options;
+using understudy::bench::run_load;
+using understudy::test::eventually;
+using understudy::test::process_cluster;
+using understudy::test::redis_client;
 using timer = std::chrono::steady_clock;
 
 double seconds = 3;
@@ -104,7 +104,7 @@ double leaders_rate(bool all) {
 
 /// 0: Redis is not installed.
 double redis_rate() {
-  const us::test::temporary_directory files;
+  const understudy::test::temporary_directory files;
   int started = 0;
   const auto start = [&](std::vector<std::string> more) {
     const auto own = files.path() + "/" + std::to_string(++started);

@@ -10,7 +10,7 @@
 
 namespace {
 
-std::uint64_t epoch_at(const us::test::process_cluster& cluster, const std::string& node) {
+std::uint64_t epoch_at(const understudy::test::process_cluster& cluster, const std::string& node) {
   const auto status = cluster.http_get(node, "/api/v1/status");
   constexpr std::string_view key = "\"epoch\":";
   const auto at = status.find(key);
@@ -20,7 +20,7 @@ std::uint64_t epoch_at(const us::test::process_cluster& cluster, const std::stri
 }  // namespace
 
 int main(int argc, char** argv) {
-  us::bench::load_options how;
+  understudy::bench::load_options how;
   how.seconds = argc > 1 ? std::atof(argv[1]) : 600;
   how.connections = argc > 2 ? static_cast<std::size_t>(std::atoi(argv[2])) : 64;
   const std::string profile = argc > 3 ? argv[3] : "local";
@@ -28,7 +28,7 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "usage: kv_steady_bench [SECONDS=600] [CLIENTS=64] [PROFILE=local]\n");
     return 2;
   }
-  us::test::process_cluster cluster{{"a", "b", "c"}, "", "acknowledge = \"quorum\"\n", profile};
+  understudy::test::process_cluster cluster{{"a", "b", "c"}, "", "acknowledge = \"quorum\"\n", profile};
   cluster.start_all();
   const auto leader = cluster.wait_for_leader();
   const auto before = epoch_at(cluster, leader);

@@ -38,7 +38,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using clock_type = std::chrono::steady_clock;
-using us::test::process_cluster;
+using understudy::test::process_cluster;
 
 int rounds = 6;
 std::string profile = "local";
@@ -142,7 +142,7 @@ std::vector<seen> kv_gaps(const std::string& replication, int signal) {
     for (const auto& node : cluster->nodes())
       if (node != victim)
         clients.push_back(
-            [client = std::make_shared<us::test::redis_client>(cluster->redis_port(node), 10'000)] {
+            [client = std::make_shared<understudy::test::redis_client>(cluster->redis_port(node), 10'000)] {
               return client->run({"SET", "key", "value"}).text == "OK";
             });
     const bool kill = signal == SIGKILL;
@@ -156,7 +156,7 @@ std::vector<seen> kv_gaps(const std::string& replication, int signal) {
 }
 
 std::vector<seen> etcd_gaps(int signal) {
-  auto members = us::bench::etcd_members::start();
+  auto members = understudy::bench::etcd_members::start();
   std::vector<seen> all;
   for (int i = 0; members && i < rounds; ++i) {
     const auto victim = members->leader();
@@ -165,8 +165,8 @@ std::vector<seen> etcd_gaps(int signal) {
     std::vector<writer> clients;
     for (std::size_t member = 0; member < 3; ++member)
       if (member != victim)
-        clients.push_back([client = std::make_shared<us::bench::etcd_client>(
-                               us::bench::etcd_members::port(member))] { return client->put(); });
+        clients.push_back([client = std::make_shared<understudy::bench::etcd_client>(
+                               understudy::bench::etcd_members::port(member))] { return client->put(); });
     all.push_back(worst_of(
         clients, [&] { members->signal(victim, signal); }, 4s));
     if (signal == SIGKILL)
@@ -199,7 +199,7 @@ using rates = std::map<std::string, std::vector<double>>;
 
 struct contender {
   std::vector<std::uint16_t> ports;  ///< none: it is not installed
-  us::bench::load_runner run;
+  understudy::bench::load_runner run;
   rates& into;
   bool reads = true;
 };
@@ -208,8 +208,8 @@ struct contender {
 void run_loads(std::vector<const contender*> all) {
   constexpr int turns = 4;
   for (const auto& each : loads) {
-    us::bench::load_options how{.ports = {}, .seconds = 0.4, .read = each.read};
-    const auto name = us::bench::take_shape(each.shape, how);
+    understudy::bench::load_options how{.ports = {}, .seconds = 0.4, .read = each.read};
+    const auto name = understudy::bench::take_shape(each.shape, how);
     std::map<const contender*, double> sums;
     for (int turn = 0; turn < turns; ++turn) {
       for (const auto* one : all) {
@@ -225,12 +225,12 @@ void run_loads(std::vector<const contender*> all) {
 void run_round(rates& leaderless, rates& follower, rates& redis) {
   const auto owners = start_kv("leaderless");
   const contender first{
-      {owners->redis_port(owners->wait_for_first_owner())}, us::bench::run_load, leaderless};
+      {owners->redis_port(owners->wait_for_first_owner())}, understudy::bench::run_load, leaderless};
   const auto led = start_kv("leader-follower");
-  const contender second{{led->redis_port(led->wait_for_leader())}, us::bench::run_load, follower};
-  const us::test::temporary_directory files;
+  const contender second{{led->redis_port(led->wait_for_leader())}, understudy::bench::run_load, follower};
+  const understudy::test::temporary_directory files;
   std::vector<std::unique_ptr<kv::test::redis_process>> servers;
-  contender third{{}, us::bench::run_copies_load, redis, false};
+  contender third{{}, understudy::bench::run_copies_load, redis, false};
   for (const auto* name : {"/1", "/2", "/3"}) {
     std::filesystem::create_directory(files.path() + name);
     // No rewrite of its file: that would go on in the turns of the others.

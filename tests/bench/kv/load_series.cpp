@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <initializer_list>
 
-namespace us::bench {
+namespace understudy::bench {
 
 namespace {
 
@@ -52,4 +52,4 @@ std::string take_shape(const std::string& text, load_options& how) {
   return name_of(how);
 }
 
-}  // namespace us::bench
+}  // namespace understudy::bench

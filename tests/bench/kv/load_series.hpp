@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace us::bench {
+namespace understudy::bench {
 
 using load_runner = std::function<load_result(const load_options&)>;
 
@@ -20,4 +20,4 @@ void measure_series(load_options how, int runs, const load_runner& run);
 /// "64" or "50x16", clients and how many requests each has under way, into `how`; the load's name.
 std::string take_shape(const std::string& text, load_options& how);
 
-}  // namespace us::bench
+}  // namespace understudy::bench

@@ -14,7 +14,7 @@
 namespace {
 
 using namespace std::chrono_literals;
-using us::test::process_cluster;
+using understudy::test::process_cluster;
 
 std::uint64_t number_after(const std::string& text, std::string_view key) {
   const auto at = text.find(key);
@@ -32,10 +32,10 @@ struct growth {
 };
 
 // Loads the leader for `seconds` and watches the memory of the nodes that run.
-us::bench::load_result load(const process_cluster& cluster, us::bench::load_options how,
+understudy::bench::load_result load(const process_cluster& cluster, understudy::bench::load_options how,
                             std::vector<growth>& watched) {
   std::atomic<bool> done{false};
-  us::bench::load_result result;
+  understudy::bench::load_result result;
   std::thread worker{[&] {
     result = run_load(how);
     done = true;
@@ -51,7 +51,7 @@ us::bench::load_result load(const process_cluster& cluster, us::bench::load_opti
 }  // namespace
 
 int main(int argc, char** argv) {
-  us::bench::load_options how;
+  understudy::bench::load_options how;
   how.seconds = argc > 1 ? std::atof(argv[1]) : 60;
   how.connections = argc > 2 ? static_cast<std::size_t>(std::atoi(argv[2])) : 64;
   if (how.seconds <= 0 || how.connections == 0) {
@@ -82,7 +82,7 @@ int main(int argc, char** argv) {
   cluster.signal(stalled, SIGCONT);
   const auto resumed = std::chrono::steady_clock::now();
   const bool caught_up =
-      us::test::eventually([&] { return applied_index(cluster, stalled) >= target; }, 300s);
+      understudy::test::eventually([&] { return applied_index(cluster, stalled) >= target; }, 300s);
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - resumed;
   std::printf("%s stopped for %.0f s under %.0f writes/s at %zu clients (errors %llu)\n",
               stalled.c_str(), how.seconds, written.per_second, how.connections,

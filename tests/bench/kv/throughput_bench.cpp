@@ -19,7 +19,7 @@
 namespace {
 
 struct what_to_run {
-  us::bench::load_options how;
+  understudy::bench::load_options how;
   std::string acknowledge = "quorum";
   std::string durability = "fsync";
   std::string witnesses;
@@ -54,8 +54,8 @@ what_to_run read_words(int argc, char** argv) {
   return what;
 }
 
-std::unique_ptr<us::test::process_cluster> start_cluster(what_to_run& what) {
-  auto cluster = std::make_unique<us::test::process_cluster>(
+std::unique_ptr<understudy::test::process_cluster> start_cluster(what_to_run& what) {
+  auto cluster = std::make_unique<understudy::test::process_cluster>(
       std::vector<std::string>{"a", "b", "c"}, "",
       "acknowledge = \"" + what.acknowledge + "\"\ndurability = \"" + what.durability + "\"\n" +
           what.witnesses +
@@ -77,7 +77,7 @@ std::unique_ptr<us::test::process_cluster> start_cluster(what_to_run& what) {
                                        : cluster->wait_for_leader();
   for (const auto& node : cluster->nodes()) {
     if (what.leaders)  // each takes requests by itself
-      us::test::eventually([&] {
+      understudy::test::eventually([&] {
         return cluster->http_get(node, "/readyz").find("\"ready\"") != std::string::npos;
       });
     if (node == first || what.everywhere) what.how.ports.push_back(cluster->redis_port(node));
@@ -91,13 +91,13 @@ int main(int argc, char** argv) {
   const int runs = argc > 1 ? std::atoi(argv[1]) : 3;
   auto what = read_words(argc, argv);
   what.how.seconds = argc > 2 ? std::atof(argv[2]) : 2;
-  std::unique_ptr<us::test::process_cluster> cluster;
+  std::unique_ptr<understudy::test::process_cluster> cluster;
   if (what.how.ports.empty()) cluster = start_cluster(what);
   if (what.only.empty()) {
-    us::bench::measure_series(what.how, runs, us::bench::run_load);
+    understudy::bench::measure_series(what.how, runs, understudy::bench::run_load);
   } else {
-    const auto name = us::bench::take_shape(what.only, what.how);
-    us::bench::measure(name, what.how, runs, us::bench::run_load);
+    const auto name = understudy::bench::take_shape(what.only, what.how);
+    understudy::bench::measure(name, what.how, runs, understudy::bench::run_load);
   }
   return 0;
 }

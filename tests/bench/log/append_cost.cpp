@@ -5,7 +5,7 @@
 #include <ctime>
 #include <stdexcept>
 
-namespace us::bench {
+namespace understudy::bench {
 namespace {
 
 /// Takes everything and keeps nothing.
@@ -63,4 +63,4 @@ double append_cost_ns(std::size_t entry_bytes, std::size_t group) {
   return (cpu_ns() - start) / static_cast<double>(entries);
 }
 
-}  // namespace us::bench
+}  // namespace understudy::bench

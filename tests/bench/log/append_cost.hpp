@@ -6,9 +6,9 @@
 
 #include <cstddef>
 
-namespace us::bench {
+namespace understudy::bench {
 
 /// CPU nanoseconds per entry, with `group` entries to a write.
 double append_cost_ns(std::size_t entry_bytes, std::size_t group);
 
-}  // namespace us::bench
+}  // namespace understudy::bench

@@ -15,7 +15,7 @@
 #include <cstdlib>
 #include <filesystem>
 
-namespace us::bench {
+namespace understudy::bench {
 namespace {
 
 class bench {
@@ -111,7 +111,7 @@ class bench {
 };
 
 }  // namespace
-}  // namespace us::bench
+}  // namespace understudy::bench
 
 int main(int argc, char** argv) {
   const auto seconds = argc > 1 ? std::atof(argv[1]) : 1.0;
@@ -120,13 +120,13 @@ int main(int argc, char** argv) {
     fmt::print(stderr, "usage: log_bench [SECONDS_A_RUN=1] [ROUNDS=3] [DIRECTORY]\n");
     return 2;
   }
-  if (argc > 3) return us::bench::bench{argv[3], seconds, rounds}.run();
+  if (argc > 3) return understudy::bench::bench{argv[3], seconds, rounds}.run();
   auto made = (std::filesystem::temp_directory_path() / "understudy-log-bench-XXXXXX").string();
   if (::mkdtemp(made.data()) == nullptr) {
     std::perror(made.c_str());
     return 1;
   }
-  const auto code = us::bench::bench{made, seconds, rounds}.run();
+  const auto code = understudy::bench::bench{made, seconds, rounds}.run();
   std::filesystem::remove_all(made);
   return code;
 }

@@ -12,7 +12,7 @@
 #include <fmt/format.h>
 #include <sys/resource.h>
 
-namespace us::bench {
+namespace understudy::bench {
 namespace {
 
 double cpu_us() {
@@ -42,7 +42,7 @@ float us_between(time_point from, time_point to) {
 
 class loader : public caf::event_based_actor {
  public:
-  loader(caf::actor_config& config, std::shared_ptr<us::clock> time, std::unique_ptr<change_log> log,
+  loader(caf::actor_config& config, std::shared_ptr<understudy::clock> time, std::unique_ptr<change_log> log,
          load what, std::shared_ptr<std::promise<figures>> answer)
       : event_based_actor(config),
         time_(std::move(time)),
@@ -94,7 +94,7 @@ class loader : public caf::event_based_actor {
     quit();
   }
 
-  std::shared_ptr<us::clock> time_;
+  std::shared_ptr<understudy::clock> time_;
   std::unique_ptr<change_log> log_;
   load what_;
   std::shared_ptr<std::promise<figures>> answer_;
@@ -109,7 +109,7 @@ class loader : public caf::event_based_actor {
 
 }  // namespace
 
-figures run_load(caf::actor_system& system, const std::shared_ptr<us::clock>& time,
+figures run_load(caf::actor_system& system, const std::shared_ptr<understudy::clock>& time,
                  std::unique_ptr<change_log> log, const load& what) {
   auto answer = std::make_shared<std::promise<figures>>();
   auto future = answer->get_future();
@@ -118,7 +118,7 @@ figures run_load(caf::actor_system& system, const std::shared_ptr<us::clock>& ti
   return future.get();
 }
 
-figures run_raw(disk& where, us::clock& time, std::size_t bytes, bool reserved, duration length) {
+figures run_raw(disk& where, understudy::clock& time, std::size_t bytes, bool reserved, duration length) {
   constexpr std::uint64_t room = 64u << 20;
   auto opened = where.open("raw", open_mode::create);
   if (!opened) return {.failed = true};
@@ -149,4 +149,4 @@ std::string to_string(const figures& f) {
                      f.p50_us, f.p99_us, f.cpu_us);
 }
 
-}  // namespace us::bench
+}  // namespace understudy::bench

@@ -8,7 +8,7 @@
 #include <functional>
 #include <string>
 
-namespace us::bench {
+namespace understudy::bench {
 
 struct load {
   std::size_t entry_bytes = 128;
@@ -25,12 +25,12 @@ struct figures {
 };
 
 /// Blocks until the load has run. `open` is called in this thread before it starts.
-figures run_load(caf::actor_system& system, const std::shared_ptr<us::clock>& time,
+figures run_load(caf::actor_system& system, const std::shared_ptr<understudy::clock>& time,
                  std::unique_ptr<change_log> log, const load& what);
 
 /// The same figures of write and sync without a log: one file, one thread, no hand-off.
-figures run_raw(disk& where, us::clock& time, std::size_t bytes, bool reserved, duration length);
+figures run_raw(disk& where, understudy::clock& time, std::size_t bytes, bool reserved, duration length);
 
 std::string to_string(const figures& f);
 
-}  // namespace us::bench
+}  // namespace understudy::bench

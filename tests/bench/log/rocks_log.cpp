@@ -17,7 +17,7 @@
 #include <map>
 #include <mutex>
 
-namespace us::bench {
+namespace understudy::bench {
 namespace {
 
 constexpr std::uint64_t vote_key = 0;            // before every entry
@@ -137,11 +137,11 @@ class rocks_log final : public change_log {
 
   log_index first_index() const override { return epochs_.first(); }
   log_index last_index() const override { return epochs_.last(); }
-  us::epoch last_epoch() const override { return epochs_.last_epoch(); }
-  std::optional<us::epoch> epoch_at(log_index index) const override { return epochs_.at(index); }
+  understudy::epoch last_epoch() const override { return epochs_.last_epoch(); }
+  std::optional<understudy::epoch> epoch_at(log_index index) const override { return epochs_.at(index); }
   log_index durable_index() const override { return durable_; }
   log_index synced_index() const override { return durable_; }
-  us::vote vote() const override { return vote_; }
+  understudy::vote vote() const override { return vote_; }
   log_index stored_commit_index() const override { return commit_; }
   bool is_full() const override { return false; }
   bool has_room(std::uint64_t) const override { return true; }
@@ -185,7 +185,7 @@ class rocks_log final : public change_log {
     cache_.compact_through(up_to);
     write_next();
   }
-  void reset_after(log_index last, us::epoch epoch) override {
+  void reset_after(log_index last, understudy::epoch epoch) override {
     pending_.DeleteRange(key_of(1), key_of(begin_key));
     begin_at(last, epoch);
     epochs_.reset(last, epoch);
@@ -194,7 +194,7 @@ class rocks_log final : public change_log {
     durable_ = in_flight_ = last;
     write_next();
   }
-  void store_vote(us::vote v, std::function<void()> then) override {
+  void store_vote(understudy::vote v, std::function<void()> then) override {
     ensure(v.epoch >= vote_.epoch, v.epoch.value);
     ensure(v.epoch > vote_.epoch || vote_.candidate.is_none() || v.candidate == vote_.candidate);
     vote_ = v;
@@ -245,7 +245,7 @@ class rocks_log final : public change_log {
     }};
   }
 
-  void begin_at(log_index last, us::epoch epoch) {
+  void begin_at(log_index last, understudy::epoch epoch) {
     pending_.DeleteRange(key_of(1), key_of(last.value + 1));
     auto value = pair_of(last.value, epoch.value);
     pending_.Put(key_of(begin_key), {value.data(), value.size()});
@@ -302,7 +302,7 @@ class rocks_log final : public change_log {
   task on_written_;
   entry_epochs epochs_;
   entry_cache cache_;
-  us::vote vote_{};
+  understudy::vote vote_{};
   log_index commit_, durable_, in_flight_;
   rocksdb::WriteBatch pending_;
   std::shared_ptr<write_job> job_ = std::make_shared<write_job>();
@@ -323,4 +323,4 @@ result<std::unique_ptr<change_log>> open_rocks_log(const std::string& path,
       std::make_unique<rocks_log>(std::move(*opened), std::move(jobs), options)};
 }
 
-}  // namespace us::bench
+}  // namespace understudy::bench

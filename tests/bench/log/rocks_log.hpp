@@ -7,10 +7,10 @@
 
 #include "runtime/log/change_log.hpp"
 
-namespace us::bench {
+namespace understudy::bench {
 
 result<std::unique_ptr<change_log>> open_rocks_log(const std::string& path,
                                                    std::shared_ptr<executor> jobs,
                                                    log_options options);
 
-}  // namespace us::bench
+}  // namespace understudy::bench

@@ -5,7 +5,7 @@
 #include <filesystem>
 #include <unistd.h>
 
-namespace us::test {
+namespace understudy::test {
 namespace {
 
 /// A crash is that of the process only.
@@ -35,4 +35,4 @@ INSTANTIATE_TEST_SUITE_P(RocksDb, ChangeLog,
                          [](const auto& about) { return about.param.name; });
 
 }  // namespace
-}  // namespace us::test
+}  // namespace understudy::test

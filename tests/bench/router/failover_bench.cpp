@@ -12,12 +12,12 @@
 
 namespace {
 
-using us::bench::proxying;
-using us::bench::run_haproxy;
-using us::test::live_backends;
-using us::test::load_plan;
+using understudy::bench::proxying;
+using understudy::bench::run_haproxy;
+using understudy::test::live_backends;
+using understudy::test::load_plan;
 
-using send_load = std::function<us::test::load_result(live_backends&, const load_plan&)>;
+using send_load = std::function<understudy::test::load_result(live_backends&, const load_plan&)>;
 
 void measure(const char* through, const send_load& send, int runs) {
   const std::pair<const char*, int> faults[]{
@@ -44,7 +44,7 @@ int main(int argc, char** argv) {
   }
   measure(
       "router", [](auto& to, const auto& plan) { return to.run(plan); }, runs);
-  if (::access(us::bench::haproxy_program, X_OK) != 0) {
+  if (::access(understudy::bench::haproxy_program, X_OK) != 0) {
     std::printf("HAProxy is not installed: nothing stands beside it\n");
     return 0;
   }

@@ -10,7 +10,7 @@
 #include <thread>
 #include <vector>
 
-namespace us::bench {
+namespace understudy::bench {
 
 namespace {
 
@@ -86,4 +86,4 @@ test::load_result run_haproxy(test::live_backends& backends, proxying how,
   return result;
 }
 
-}  // namespace us::bench
+}  // namespace understudy::bench

@@ -6,7 +6,7 @@
 
 #include <string>
 
-namespace us::bench {
+namespace understudy::bench {
 
 constexpr const char* haproxy_program = "/usr/sbin/haproxy";
 
@@ -21,4 +21,4 @@ enum class proxying {
 test::load_result run_haproxy(test::live_backends& backends, proxying how,
                               const test::load_plan& plan);
 
-}  // namespace us::bench
+}  // namespace understudy::bench

@@ -17,7 +17,7 @@
 #include <cstdlib>
 #include <future>
 
-namespace us::bench {
+namespace understudy::bench {
 namespace {
 
 using namespace std::chrono_literals;
@@ -71,11 +71,11 @@ class direct_driver final : public driver {
   caf::behavior make_behavior() override {
     register_as(actor_key_of("direct"));
     (void)send_frame<message::OpenSession>(to(), {}, [](auto open) { open.setNonce(1); });
-    return serve(dispatch_table{{on<message::SessionOpened>([this](auto opened, const us::sender&) {
+    return serve(dispatch_table{{on<message::SessionOpened>([this](auto opened, const understudy::sender&) {
                                    session_ = opened.getSession();
                                    begin();
                                  }),
-                                 on<message::ReplyBatch>([this](auto replies, const us::sender&) {
+                                 on<message::ReplyBatch>([this](auto replies, const understudy::sender&) {
                                    for (auto reply : replies.getReplies())
                                      if (reply.getOutcome() == message::Outcome::DONE) answered();
                                  })}});
@@ -94,7 +94,7 @@ class direct_driver final : public driver {
   }
 
  private:
-  us::address to() const { return {node().id, replica_key("echo")}; }
+  understudy::address to() const { return {node().id, replica_key("echo")}; }
   std::uint64_t session_ = 0;
 };
 
@@ -138,8 +138,8 @@ node_ptr make_node(live_system& system) {
   node->ports.random = std::make_shared<live_random>();
   node->ports.log =
       std::make_shared<live_log_sink>(log_style{.min_severity = severity::error, .node = {}});
-  node->metrics = std::make_shared<us::metrics>();
-  node->registry = std::make_shared<us::actor_registry>();
+  node->metrics = std::make_shared<understudy::metrics>();
+  node->registry = std::make_shared<understudy::actor_registry>();
   node->loop = system.loop();
   return node;
 }
@@ -168,7 +168,7 @@ void compare(std::size_t window, std::uint64_t requests) {
 }
 
 }  // namespace
-}  // namespace us::bench
+}  // namespace understudy::bench
 
 int main(int argc, char** argv) {
   const std::uint64_t requests = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 100'000;
@@ -176,6 +176,6 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "usage: router_overhead_bench [REQUESTS=100000]\n");
     return 2;
   }
-  us::bench::compare(1, requests);
-  us::bench::compare(100, requests);
+  understudy::bench::compare(1, requests);
+  understudy::bench::compare(100, requests);
 }

@@ -2,5 +2,5 @@
 #include "shop_service.hpp"
 
 int main(int argc, char** argv) {
-  return us::main(argc, argv, shop_service);
+  return understudy::main(argc, argv, shop_service);
 }

@@ -2,5 +2,5 @@
 #include "shop_service.hpp"
 
 int main(int argc, char** argv) {
-  return us::compare::main(argc, argv, {.service = shop_service});
+  return understudy::compare::main(argc, argv, {.service = shop_service});
 }

@@ -3,4 +3,4 @@
 
 #include "runtime/service/service.hpp"
 
-us::service shop_service();
+understudy::service shop_service();

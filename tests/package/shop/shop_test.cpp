@@ -6,9 +6,9 @@
 using namespace std::chrono_literals;
 
 TEST(Shop, LosesNoOrderWhenTheCellarFails) {
-  const auto cellar = us::compare::load_experiment("cellar.toml", {.service = shop_service});
+  const auto cellar = understudy::compare::load_experiment("cellar.toml", {.service = shop_service});
   ASSERT_TRUE(cellar) << cellar.error().text;
-  const auto seen = us::compare::run(*cellar);
+  const auto seen = understudy::compare::run(*cellar);
   EXPECT_EQ(seen["leader-follower quorum, active-active"].lost, 0u);
   EXPECT_LT(seen["leader-follower quorum, active-active"].outage, 3s);
 }

@@ -3,14 +3,14 @@
 
 #include "shop.capnp.h"
 
-us::service target_node() {
+understudy::service target_node() {
   using shop::Order;
   using shop::Sold;
   const auto item = [](Order::Reader order) { return order.getItem(); };
-  us::service s{"shop"};
+  understudy::service s{"shop"};
   s.on<Order, Sold>(item, [](auto& sold, auto order, auto reply) {});
   s.on<Order, Sold>(item,
-                    [n = 0](us::record<Sold>&, Order::Reader, Sold::Builder) mutable { ++n; });
-  s.on<Order, Sold>([](us::record<Sold>&, Order::Reader, Sold::Builder) {});
+                    [n = 0](understudy::record<Sold>&, Order::Reader, Sold::Builder) mutable { ++n; });
+  s.on<Order, Sold>([](understudy::record<Sold>&, Order::Reader, Sold::Builder) {});
   return s;
 }

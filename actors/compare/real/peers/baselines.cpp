@@ -5,7 +5,7 @@
 #include <sstream>
 #include <unistd.h>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -61,4 +61,4 @@ std::string find_program(const std::string& name) {
   return "";
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 struct baseline {
   /// As a row shows it: with the settings that its figures depend on.
@@ -32,4 +32,4 @@ std::unique_ptr<system_under_test> make_etcd(const std::string& program, const c
 std::unique_ptr<system_under_test> make_redis(const std::string& program, const combination& combo,
                                               bool track_writes);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -3,7 +3,7 @@
 
 using Cxx = import "/capnp/c++.capnp";
 using Json = import "/capnp/compat/json.capnp";
-$Cxx.namespace("us::compare::message");
+$Cxx.namespace("understudy::compare::message");
 
 struct EtcdTransaction {
   responses @0 :List(Response);

@@ -11,7 +11,7 @@
 
 #include "actors/compare/real/peers/etcd.capnp.h"
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -158,4 +158,4 @@ std::unique_ptr<system_under_test> make_etcd(const std::string& program, const c
   return std::make_unique<etcd>(program, track_writes);
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

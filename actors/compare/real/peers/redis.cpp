@@ -9,7 +9,7 @@
 #include <fstream>
 #include <stdexcept>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -157,4 +157,4 @@ std::unique_ptr<system_under_test> make_redis(const std::string& program, const 
   return std::make_unique<redis>(program, combo.acknowledge != acknowledgement::async, track_writes);
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-namespace us::compare {
+namespace understudy::compare {
 
 namespace {
 
@@ -74,4 +74,4 @@ std::vector<resp_reply> parse_resp(std::string_view bytes) {
   return replies;
 }
 
-}  // namespace us::compare
+}  // namespace understudy::compare

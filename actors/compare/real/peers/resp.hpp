@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-namespace us::compare {
+namespace understudy::compare {
 
 struct resp_reply {
   enum class kind : std::uint8_t { text, error, integer, nil, array };
@@ -23,4 +23,4 @@ std::string resp_command(const std::vector<std::string_view>& args);
 /// The replies that are whole; what is behind them was cut off, or is none.
 std::vector<resp_reply> parse_resp(std::string_view bytes);
 
-}  // namespace us::compare
+}  // namespace understudy::compare

@@ -66,7 +66,7 @@ void describe_server(local_call& c) {
 }
 
 std::string_view acknowledge_mode_name(const session& client) {
-  return client.acknowledge ? us::name_of(*client.acknowledge) : "service";
+  return client.acknowledge ? understudy::name_of(*client.acknowledge) : "service";
 }
 
 std::string describe_session(const session& client, const server_info& server) {
@@ -77,7 +77,7 @@ std::string describe_session(const session& client, const server_info& server) {
          " flags=N db=0 user=default resp=" + (client.resp3 ? "3" : "2") +
          " lib-name=" + client.library + " lib-ver=" + client.library_version +
          " acknowledge=" + std::string{acknowledge_mode_name(client)} +
-         " reads=" + us::to_string(client.reads) + "\n";
+         " reads=" + understudy::to_string(client.reads) + "\n";
 }
 
 void client_list(local_call& c) {
@@ -112,7 +112,7 @@ void client_acknowledge(local_call& c) {
   if (c.arguments.size() == 2) return c.writer.bulk(acknowledge_mode_name(c.client));
   c.client.record_change(session_settings::acknowledge_mode, false);
   if (c.arguments.size() > 3) return c.writer.error(text::syntax);
-  using mode = us::acknowledgement;
+  using mode = understudy::acknowledgement;
   constexpr std::pair<std::string_view, std::optional<mode>> modes[] = {{"SERVICE", std::nullopt},
                                                                         {"ASYNC", mode::async},
                                                                         {"QUORUM", mode::quorum},
@@ -127,14 +127,14 @@ void client_acknowledge(local_call& c) {
 }
 
 void client_reads(local_call& c) {
-  if (c.arguments.size() == 2) return c.writer.bulk(us::to_string(c.client.reads));
+  if (c.arguments.size() == 2) return c.writer.bulk(understudy::to_string(c.client.reads));
   c.client.record_change(session_settings::read_mode, false);
   if (c.arguments.size() > 3) return c.writer.error(text::syntax);
   std::string policy_name{c.arguments[2]};
   std::transform(policy_name.begin(), policy_name.end(), policy_name.begin(), [](char x) {
     return x >= 'A' && x <= 'Z' ? static_cast<char>(x - 'A' + 'a') : x;
   });
-  const auto policy = us::parse_read_policy(policy_name);
+  const auto policy = understudy::parse_read_policy(policy_name);
   if (!policy)
     return c.writer.error(
         "ERR CLIENT READS takes LINEARIZABLE, QUORUM, ALL, LOCAL, or how old an answer "

@@ -26,11 +26,11 @@ struct server_info {
   std::size_t clients = 0;
   std::uint64_t connections_total = 0;
   std::uint64_t commands_total = 0;
-  us::time_point started_at{};
-  us::read_policy default_reads;  ///< Applies to new connections and after RESET.
+  understudy::time_point started_at{};
+  understudy::read_policy default_reads;  ///< Applies to new connections and after RESET.
   bool loading = false;  ///< The node is still loading its data and rejects commands on keys.
   std::shared_ptr<script_cache> scripts = std::make_shared<script_cache>();
-  std::function<us::time_point()> now = [] { return us::time_point{}; };
+  std::function<understudy::time_point()> now = [] { return understudy::time_point{}; };
   /// Calls its argument with the session of every connection.
   std::function<void(const std::function<void(const session&)>&)> for_each_session;
 };

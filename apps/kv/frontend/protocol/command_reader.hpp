@@ -46,7 +46,7 @@ class command_reader {
 
  private:
   resp_parser parser_;
-  us::pooled_string input_;
+  understudy::pooled_string input_;
   std::size_t parsed_ = 0;  ///< The length of the parsed prefix of `input_`.
   std::vector<std::string_view> arguments_;
   bool may_have_command_ = false;

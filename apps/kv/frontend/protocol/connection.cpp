@@ -99,7 +99,7 @@ bool connection::dispatch_valid(const command& spec, const server_info& server,
                          submit);
     // The batch ends where a later command could overtake this command: a read from the local
     // replica could overtake a write at the leader, and any command could overtake a scan.
-    return session_.reads.mode == us::read_policy::kind::linearizable &&
+    return session_.reads.mode == understudy::read_policy::kind::linearizable &&
            (spec.flags & (command::full_scan | command::partial_scan)) == 0;
   } else if (spec.name == "exec") {
     execute_transaction(submit);

@@ -24,9 +24,9 @@ struct session_settings {
   bool resp3 = false;
   reply_mode replies = reply_mode::all;
   /// CLIENT ACKNOWLEDGE. With nullopt, the service's configuration applies.
-  std::optional<us::acknowledgement> acknowledge;
+  std::optional<understudy::acknowledgement> acknowledge;
   /// CLIENT READS: the consistency of read-only commands.
-  us::read_policy reads;
+  understudy::read_policy reads;
   /// The settings whose last change was rejected. Commands that the client has pipelined behind the
   /// change expect another database or durability, so no command is executed while a bit is set.
   unsigned rejected_settings = 0;
@@ -43,23 +43,23 @@ struct session_settings {
 struct session : session_settings {
   std::uint64_t id = 0;
   std::string peer;  ///< For example "127.0.0.1:50568".
-  us::time_point connected_at{};
+  understudy::time_point connected_at{};
   std::string name;     ///< CLIENT SETNAME
   std::string library;  ///< CLIENT SETINFO
   std::string library_version;
   std::unique_ptr<transaction> open_transaction;  ///< Set between MULTI and EXEC.
   watched_keys watched;
-  us::log_index seen_index;   ///< The highest log index that a reply has reflected.
-  std::string seen_versions;  ///< The equivalent for multi-writer patterns: see us::outcome::seen.
+  understudy::log_index seen_index;   ///< The highest log index that a reply has reflected.
+  std::string seen_versions;  ///< The equivalent for multi-writer patterns: see understudy::outcome::seen.
 
   /// Advances the session's position to include `reply` (read-your-writes and monotonic reads).
-  void observe(const us::outcome& reply) {
+  void observe(const understudy::outcome& reply) {
     seen_index = std::max(seen_index, reply.index);
     if (seen_versions == reply.session_token) return;  // True for all but the first reply of a batch.
     // A bounded-staleness read carries the session's versions, so its reply already covers them.
-    const bool covers_session = reply.age && reads.mode == us::read_policy::kind::bounded;
+    const bool covers_session = reply.age && reads.mode == understudy::read_policy::kind::bounded;
     seen_versions =
-        covers_session ? std::string{reply.session_token} : us::merge_session_tokens(seen_versions, reply.session_token);
+        covers_session ? std::string{reply.session_token} : understudy::merge_session_tokens(seen_versions, reply.session_token);
   }
 };
 

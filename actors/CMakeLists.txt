@@ -1,7 +1,7 @@
 file(GLOB_RECURSE actor_sources CONFIGURE_DEPENDS active_passive/*.cpp client/*.cpp dns/*.cpp leader_follower/*.cpp leader_leader/*.cpp leaderless/*.cpp
      multi_writer/*.cpp replica/*.cpp router/*.cpp singleton/*.cpp stateless/*.cpp)
 if(actor_sources)
-  understudy_library(actors GROUP 5 SOURCES ${actor_sources} LINK understudy::runtime understudy::versions)
+  understudy_library(actors GROUP 5 SOURCES ${actor_sources} LINK understudy::runtime understudy::crdt)
 endif()
 foreach(folder app simulation compare)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)

@@ -34,7 +34,7 @@ struct Heartbeat {
   wallMillis @2 :Int64;      # what the sender's wall clock shows
 }
 
-struct BusyHeartbeat {               # a datagram, past the loops; see runtime/live/live_busy_heartbeat.hpp
+struct BusyHeartbeat {               # a datagram, past the loops; see runtime/net/datagrams/live_busy_heartbeat.hpp
   incarnation @0 :UInt64;
   busyMillis @1 :UInt32;     # so long the sender's loop has been at one piece of work; 0: it is at none
 }

@@ -60,7 +60,7 @@ struct LossEntry {             # one record of the journal's files
 struct ConflictList {          # a file beside the journal: records that several nodes wrote at once
   unresolvedCount @0 :UInt64;        # records of which it is not decided yet whose writes are lost
   records @1 :List(Record);    # those with the most conflicts
-  resolvedVector @2 :Data;            # a vector (runtime/versions): of the writes up to there, all losses are in the journal
+  resolvedVector @2 :Data;            # a vector (runtime/crdt): of the writes up to there, all losses are in the journal
   resolvedVectorHash @3 :UInt64;      # XXH3 of that
 
   struct Record {

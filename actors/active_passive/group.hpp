@@ -3,7 +3,7 @@
 
 #include "messages/ids.hpp"
 #include "runtime/config/group_config.hpp"
-#include "runtime/health/node_status.hpp"
+#include "runtime/cluster/node_status.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/vip_manager.hpp"
 

@@ -1,7 +1,7 @@
 #include "actors/active_passive/lease_file.hpp"
 
 #include "messages/wire.hpp"
-#include "runtime/log/segment_files.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 
 #include <algorithm>
 #include <array>

@@ -10,8 +10,8 @@
 #include "actors/stateless/worker.hpp"
 #include "runtime/health/heartbeat_monitor.hpp"
 #include "runtime/node/data_directory_monitor.hpp"
-#include "runtime/node/cluster_id_actor.hpp"
-#include "runtime/rocks/rocks_engine.hpp"
+#include "runtime/cluster/cluster_id_actor.hpp"
+#include "runtime/storage/rocks/rocks_engine.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>

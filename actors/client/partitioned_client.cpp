@@ -1,7 +1,7 @@
 #include "actors/client/partitioned_client.hpp"
 
 #include "runtime/mutants.hpp"
-#include "runtime/versions/version_vector.hpp"
+#include "runtime/crdt/version_vector.hpp"
 
 #include <kj/exception.h>
 

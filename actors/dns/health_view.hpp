@@ -7,7 +7,7 @@
 /// arrives late or twice changes nothing.
 
 #include "messages/ids.hpp"
-#include "runtime/health/check.hpp"
+#include "runtime/cluster/health_check.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <map>

@@ -3,11 +3,11 @@
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/replica/reporting.hpp"
-#include "runtime/log/change_log.hpp"
+#include "runtime/storage/log/change_log.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/acknowledgement.hpp"
 #include "runtime/service/service.hpp"
-#include "runtime/state/state_engine.hpp"
+#include "runtime/storage/state/state_engine.hpp"
 
 #include <caf/actor.hpp>
 

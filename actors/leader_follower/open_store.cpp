@@ -3,9 +3,9 @@
 #include "actors/leader_follower/disk/truncation_journal.hpp"
 #include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
-#include "runtime/log/corruption.hpp"
-#include "runtime/log/recovery.hpp"
-#include "runtime/log/segment_files.hpp"
+#include "runtime/storage/log/corruption.hpp"
+#include "runtime/storage/log/recovery.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
 

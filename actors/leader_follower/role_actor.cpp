@@ -2,9 +2,9 @@
 
 #include "actors/leader_follower/election/leadership_transfer.hpp"
 #include "runtime/ensure.hpp"
-#include "runtime/health/node_discovered.hpp"
+#include "runtime/cluster/node_discovered.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/state/slot_table.hpp"
+#include "runtime/storage/state/slot_table.hpp"
 
 #include <algorithm>
 #include <array>

@@ -9,7 +9,7 @@
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/roles.hpp"
 #include "actors/leader_follower/store.hpp"
-#include "runtime/health/node_status.hpp"
+#include "runtime/cluster/node_status.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <memory>

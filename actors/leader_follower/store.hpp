@@ -5,7 +5,7 @@
 ///
 /// Invariants: applied <= commit <= log.last_index(); `waiting` holds exactly the entries in
 /// (applied, log.last_index()]; the state is exact once applied >= complete (see
-/// runtime/state/snapshot_format.hpp).
+/// runtime/storage/snapshot/snapshot_format.hpp).
 
 #include "actors/leader_follower/disk/epoch_history.hpp"
 #include "actors/leader_follower/disk/recovery_state.hpp"
@@ -15,10 +15,10 @@
 #include "actors/leader_follower/requests/rejected_requests.hpp"
 #include "actors/leader_follower/requests/client_sessions.hpp"
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
-#include "runtime/log/change_log.hpp"
-#include "runtime/loss/loss_journal.hpp"
+#include "runtime/storage/log/change_log.hpp"
+#include "runtime/storage/loss_journal/loss_journal.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/state/state.hpp"
+#include "runtime/storage/state/state.hpp"
 
 #include <algorithm>
 #include <deque>

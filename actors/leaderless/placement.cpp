@@ -1,6 +1,6 @@
 #include "actors/leaderless/placement.hpp"
 
-#include "runtime/log/segment_files.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/ports/whole_file.hpp"
 
 #include <xxhash.h>

@@ -3,7 +3,7 @@
 ///
 /// Owners follow from the configuration, and who executes from what the owners say, so nobody is
 /// elected. Two nodes may have heard different things: then two owners execute at once, and the
-/// rules of several writers (runtime/versions) say what becomes of their writes.
+/// rules of several writers (runtime/crdt) say what becomes of their writes.
 
 #include "messages/ids.hpp"
 #include "runtime/service/partition.hpp"

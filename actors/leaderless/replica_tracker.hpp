@@ -10,7 +10,7 @@
 /// requests.
 
 #include "actors/leaderless/preference_list.hpp"
-#include "runtime/health/node_status.hpp"
+#include "runtime/cluster/node_status.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <functional>

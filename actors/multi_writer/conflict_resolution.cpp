@@ -1,6 +1,6 @@
 #include "actors/multi_writer/conflict_resolution.hpp"
 
-#include "runtime/versions/cells.hpp"
+#include "runtime/crdt/cells.hpp"
 
 #include <algorithm>
 #include <map>

@@ -15,7 +15,7 @@
 /// beaten misses half of what is lost, as others had built on that one.
 
 #include "messages/ids.hpp"
-#include "runtime/versions/entry.hpp"
+#include "runtime/crdt/entry.hpp"
 
 #include <cstddef>
 #include <string>

@@ -5,11 +5,11 @@
 #include "actors/replica/reporting.hpp"
 #include "messages/ids.hpp"
 #include "runtime/config/patterns.hpp"
-#include "runtime/log/change_log.hpp"
+#include "runtime/storage/log/change_log.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/service/acknowledgement.hpp"
 #include "runtime/service/service.hpp"
-#include "runtime/versions/merge_plan.hpp"
+#include "runtime/crdt/merge_plan.hpp"
 
 #include <cstddef>
 #include <cstdint>

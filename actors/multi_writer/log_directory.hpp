@@ -8,7 +8,7 @@
 /// I/O.
 
 #include "messages/ids.hpp"
-#include "runtime/versions/version_vector.hpp"
+#include "runtime/crdt/version_vector.hpp"
 
 #include <cstdint>
 #include <deque>

@@ -1,7 +1,7 @@
 #include "actors/multi_writer/log_salvage.hpp"
 
 #include "actors/multi_writer/request_metadata.hpp"
-#include "runtime/log/corruption.hpp"
+#include "runtime/storage/log/corruption.hpp"
 #include "runtime/ports/whole_file.hpp"
 
 #include <algorithm>

@@ -13,8 +13,8 @@
 
 #include "actors/multi_writer/conflict_resolution.hpp"
 #include "actors/multi_writer/log_salvage.hpp"
-#include "runtime/loss/conflict_list.hpp"
-#include "runtime/loss/loss_journal.hpp"
+#include "runtime/storage/loss_journal/conflict_list.hpp"
+#include "runtime/storage/loss_journal/loss_journal.hpp"
 
 #include <map>
 #include <optional>

@@ -1,6 +1,6 @@
 #include "actors/multi_writer/request_metadata.hpp"
 
-#include "runtime/versions/varint.hpp"
+#include "runtime/crdt/varint.hpp"
 
 #include <algorithm>
 #include <cstring>

@@ -6,7 +6,7 @@
 /// as absent notes.
 
 #include "messages/ids.hpp"
-#include "runtime/versions/entry.hpp"
+#include "runtime/crdt/entry.hpp"
 
 #include <cstdint>
 #include <optional>

@@ -2,8 +2,8 @@
 
 #include "actors/multi_writer/request_metadata.hpp"
 #include "runtime/ensure.hpp"
-#include "runtime/log/corruption.hpp"
-#include "runtime/loss/conflict_list.hpp"
+#include "runtime/storage/log/corruption.hpp"
+#include "runtime/storage/loss_journal/conflict_list.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>

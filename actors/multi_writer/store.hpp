@@ -17,10 +17,10 @@
 #include "actors/multi_writer/group.hpp"
 #include "actors/multi_writer/executed_requests.hpp"
 #include "actors/multi_writer/log_directory.hpp"
-#include "runtime/loss/loss_journal.hpp"
+#include "runtime/storage/loss_journal/loss_journal.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/versions/records.hpp"
-#include "runtime/versions/request_view.hpp"
+#include "runtime/crdt/records.hpp"
+#include "runtime/crdt/request_view.hpp"
 
 #include <algorithm>
 #include <array>

@@ -2,7 +2,7 @@
 #include "actors/multi_writer/request_metadata.hpp"
 #include "actors/multi_writer/store.hpp"
 #include "runtime/ensure.hpp"
-#include "runtime/versions/varint.hpp"
+#include "runtime/crdt/varint.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -4,7 +4,7 @@
 /// before it tells the same.
 
 #include "actors/multi_writer/store.hpp"
-#include "runtime/versions/request_view.hpp"
+#include "runtime/crdt/request_view.hpp"
 
 #include <algorithm>
 #include <vector>

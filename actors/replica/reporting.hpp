@@ -1,8 +1,8 @@
 #pragma once
 /// What every replica's status and metrics say, whatever its pattern.
 
-#include "runtime/log/change_log.hpp"
-#include "runtime/loss/loss_journal.hpp"
+#include "runtime/storage/log/change_log.hpp"
+#include "runtime/storage/loss_journal/loss_journal.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/service/acknowledgement.hpp"
 #include "runtime/service/partition.hpp"

@@ -29,7 +29,7 @@
 #include "actors/router/retry_budget.hpp"
 #include "actors/router/target_monitor.hpp"
 #include "actors/router/targets.hpp"
-#include "runtime/health/node_status.hpp"
+#include "runtime/cluster/node_status.hpp"
 
 #include <set>
 

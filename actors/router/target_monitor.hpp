@@ -11,7 +11,7 @@
 
 #include "actors/client/client_channel.hpp"
 #include "actors/router/targets.hpp"
-#include "runtime/health/node_status.hpp"
+#include "runtime/cluster/node_status.hpp"
 
 #include <cstddef>
 #include <functional>

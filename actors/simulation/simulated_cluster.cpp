@@ -4,7 +4,7 @@
 #include "actors/replica/partition_files.hpp"
 #include "actors/singleton/keys.hpp"
 #include "runtime/config/config.hpp"
-#include "runtime/log/change_log.hpp"
+#include "runtime/storage/log/change_log.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 
 #include <algorithm>

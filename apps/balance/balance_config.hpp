@@ -4,7 +4,7 @@
 
 #include "runtime/config/config.hpp"
 #include "runtime/dns/zone.hpp"
-#include "runtime/health/check.hpp"
+#include "runtime/cluster/health_check.hpp"
 
 #include <string>
 #include <vector>

@@ -2,8 +2,8 @@
 
 #include "actors/dns/zone_actor.hpp"
 #include "apps/balance/balance_config.hpp"
-#include "runtime/live/dns/dns_tcp.hpp"
-#include "runtime/live/dns/dns_udp.hpp"
+#include "runtime/net/dns/dns_tcp.hpp"
+#include "runtime/net/dns/dns_udp.hpp"
 #include "runtime/live/probes/live_prober.hpp"
 
 #include <map>

@@ -7,7 +7,7 @@
 #include "actors/active_passive/group.hpp"
 #include "runtime/config/config.hpp"
 #include "runtime/config/ip_prefix.hpp"
-#include "runtime/health/check.hpp"
+#include "runtime/cluster/health_check.hpp"
 
 #include <chrono>
 #include <map>

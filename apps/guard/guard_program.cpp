@@ -3,8 +3,8 @@
 #include "apps/guard/guard_node.hpp"
 #include "apps/guard/hook_runner.hpp"
 #include "runtime/health/checker.hpp"
-#include "runtime/health/node_status.hpp"
-#include "runtime/node/cluster_id_actor.hpp"
+#include "runtime/cluster/node_status.hpp"
+#include "runtime/cluster/cluster_id_actor.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>

@@ -7,7 +7,7 @@
 /// Errors: throws config_error.
 
 #include "runtime/config/toml_reader.hpp"
-#include "runtime/health/check.hpp"
+#include "runtime/cluster/health_check.hpp"
 
 namespace understudy {
 

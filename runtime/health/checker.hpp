@@ -8,7 +8,7 @@
 /// or on any exit. Time: the node's monotonic clock; a late tick delays one probe and not those
 /// after it.
 
-#include "runtime/health/check.hpp"
+#include "runtime/cluster/health_check.hpp"
 #include "runtime/node/context.hpp"
 
 #include <caf/actor.hpp>

@@ -1,7 +1,7 @@
 #include "runtime/health/heartbeat_monitor.hpp"
 
 #include "runtime/health/clock_skew_monitor.hpp"
-#include "runtime/health/node_discovered.hpp"
+#include "runtime/cluster/node_discovered.hpp"
 #include "runtime/health/phi_accrual.hpp"
 #include "runtime/node/node_actor.hpp"
 

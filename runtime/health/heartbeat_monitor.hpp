@@ -13,7 +13,7 @@
 /// goodbye, a refused connection) counts always. On user_shutdown it says Goodbye to the others and
 /// ends. Time: the node's monotonic clock.
 
-#include "runtime/health/node_status.hpp"
+#include "runtime/cluster/node_status.hpp"
 #include "runtime/node/context.hpp"
 
 #include <caf/actor.hpp>

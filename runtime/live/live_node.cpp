@@ -1,12 +1,12 @@
 #include "runtime/live/live_node.hpp"
 
 #include "runtime/caf/post.hpp"
-#include "runtime/live/links/dialer.hpp"
-#include "runtime/live/links/link_broker.hpp"
+#include "runtime/net/links/dialer.hpp"
+#include "runtime/net/links/link_broker.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/live/live_executor.hpp"
-#include "runtime/live/live_busy_heartbeat.hpp"
+#include "runtime/net/datagrams/live_busy_heartbeat.hpp"
 #include "runtime/live/live_random.hpp"
 
 #include <caf/actor_system.hpp>

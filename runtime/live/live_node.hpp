@@ -3,7 +3,7 @@
 
 #include "runtime/config/config.hpp"
 #include "runtime/error.hpp"
-#include "runtime/live/links/local_network.hpp"
+#include "runtime/net/links/local_network.hpp"
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
 #include "runtime/node/context.hpp"

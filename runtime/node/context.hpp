@@ -5,7 +5,7 @@
 #include "messages/ids.hpp"
 #include "runtime/caf/systems.hpp"
 #include "runtime/metrics.hpp"
-#include "runtime/node/cluster_identity.hpp"
+#include "runtime/cluster/cluster_identity.hpp"
 #include "runtime/node/actor_registry.hpp"
 #include "runtime/node/inspection.hpp"
 #include "runtime/node/timing.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 /// What a handler is shown of a record that several replicas wrote without knowing of each other.
-/// Which version replaces which: runtime/versions/records.hpp.
+/// Which version replaces which: runtime/crdt/records.hpp.
 
 namespace understudy {
 

@@ -1,6 +1,6 @@
 #include "runtime/service/execute.hpp"
 
-#include "runtime/state/state.hpp"
+#include "runtime/storage/state/state.hpp"
 
 #include <kj/exception.h>
 

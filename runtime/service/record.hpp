@@ -7,8 +7,8 @@
 /// it is erased, reset or cleared.
 
 #include "runtime/service/partition.hpp"
-#include "runtime/state/record_bytes.hpp"
-#include "runtime/state/scan_budget.hpp"
+#include "runtime/storage/state/record_bytes.hpp"
+#include "runtime/storage/state/scan_budget.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>

@@ -3,7 +3,7 @@
 ///
 /// A view of the records looks here first. Owns keys and values.
 
-#include "runtime/state/state.hpp"
+#include "runtime/storage/state/state.hpp"
 
 #include <algorithm>
 #include <cstddef>

@@ -6,7 +6,7 @@
 #include "actors/app/admin/gateway.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_random.hpp"
-#include "runtime/live/probes/http_client.hpp"
+#include "runtime/net/http/http_client.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>

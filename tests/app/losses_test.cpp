@@ -1,8 +1,8 @@
 // The loss journal from outside: what an async leader acknowledged and nobody else had is listed,
 // exported and submitted again, over real processes on loopback.
 #include "runtime/live/live_disk.hpp"
-#include "runtime/live/probes/http_client.hpp"
-#include "runtime/loss/loss_files.hpp"
+#include "runtime/net/http/http_client.hpp"
+#include "runtime/storage/loss_journal/loss_files.hpp"
 #include "runtime/service/record.hpp"
 #include "tests/app/program.hpp"
 

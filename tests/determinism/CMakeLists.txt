@@ -11,8 +11,8 @@ set_target_properties(cluster_hashes PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE
 # What a run executes is compiled anew, and comes before the same functions of the libraries, which have the rest.
 if(NOT UNDERSTUDY_SANITIZE AND NOT UNDERSTUDY_MUTANTS)
   set(executed)
-  foreach(folder actors/client actors/leader_follower actors/replica messages runtime/health runtime/log runtime/loss runtime/node
-                 runtime/service runtime/simulation runtime/state runtime/supervision)
+  foreach(folder actors/client actors/leader_follower actors/replica messages runtime/health runtime/storage/log runtime/storage/loss_journal runtime/node
+                 runtime/service runtime/simulation runtime/storage/state runtime/supervision)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${folder}/*.cpp)
     if(NOT sources)
       message(FATAL_ERROR "${folder} has no source: name the folders whose code a simulated run executes")

@@ -77,8 +77,8 @@ fuzz_target(resp
             PRODUCT apps/kv/resp/resp_parser.cpp apps/kv/resp/inline_words.cpp apps/kv/commands/numbers.cpp
             LIBRARIES -lcapnp -lkj)
 fuzz_target(versions
-            SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_versions
-            PRODUCT runtime/versions/cells.cpp runtime/versions/entry.cpp runtime/versions/sibling_store.cpp
-                    runtime/versions/records.cpp runtime/versions/version_vector.cpp
-                    runtime/state/memory_state.cpp runtime/state/slot_table.cpp
+            SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_crdt
+            PRODUCT runtime/crdt/cells.cpp runtime/crdt/entry.cpp runtime/crdt/sibling_store.cpp
+                    runtime/crdt/records.cpp runtime/crdt/version_vector.cpp
+                    runtime/storage/state/memory_state.cpp runtime/storage/state/slot_table.cpp
             LIBRARIES -lxxhash)

@@ -1,7 +1,7 @@
 /// Fuzz target: what a peer sends of the records that several replicas write. The first byte says
 /// what: a bundle of entries, or a piece of a snapshot. Whatever is taken must be whole: a copy of
 /// the records holds the same.
-#include "runtime/versions/records.hpp"
+#include "runtime/crdt/records.hpp"
 
 #include <cstdint>
 #include <cstdlib>

@@ -1,6 +1,6 @@
 /// Writes the seed corpus of versions_fuzz into the directory given: a bundle and a piece of a
 /// snapshot, as a peer sends them.
-#include "runtime/versions/records.hpp"
+#include "runtime/crdt/records.hpp"
 #include "tests/fuzz/seed_file.hpp"
 
 #include <string>

@@ -1,5 +1,5 @@
 // Rise and fall.
-#include "runtime/health/check.hpp"
+#include "runtime/cluster/health_check.hpp"
 
 #include <gtest/gtest.h>
 

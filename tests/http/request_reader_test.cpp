@@ -1,4 +1,4 @@
-#include "runtime/http/request_reader.hpp"
+#include "runtime/net/http/request_reader.hpp"
 
 #include <gtest/gtest.h>
 

@@ -4,7 +4,7 @@
 
 #include "actors/leader_follower/requests/record_revisions.hpp"
 #include "runtime/service/record.hpp"
-#include "runtime/state/memory_state.hpp"
+#include "runtime/storage/state/memory_state.hpp"
 
 namespace kv::test {
 

@@ -2,7 +2,7 @@
 /// A leader's turn and what it executes ahead, without actors.
 
 #include "actors/leader_follower/requests/request_batch.hpp"
-#include "runtime/state/memory_state.hpp"
+#include "runtime/storage/state/memory_state.hpp"
 #include "tests/leader_follower/fake_log.hpp"
 
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 #pragma once
 /// A change log in memory for tests of rules: epochs by index, everything durable at once.
 
-#include "runtime/log/change_log.hpp"
+#include "runtime/storage/log/change_log.hpp"
 
 #include <utility>
 #include <vector>

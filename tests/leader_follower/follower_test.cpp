@@ -2,7 +2,7 @@
 #include "actors/leader_follower/follower.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
-#include "runtime/state/snapshot_format.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "tests/leader_follower/fake_log.hpp"
 #include "tests/leader_follower/role_fixture.hpp"
 

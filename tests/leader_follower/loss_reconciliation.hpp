@@ -1,7 +1,7 @@
 #pragma once
 /// Holds what loss journals say against what clients were told and what is there in the end.
 
-#include "runtime/loss/loss_files.hpp"
+#include "runtime/storage/loss_journal/loss_files.hpp"
 #include "tests/leader_follower/list_history.hpp"
 
 #include <map>

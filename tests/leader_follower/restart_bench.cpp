@@ -3,7 +3,7 @@
 // usage: restart_bench [DIRECTORY] [KEYS=1000000] [memory|rocksdb]
 #include "actors/leader_follower/open_store.hpp"
 #include "runtime/live/live_disk.hpp"
-#include "runtime/rocks/rocks_engine.hpp"
+#include "runtime/storage/rocks/rocks_engine.hpp"
 #include "tests/log/log_harness.hpp"
 
 #include <malloc.h>

@@ -1,5 +1,5 @@
 // Entries that are too old are removed also where nothing happens any more.
-#include "runtime/log/segment_files.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
 

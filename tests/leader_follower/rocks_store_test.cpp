@@ -3,7 +3,7 @@
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "runtime/live/live_disk.hpp"
-#include "runtime/rocks/rocks_engine.hpp"
+#include "runtime/storage/rocks/rocks_engine.hpp"
 #include "tests/live/temporary_directory.hpp"
 #include "tests/log/log_harness.hpp"
 

@@ -3,7 +3,7 @@
 /// of the test's choice, a group without monitor.
 
 #include "actors/leader_follower/role_actor.hpp"
-#include "runtime/state/memory_state.hpp"
+#include "runtime/storage/state/memory_state.hpp"
 #include "tests/support/manual_node.hpp"
 
 #include <memory>

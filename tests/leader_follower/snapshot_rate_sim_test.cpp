@@ -1,7 +1,7 @@
 // How fast snapshots are taken and sent, and how many at once, in simulation.
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
-#include "runtime/state/snapshot_files.hpp"
+#include "runtime/storage/snapshot/snapshot_files.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
 
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 #include "tests/leader_follower/truncation_observer.hpp"
 
 #include "actors/leader_follower/replication/entry.hpp"
-#include "runtime/loss/loss_files.hpp"
+#include "runtime/storage/loss_journal/loss_files.hpp"
 
 #include <vector>
 

@@ -1,5 +1,5 @@
 // Disks that are lost, that go back in time, and logs that do not reach back far enough.
-#include "runtime/node/cluster_identity.hpp"
+#include "runtime/cluster/cluster_identity.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leader_leader/cluster_fixture.hpp"
 

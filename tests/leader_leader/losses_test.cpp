@@ -1,10 +1,10 @@
 // Requests whose effect is gone since another leader wrote the same record unseen.
-#include "runtime/loss/conflict_list.hpp"
-#include "runtime/loss/loss_files.hpp"
+#include "runtime/storage/loss_journal/conflict_list.hpp"
+#include "runtime/storage/loss_journal/loss_files.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leader_leader/cluster_fixture.hpp"
 
-#include "tests/versions/merges.capnp.h"
+#include "tests/crdt/merges.capnp.h"
 
 namespace understudy {
 namespace {

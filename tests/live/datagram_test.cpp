@@ -1,6 +1,6 @@
 // Heartbeats over UDP between two nodes of this process: who belongs to another cluster is not
 // heard.
-#include "runtime/live/dns/datagram_network.hpp"
+#include "runtime/net/datagrams/datagram_network.hpp"
 #include "tests/live/live_cluster.hpp"
 
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // DNS over TCP between real sockets: its bounds, and that it goes on answering beyond them.
-#include "runtime/live/dns/dns_tcp.hpp"
+#include "runtime/net/dns/dns_tcp.hpp"
 #include "runtime/metrics.hpp"
 #include "tests/dns/sample_zone.hpp"
 

@@ -1,5 +1,5 @@
 // In which order frames go out to a peer, and in what pieces.
-#include "runtime/live/links/frame_stager.hpp"
+#include "runtime/net/links/frame_stager.hpp"
 #include "tests/messages/frame_samples.hpp"
 
 #include <gtest/gtest.h>

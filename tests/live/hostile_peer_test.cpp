@@ -1,7 +1,7 @@
 // What strangers and broken peers do to a node's links. The node under test is "b": "a", the
 // smaller name, is the one that dials, and here a raw socket.
-#include "runtime/live/links/link_hello.hpp"
-#include "runtime/live/links/link_network.hpp"
+#include "runtime/net/links/link_hello.hpp"
+#include "runtime/net/links/link_network.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/metrics.hpp"
 #include "tests/live/live_cluster.hpp"

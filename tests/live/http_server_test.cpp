@@ -1,7 +1,7 @@
 // The server before clients of every speed.
-#include "runtime/live/http/http_server.hpp"
-#include "runtime/live/probes/http_client.hpp"
-#include "runtime/live/socket.hpp"
+#include "runtime/net/http/http_server.hpp"
+#include "runtime/net/http/http_client.hpp"
+#include "runtime/net/socket.hpp"
 
 #include <gtest/gtest.h>
 

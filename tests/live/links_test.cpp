@@ -1,5 +1,5 @@
 // Links between nodes of this process, over TCP on loopback. "a" dials: its name is smaller.
-#include "runtime/live/links/link_network.hpp"
+#include "runtime/net/links/link_network.hpp"
 #include "tests/live/live_cluster.hpp"
 
 #include <gtest/gtest.h>

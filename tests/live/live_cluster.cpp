@@ -1,6 +1,6 @@
 #include "tests/live/live_cluster.hpp"
 
-#include "runtime/live/socket.hpp"
+#include "runtime/net/socket.hpp"
 
 #include <caf/actor_system.hpp>
 

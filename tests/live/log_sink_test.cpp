@@ -1,7 +1,7 @@
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/output/line_output.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
-#include "runtime/live/socket.hpp"
+#include "runtime/net/socket.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 #include "tests/live/raw_peer.hpp"
 
 #include "messages/wire.hpp"
-#include "runtime/live/socket.hpp"
+#include "runtime/net/socket.hpp"
 
 #include <arpa/inet.h>
 #include <cstring>

@@ -1,4 +1,4 @@
-#include "runtime/log/entry_index.hpp"
+#include "runtime/storage/log/entry_index.hpp"
 
 #include "runtime/ensure.hpp"
 

@@ -2,7 +2,7 @@
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/live/live_executor.hpp"
-#include "runtime/log/change_log.hpp"
+#include "runtime/storage/log/change_log.hpp"
 
 #include <caf/all.hpp>
 #include <gtest/gtest.h>

@@ -3,7 +3,7 @@
 /// owners that are only names, and worlds, in which a log is kept and may crash.
 
 #include "runtime/caf/systems.hpp"
-#include "runtime/log/change_log.hpp"
+#include "runtime/storage/log/change_log.hpp"
 
 #include <caf/all.hpp>
 

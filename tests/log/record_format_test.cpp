@@ -1,5 +1,5 @@
-#include "runtime/log/record_format.hpp"
-#include "runtime/log/segment_files.hpp"
+#include "runtime/storage/log/record_format.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Opening a log that a crash, or a bad disk, left behind.
-#include "runtime/log/recovery.hpp"
+#include "runtime/storage/log/recovery.hpp"
 #include "tests/log/simulated_log.hpp"
 
 #include <gmock/gmock.h>

@@ -1,5 +1,5 @@
 // The files of a loss journal, on a real disk and on the simulated one.
-#include "runtime/loss/conflict_list.hpp"
+#include "runtime/storage/loss_journal/conflict_list.hpp"
 #include "tests/disk/disk_backends.hpp"
 #include "tests/loss/sample_losses.hpp"
 

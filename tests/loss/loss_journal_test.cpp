@@ -1,6 +1,6 @@
 // A loss journal notes each loss once, reports it only when it is on the disk, and knows what
 // became of the lost request.
-#include "runtime/loss/loss_journal.hpp"
+#include "runtime/storage/loss_journal/loss_journal.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/log/log_harness.hpp"
 #include "tests/loss/sample_losses.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 /// Losses for tests, and a journal's directory read back as lines.
 
-#include "runtime/loss/loss_files.hpp"
+#include "runtime/storage/loss_journal/loss_files.hpp"
 
 #include <map>
 #include <string>

@@ -1,6 +1,6 @@
 // The cluster's id: everybody finds the same one, whatever fails meanwhile, and strangers never
 // learn it. Nodes that do nothing else.
-#include "runtime/node/cluster_id_actor.hpp"
+#include "runtime/cluster/cluster_id_actor.hpp"
 #include "runtime/simulation/ports/sim_network.hpp"
 #include "runtime/simulation/sim_node.hpp"
 #include "runtime/simulation/simulation.hpp"

@@ -1,5 +1,5 @@
 // A singleton over three real processes: one of them is killed, another is asked to hand over.
-#include "runtime/live/probes/http_client.hpp"
+#include "runtime/net/http/http_client.hpp"
 #include "tests/app/program.hpp"
 
 #include <gmock/gmock.h>

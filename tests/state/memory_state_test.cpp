@@ -1,6 +1,6 @@
-#include "runtime/state/memory_state.hpp"
+#include "runtime/storage/state/memory_state.hpp"
 
-#include "runtime/state/slot_table.hpp"
+#include "runtime/storage/state/slot_table.hpp"
 
 #include "tests/state/state_contract.hpp"
 

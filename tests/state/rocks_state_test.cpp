@@ -1,8 +1,8 @@
 // What a state in RocksDB is after a crash, and how damage shows. A state that is dropped leaves on
 // the disk what a process that is killed would: nothing is written out at the end.
 #include "runtime/live/live_disk.hpp"
-#include "runtime/rocks/database.hpp"
-#include "runtime/rocks/rocks_engine.hpp"
+#include "runtime/storage/rocks/database.hpp"
+#include "runtime/storage/rocks/rocks_engine.hpp"
 #include "tests/cluster/small_disk.hpp"
 #include "tests/live/temporary_directory.hpp"
 #include "tests/state/state_contract.hpp"

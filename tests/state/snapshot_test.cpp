@@ -1,6 +1,6 @@
 // Snapshots on a simulated disk: what is read is what was written, and nothing else passes for it.
 #include "runtime/simulation/ports/sim_disk.hpp"
-#include "runtime/state/snapshot_files.hpp"
+#include "runtime/storage/snapshot/snapshot_files.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

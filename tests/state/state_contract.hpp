@@ -2,7 +2,7 @@
 /// The contract of state as tests, for any implementation:
 /// INSTANTIATE_TEST_SUITE_P(Name, State, testing::Values(state_kind{...}, ...)).
 
-#include "runtime/state/state.hpp"
+#include "runtime/storage/state/state.hpp"
 
 #include <gtest/gtest.h>
 

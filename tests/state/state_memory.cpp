@@ -1,5 +1,5 @@
 // Memory and CPU of the state in memory: state_memory [keys] (16-byte keys, 160-byte values).
-#include "runtime/state/memory_state.hpp"
+#include "runtime/storage/state/memory_state.hpp"
 
 #include <malloc.h>
 

@@ -1,7 +1,7 @@
 #pragma once
 /// A replica that takes writes, without a node: records, a clock, and a log of all that it applied.
 
-#include "runtime/versions/request_view.hpp"
+#include "runtime/crdt/request_view.hpp"
 
 #include <deque>
 #include <string>

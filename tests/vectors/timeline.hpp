@@ -1,6 +1,6 @@
 #pragma once
 /// Recorded timelines: what was done at which leader, who heard of whom when, and what all of them
-/// must answer in the end. Run on the product's own records (runtime/versions), without nodes.
+/// must answer in the end. Run on the product's own records (runtime/crdt), without nodes.
 ///
 /// Steps are parted by "; ":
 ///   A op record ... @t   done at leader A at the time t; without it one more than the step before

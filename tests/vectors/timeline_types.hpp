@@ -3,7 +3,7 @@
 /// record one function that writes, and one that tells what is there.
 
 #include "runtime/service/record.hpp"
-#include "runtime/versions/merge_plan.hpp"
+#include "runtime/crdt/merge_plan.hpp"
 
 #include <functional>
 #include <optional>

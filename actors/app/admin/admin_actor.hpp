@@ -9,7 +9,7 @@
 /// within half a second is left out.
 
 #include "actors/client/members_client.hpp"
-#include "runtime/health/node_status.hpp"
+#include "runtime/cluster/node_status.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <caf/actor.hpp>

@@ -7,7 +7,7 @@
 
 #include "actors/app/status/node_status.hpp"
 #include "runtime/config/config.hpp"
-#include "runtime/live/http/http_server.hpp"
+#include "runtime/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/service.hpp"
 #include "runtime/service/submit_options.hpp"

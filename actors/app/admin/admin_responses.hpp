@@ -1,7 +1,7 @@
 #pragma once
 /// Parts of a node's HTTP answers: errors and outcomes as JSON.
 
-#include "runtime/http/message.hpp"
+#include "runtime/net/http/message.hpp"
 
 #include <chrono>
 #include <string>
@@ -15,7 +15,7 @@ namespace understudy {
 constexpr std::chrono::milliseconds event_loop_grace{1000};
 
 /// For a replay of lost requests: what the records that a request changes must be, and what they
-/// are after it; digests (runtime/state/records_digest.hpp). With other ones it is refused, 409.
+/// are after it; digests (runtime/storage/state/records_digest.hpp). With other ones it is refused, 409.
 inline constexpr const char* if_match_header = "Understudy-Records-Were";
 inline constexpr const char* etag_header = "Understudy-Records-Are";
 

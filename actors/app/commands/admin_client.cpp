@@ -2,7 +2,7 @@
 
 #include "actors/app/admin/admin_responses.hpp"
 #include "actors/app/commands/commands.hpp"
-#include "runtime/live/probes/http_client.hpp"
+#include "runtime/net/http/http_client.hpp"
 
 #include <utility>
 

@@ -5,7 +5,7 @@
 /// address refuses it, with status 421. A node of a version before 0.2 does not look at that.
 
 #include "runtime/config/config.hpp"
-#include "runtime/http/message.hpp"
+#include "runtime/net/http/message.hpp"
 #include "runtime/node/context.hpp"
 
 #include <optional>

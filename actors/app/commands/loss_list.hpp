@@ -3,8 +3,8 @@
 /// of it.
 
 #include "actors/app/app.hpp"
-#include "runtime/loss/conflict_list.hpp"
-#include "runtime/loss/loss_files.hpp"
+#include "runtime/storage/loss_journal/conflict_list.hpp"
+#include "runtime/storage/loss_journal/loss_files.hpp"
 
 #include <map>
 #include <string>

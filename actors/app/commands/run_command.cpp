@@ -4,10 +4,10 @@
 #include "actors/app/commands/commands.hpp"
 #include "actors/app/commands/shutdown_coordinator.hpp"
 #include "runtime/config/command_line.hpp"
-#include "runtime/live/http/http_server.hpp"
+#include "runtime/net/http/http_server.hpp"
 #include "runtime/live/live_node.hpp"
 #include "runtime/live/output/line_output.hpp"
-#include "runtime/live/socket.hpp"
+#include "runtime/net/socket.hpp"
 
 #include <deque>
 #include <map>

@@ -6,7 +6,7 @@
 /// it; else unknown: it says which has not done it, and how many have.
 
 #include "actors/client/members_client.hpp"
-#include "runtime/live/http/http_server.hpp"
+#include "runtime/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/partition.hpp"
 

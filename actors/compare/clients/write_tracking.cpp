@@ -1,6 +1,6 @@
 #include "actors/compare/clients/write_tracking.hpp"
 
-#include "runtime/versions/merge_plan.hpp"
+#include "runtime/crdt/merge_plan.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>

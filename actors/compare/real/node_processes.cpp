@@ -1,6 +1,6 @@
 #include "actors/compare/real/node_processes.hpp"
 
-#include "runtime/live/socket.hpp"
+#include "runtime/net/socket.hpp"
 
 #include <algorithm>
 #include <csignal>

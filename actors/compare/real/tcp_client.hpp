@@ -8,7 +8,7 @@
 #include "actors/app/admin/descriptors.hpp"
 #include "runtime/config/config.hpp"
 #include "runtime/error.hpp"
-#include "runtime/live/socket.hpp"
+#include "runtime/net/socket.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <functional>

@@ -4,7 +4,7 @@
 
 #include "actors/compare/combinations.hpp"
 #include "actors/compare/real/system_under_test.hpp"
-#include "runtime/http/message.hpp"
+#include "runtime/net/http/message.hpp"
 #include "runtime/service/service.hpp"
 
 namespace understudy::compare {

@@ -2,7 +2,7 @@
 
 #include "actors/leader_follower/role_actor.hpp"
 #include "runtime/bytes.hpp"
-#include "runtime/log/segment_files.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/ports/whole_file.hpp"
 

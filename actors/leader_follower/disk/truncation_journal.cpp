@@ -5,7 +5,7 @@
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
-#include "runtime/state/records_digest.hpp"
+#include "runtime/storage/state/records_digest.hpp"
 
 #include <algorithm>
 #include <optional>

@@ -12,8 +12,8 @@
 #include "actors/leader_follower/disk/epoch_history.hpp"
 #include "actors/leader_follower/requests/client_sessions.hpp"
 #include "actors/leader_follower/roles.hpp"
-#include "runtime/log/change_log.hpp"
-#include "runtime/loss/loss.hpp"
+#include "runtime/storage/log/change_log.hpp"
+#include "runtime/storage/loss_journal/loss.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/partition.hpp"
 

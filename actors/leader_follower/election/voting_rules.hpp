@@ -6,7 +6,7 @@
 
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "messages/ids.hpp"
-#include "runtime/log/change_log.hpp"
+#include "runtime/storage/log/change_log.hpp"
 
 #include <algorithm>
 #include <set>

@@ -5,9 +5,9 @@
 #include "actors/leader_follower/disk/rollback_detector.hpp"
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "messages/frame.hpp"
-#include "runtime/log/change_log.hpp"
+#include "runtime/storage/log/change_log.hpp"
 #include "runtime/service/request_changes.hpp"
-#include "runtime/state/state.hpp"
+#include "runtime/storage/state/state.hpp"
 
 #include <capnp/serialize.h>
 

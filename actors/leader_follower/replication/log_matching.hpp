@@ -3,7 +3,7 @@
 /// with entries that it has. Pure. Source: Ongaro's thesis 3.5.
 
 #include "messages/ids.hpp"
-#include "runtime/log/change_log.hpp"
+#include "runtime/storage/log/change_log.hpp"
 
 #include <cstddef>
 #include <vector>

@@ -19,7 +19,7 @@
 
 #include "actors/leader_follower/roles.hpp"
 #include "messages/handlers.hpp"
-#include "runtime/health/node_status.hpp"
+#include "runtime/cluster/node_status.hpp"
 
 #include <functional>
 #include <vector>

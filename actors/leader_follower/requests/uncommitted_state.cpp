@@ -1,7 +1,7 @@
 #include "actors/leader_follower/requests/uncommitted_state.hpp"
 
 #include "runtime/mutants.hpp"
-#include "runtime/state/records_digest.hpp"
+#include "runtime/storage/state/records_digest.hpp"
 
 #include <algorithm>
 #include <unordered_set>

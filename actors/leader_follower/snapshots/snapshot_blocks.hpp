@@ -4,7 +4,7 @@
 #include "actors/leader_follower/disk/epoch_history.hpp"
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "actors/leader_follower/requests/client_sessions.hpp"
-#include "runtime/state/snapshot_files.hpp"
+#include "runtime/storage/snapshot/snapshot_files.hpp"
 
 #include <string>
 

@@ -1,6 +1,6 @@
 #include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 
-#include "runtime/log/corruption.hpp"
+#include "runtime/storage/log/corruption.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
 

@@ -12,11 +12,11 @@
 #include "actors/leader_follower/disk/epoch_history.hpp"
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "actors/leader_follower/requests/client_sessions.hpp"
-#include "runtime/log/change_log.hpp"
-#include "runtime/log/log_files.hpp"
+#include "runtime/storage/log/change_log.hpp"
+#include "runtime/storage/log/log_files.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/state/snapshot_files.hpp"
-#include "runtime/state/state_engine.hpp"
+#include "runtime/storage/snapshot/snapshot_files.hpp"
+#include "runtime/storage/state/state_engine.hpp"
 
 #include <functional>
 #include <memory>

@@ -17,8 +17,8 @@
 /// Invariant: the log is never cut behind what the newest snapshot covers.
 
 #include "actors/leader_follower/group.hpp"
-#include "runtime/log/log_files.hpp"
-#include "runtime/state/snapshot_files.hpp"
+#include "runtime/storage/log/log_files.hpp"
+#include "runtime/storage/snapshot/snapshot_files.hpp"
 
 #include <memory>
 #include <set>

@@ -13,8 +13,8 @@
 
 #include "actors/leader_follower/roles.hpp"
 #include "messages/handlers.hpp"
-#include "runtime/log/change_log.hpp"
-#include "runtime/state/snapshot_files.hpp"
+#include "runtime/storage/log/change_log.hpp"
+#include "runtime/storage/snapshot/snapshot_files.hpp"
 
 #include <memory>
 #include <optional>

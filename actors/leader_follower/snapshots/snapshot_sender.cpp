@@ -4,7 +4,7 @@
 #include "actors/leader_follower/replication/replicator.hpp"
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "runtime/ensure.hpp"
-#include "runtime/log/segment_files.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/coverage.hpp"
 
 #include <algorithm>

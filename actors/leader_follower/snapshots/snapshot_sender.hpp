@@ -13,7 +13,7 @@
 #include "actors/leader_follower/roles.hpp"
 #include "messages/handlers.hpp"
 #include "runtime/ports/clock.hpp"
-#include "runtime/state/snapshot_files.hpp"
+#include "runtime/storage/snapshot/snapshot_files.hpp"
 
 #include <string>
 

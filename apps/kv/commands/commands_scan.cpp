@@ -5,7 +5,7 @@
 #include "apps/kv/commands/command_functions.hpp"
 #include "apps/kv/commands/numbers.hpp"
 #include "apps/kv/walks/glob.hpp"
-#include "runtime/state/state.hpp"
+#include "runtime/storage/state/state.hpp"
 
 #include <vector>
 

@@ -3,7 +3,7 @@
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/commands/numbers.hpp"
 #include "runtime/service/service.hpp"
-#include "runtime/state/state.hpp"
+#include "runtime/storage/state/state.hpp"
 
 #include <algorithm>
 #include <atomic>

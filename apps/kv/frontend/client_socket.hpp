@@ -10,7 +10,7 @@
 /// retries later.
 
 #include "apps/kv/frontend/broker_context.hpp"
-#include "runtime/live/socket.hpp"
+#include "runtime/net/socket.hpp"
 
 #include <cstdint>
 #include <optional>

@@ -4,7 +4,7 @@
 
 #include "runtime/error.hpp"
 #include "runtime/live/addresses/neighbour_packets.hpp"
-#include "runtime/live/socket.hpp"
+#include "runtime/net/socket.hpp"
 
 #include <optional>
 

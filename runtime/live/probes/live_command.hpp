@@ -2,7 +2,7 @@
 /// Runs programs: hooks, fences and checks. Each gets a process group of its own, no blocked
 /// signals, the environment of this process, and nothing on stdin.
 
-#include "runtime/live/socket.hpp"
+#include "runtime/net/socket.hpp"
 
 #include <chrono>
 #include <string>

@@ -4,7 +4,7 @@
 /// Bounds: each probe ends at its timeout; a command that does not is killed with its whole
 /// process group, and waited for. Nothing is reported after the destructor.
 
-#include "runtime/live/socket.hpp"
+#include "runtime/net/socket.hpp"
 #include "runtime/ports/prober.hpp"
 
 #include <memory>

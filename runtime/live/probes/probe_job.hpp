@@ -2,7 +2,7 @@
 /// One probe under way: a socket or a process, driven by whoever polls its descriptor. Used only by
 /// the live prober. Never blocks.
 
-#include "runtime/live/socket.hpp"
+#include "runtime/net/socket.hpp"
 #include "runtime/ports/prober.hpp"
 
 #include <memory>

@@ -61,7 +61,7 @@ undo_action clone_disk(world& sim, node& from, node& to) {
   return [&to] { to.start(); };
 }
 
-/// Of each pair the node with the smaller name dials (runtime/live/links/link_hello.hpp).
+/// Of each pair the node with the smaller name dials (runtime/net/links/link_hello.hpp).
 undo_action change_address(world& sim, node& target, duration length) {
   if (!target.running()) return {};
   target.kill();

@@ -5,7 +5,7 @@
 /// Its other nodes have the names of this cluster's, and disks of their own. They reach the node
 /// whose address they have. If that takes one of them for a member, the stranger has the member's
 /// link from then on, as on real machines where the newest connection wins. Whether it does is
-/// decided by the rules of runtime/node/cluster_identity.hpp.
+/// decided by the rules of runtime/cluster/cluster_identity.hpp.
 
 #include "messages/ids.hpp"
 

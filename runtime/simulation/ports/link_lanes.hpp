@@ -1,5 +1,5 @@
 #pragma once
-/// Which frames of a simulated link pass others, as runtime/live/links/frame_stager.hpp sends them.
+/// Which frames of a simulated link pass others, as runtime/net/links/frame_stager.hpp sends them.
 
 #include "messages/frame.hpp"
 #include "runtime/ports/clock.hpp"

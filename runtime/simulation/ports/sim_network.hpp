@@ -5,7 +5,7 @@
 /// bytes with their wire header are damaged and go through wire_reader, so that it is the
 /// checksum that must catch it.
 /// Order: as over links, frames arrive in the order sent, but for the fraction that reorder() lets
-/// go, and for those that pass a large one (runtime/live/links/frame_stager.hpp). A frame on its way arrives at whichever incarnation of the receiver is
+/// go, and for those that pass a large one (runtime/net/links/frame_stager.hpp). A frame on its way arrives at whichever incarnation of the receiver is
 /// up then; what a crashed node had sent still arrives.
 /// A cut loses frames silently, also those on their way. To a node that is down send() answers
 /// unreachable, beyond 64 MiB on their way overloaded.

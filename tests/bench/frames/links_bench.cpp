@@ -4,7 +4,7 @@
 // Usage: frames_links_bench [round trips per run, default 500000]
 // The process forks: the child is the echoing node b, the parent the driving node a.
 #include "runtime/live/live_node.hpp"
-#include "runtime/live/socket.hpp"
+#include "runtime/net/socket.hpp"
 #include "tests/bench/frames/frame_actors.hpp"
 
 #include <caf/send.hpp>

@@ -1,6 +1,6 @@
 #include "tests/bench/log/log_load.hpp"
 
-#include "runtime/log/segment_files.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 
 #include <caf/event_based_actor.hpp>
 

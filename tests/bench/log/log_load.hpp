@@ -1,7 +1,7 @@
 #pragma once
 /// One actor that keeps a number of appends outstanding in a change log: closed loop.
 
-#include "runtime/log/change_log.hpp"
+#include "runtime/storage/log/change_log.hpp"
 
 #include <caf/actor_system.hpp>
 

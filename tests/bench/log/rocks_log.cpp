@@ -1,8 +1,8 @@
 #include "tests/bench/log/rocks_log.hpp"
 
 #include "runtime/ensure.hpp"
-#include "runtime/log/entry_cache.hpp"
-#include "runtime/log/entry_index.hpp"
+#include "runtime/storage/log/entry_cache.hpp"
+#include "runtime/storage/log/entry_index.hpp"
 
 #include <rocksdb/db.h>
 #include <rocksdb/options.h>

@@ -5,7 +5,7 @@
 /// epoch, commit and bytes. What is pending is one WriteBatch; a group is one Write() with a
 /// synced WAL, one in flight. WAL files are recycled, so that they overwrite space they have.
 
-#include "runtime/log/change_log.hpp"
+#include "runtime/storage/log/change_log.hpp"
 
 namespace understudy::bench {
 

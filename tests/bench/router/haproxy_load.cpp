@@ -1,6 +1,6 @@
 #include "tests/bench/router/haproxy_load.hpp"
 
-#include "runtime/live/probes/http_client.hpp"
+#include "runtime/net/http/http_client.hpp"
 
 #include <algorithm>
 #include <csignal>

@@ -1,6 +1,6 @@
 #include "actors/app/admin/json.hpp"
 #include "actors/compare/real/peers/baselines.hpp"
-#include "runtime/http/message.hpp"
+#include "runtime/net/http/message.hpp"
 
 #include <capnp/message.h>
 #include <fmt/format.h>

@@ -1,0 +1,79 @@
+#include "runtime/cluster/cluster_identity.hpp"
+
+#include "runtime/mutants.hpp"
+#include "runtime/ports/whole_file.hpp"
+
+#include <charconv>
+#include <cstdio>
+#include <string_view>
+
+namespace understudy {
+
+namespace {
+
+constexpr const char* id_file = "cluster_id";
+constexpr std::size_t id_digits = 16;
+/// A stranger dials again after a second at most.
+constexpr std::chrono::seconds foreign_contact_ttl{10};
+
+cluster_id read_cluster_id(disk& storage) {
+  auto text = read_whole_file(storage, id_file, id_digits);
+  if (!text || text->size() < id_digits) return {};
+  const auto* end = text->data() + id_digits;
+  cluster_id found;
+  const auto [parsed_end, error] = std::from_chars(text->data(), end, found.value, 16);
+  return error == std::errc{} && parsed_end == end ? found : cluster_id{};
+}
+
+}  // namespace
+
+void cluster_identity::record_foreign_node(node_id node, std::string reason, time_point time) {
+  std::lock_guard lock{mutex_};
+  foreign_nodes_[node] = {std::move(reason), time};
+}
+
+std::string cluster_identity::foreign_reason(node_id node, time_point now) const {
+  std::lock_guard lock{mutex_};
+  const auto it = foreign_nodes_.find(node);
+  if (it == foreign_nodes_.end() || now - it->second.time > foreign_contact_ttl) return {};
+  return it->second.reason;
+}
+
+cluster_id load_cluster_id(disk& storage) {
+  const auto id = read_cluster_id(storage);
+  return read_cluster_id(storage) == id ? id : cluster_id{};
+}
+
+status store_cluster_id(disk& storage, cluster_id id) {
+  return replace_file(storage, id_file, format_cluster_id(id) + "\n");
+}
+
+std::string format_cluster_id(cluster_id id) {
+  char text[id_digits + 1];
+  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(id.value));
+  return text;
+}
+
+namespace rules {
+
+std::string check_same_cluster(const std::string& cluster, const node_identity& self,
+                     const node_identity& other, const endpoint& expected_address) {
+  if (mutant(bug::foreign_nodes_linked)) return {};
+  if (!self.id.is_none() && !other.id.is_none()) {
+    if (self.id == other.id) return {};
+    return "node '" + other.name + "' (cluster id " + format_cluster_id(other.id) + ") and node '" + self.name +
+           "' (" + format_cluster_id(self.id) + ") belong to two clusters that are both named '" + cluster +
+           "': correct the address in the configuration file of one of them, or the data "
+           "directory if it was taken from the other cluster";
+  }
+  if (other.address.empty()) return {};
+  const auto claimed = parse_endpoint(other.address);
+  if (claimed && may_be_same_endpoint(*claimed, expected_address)) return {};
+  return "node '" + other.name + "' is at " + other.address +
+         " by its own configuration file and at " + to_string(expected_address) + " by that of node '" +
+         self.name + "': they belong to two clusters named '" + cluster +
+         "', or the files have to be made the same";
+}
+
+}  // namespace rules
+}  // namespace understudy

@@ -1,0 +1,262 @@
+#include "runtime/crdt/crdt_codec.hpp"
+
+#include "runtime/service/record.hpp"
+#include "runtime/crdt/counter_record.hpp"
+#include "runtime/crdt/varint.hpp"
+#include "runtime/crdt/lww_fields.hpp"
+
+#include <algorithm>
+#include <deque>
+#include <span>
+
+// A cell is named by its field's place in the schema (2 bytes, from 1; 0: the fields that declare
+// nothing) and, in a set or a map, by the element's key behind it. The cell "" is the whole record
+// as one value: written before its type declared merges.
+
+namespace understudy::crdt {
+namespace {
+
+constexpr std::string_view whole_record_cell_id{};
+
+/// A message whose root is null.
+std::string_view empty_record() {
+  alignas(capnp::word) static constexpr char message[16]{0, 0, 0, 0, 1};
+  return {message, sizeof message};
+}
+
+/// Numbers with the highest byte first, and negative ones before the others: in order as bytes.
+std::string encode_element_key(const capnp::DynamicValue::Reader& value) {
+  constexpr auto sign = std::uint64_t{1} << 63;
+  std::uint64_t number = 0;
+  switch (value.getType()) {
+    case capnp::DynamicValue::TEXT: {
+      const auto text = value.as<capnp::Text>();
+      return {text.begin(), text.size()};
+    }
+    case capnp::DynamicValue::DATA: {
+      const auto data = value.as<capnp::Data>().asChars();
+      return {data.begin(), data.size()};
+    }
+    case capnp::DynamicValue::UINT: number = value.as<std::uint64_t>(); break;
+    default: number = static_cast<std::uint64_t>(value.as<std::int64_t>()) ^ sign; break;
+  }
+  std::string key(sizeof number, '\0');
+  for (auto index = key.size(); index-- > 0; number >>= 8) key[index] = static_cast<char>(number);
+  return key;
+}
+
+/// Sets an element of the list to the value that the key was made of.
+void set_element_from_key(capnp::DynamicList::Builder list, unsigned index, const std::string& key) {
+  const auto type = list.getSchema().getElementType();
+  if (type.isText()) return list.set(index, capnp::Text::Reader{key.c_str(), key.size()});
+  if (type.isData())
+    return list.set(index,
+                    capnp::Data::Reader{reinterpret_cast<const kj::byte*>(key.data()), key.size()});
+  std::uint64_t number = 0;
+  for (const char each : key) number = number << 8 | static_cast<unsigned char>(each);
+  const bool is_unsigned = type.isUInt64() || type.isUInt32() || type.isUInt16() || type.isUInt8();
+  if (is_unsigned) return list.set(index, number);
+  list.set(index, static_cast<std::int64_t>(number ^ std::uint64_t{1} << 63));
+}
+
+/// A part of a record as a handler sees it.
+struct leaf {
+  std::string id;
+  merge_kind kind;
+  std::string value = {};   ///< of an entry of a map: its canonical bytes
+  std::int64_t number = 0;  ///< of a counter
+
+  bool has_same_value(const leaf& other) const { return value == other.value && number == other.number; }
+};
+
+/// In order, and each once: the first of elements with the same key.
+std::vector<leaf> flatten_record(const merge_plan& plan, capnp::DynamicStruct::Reader record) {
+  std::vector<leaf> leaves;
+  for (const auto& merged : plan.merged_fields) {
+    const auto id = cell_id(merged.field);
+    const auto value = record.get(merged.field);
+    if (merged.kind == merge_kind::counter) {
+      leaves.push_back({id, merged.kind, {}, value.as<std::int64_t>()});
+      continue;
+    }
+    for (const auto element : value.as<capnp::DynamicList>()) {
+      if (merged.kind == merge_kind::set) {
+        leaves.push_back({id + encode_element_key(element), merged.kind});
+      } else {
+        const auto entry = element.as<capnp::DynamicStruct>();
+        leaves.push_back({id + encode_element_key(entry.get(*merged.key)), merged.kind, canonical_bytes(entry)});
+      }
+    }
+  }
+  std::ranges::stable_sort(leaves, {}, &leaf::id);
+  const auto duplicates = std::ranges::unique(leaves, {}, &leaf::id);
+  leaves.erase(duplicates.begin(), duplicates.end());
+  return leaves;
+}
+
+/// Compares what a handler was shown with what it left.
+class delta_builder {
+ public:
+  delta_builder(const merge_plan& plan, const record_write& update, const cell_map& current,
+             const cell_map::tag_resolver& dot_of)
+      : plan_(plan),
+        write_(update),
+        current_(current),
+        dot_of_(dot_of),
+        replaces_all_(update.replaces_record || !update.after || current.find(whole_record_cell_id) != nullptr) {
+    if (replaces_all_) delta_ = current.make_reset_delta(dot_of);
+  }
+
+  cell_delta build() {
+    if (!write_.after) return std::move(delta_);
+    record_message before_message{write_.before};
+    record_message after_message{write_.after};
+    const auto before = before_message.as(plan_.type);
+    const auto after = after_message.as(plan_.type);
+    before_ = flatten_record(plan_, before);
+    after_ = flatten_record(plan_, after);
+    const bool rewrite_all = replaces_all_ || !write_.before ||
+                     (std::ranges::equal(before_, after_, same_leaf) &&
+                      lww_bytes(plan_, before) == lww_bytes(plan_, after));
+    if (has_lww_cell()) write_lww_cell(before, after);
+    write_leaves(rewrite_all);
+    return std::move(delta_);
+  }
+
+ private:
+  static bool same_leaf(const leaf& a, const leaf& b) { return a.id == b.id && a.has_same_value(b); }
+
+  /// A record has at least one cell, also when its sets are empty.
+  bool has_lww_cell() const {
+    return !plan_.lww_fields.empty() ||
+           std::ranges::none_of(plan_.merged_fields, [](const merge_plan::merged_field& each) {
+             return each.kind == merge_kind::counter;
+           });
+  }
+
+  void write_lww_cell(capnp::DynamicStruct::Reader before, capnp::DynamicStruct::Reader after) {
+    std::optional<field_timestamps> timestamps;
+    const auto* cell = current_.find(lww_cell_id);
+    if (!replaces_all_ && cell != nullptr) {
+      small_message_builder merged;
+      timestamps = merge_lww_fields(plan_, cell->siblings, merged);
+    }
+    overwrite_cell(lww_cell_id).value = retain(encode_lww_cell(plan_, before, std::move(timestamps), after));
+  }
+
+  /// `all`: also those that are as they were.
+  void write_leaves(bool rewrite_all) {
+    auto old = before_.begin();
+    for (const auto& new_leaf : after_) {
+      for (; old != before_.end() && old->id < new_leaf.id; ++old) remove(*old);
+      const auto* old_leaf = old != before_.end() && old->id == new_leaf.id ? &*old++ : nullptr;
+      if (rewrite_all || old_leaf == nullptr || !old_leaf->has_same_value(new_leaf)) put(old_leaf, new_leaf);
+    }
+    for (; old != before_.end(); ++old) remove(*old);
+  }
+  void remove(const leaf& old) {
+    if (!replaces_all_) overwrite_cell(old.id);
+  }
+  void put(const leaf* old_leaf, const leaf& new_leaf) {
+    if (new_leaf.kind != merge_kind::counter) {
+      overwrite_cell(new_leaf.id).value = new_leaf.value;
+    } else if (const auto increment =
+                   replaces_all_ ? std::nullopt
+                         : current_.make_increment(write_.origin, new_leaf.id, old_leaf->number, new_leaf.number, dot_of_)) {
+      change_for(new_leaf.id).increment = increment;
+    } else {
+      std::string number;
+      put_fixed64(static_cast<std::uint64_t>(new_leaf.number), number);
+      overwrite_cell(new_leaf.id).value = retain(std::move(number));
+    }
+  }
+
+  /// The change of a cell, which takes what is there.
+  cell_change& overwrite_cell(std::string_view dot_of) {
+    auto& change = change_for(dot_of);
+    if (!change.resets)
+      if (const auto* cell = current_.find(dot_of)) change.observed_totals = observed_totals_of(*cell, dot_of_);
+    change.resets = true;
+    return change;
+  }
+  cell_change& change_for(std::string_view dot_of) {
+    auto& changes = delta_.changes;
+    const auto it = std::ranges::lower_bound(changes, dot_of, {}, &cell_change::id);
+    return it != changes.end() && it->id == dot_of ? *it : *changes.insert(it, cell_change{dot_of});
+  }
+  std::string_view retain(std::string bytes) { return retained_.emplace_back(std::move(bytes)); }
+
+  const merge_plan& plan_;
+  const record_write& write_;
+  const cell_map& current_;
+  const cell_map::tag_resolver& dot_of_;
+  bool replaces_all_;  ///< it replaces all that is there
+  std::vector<leaf> before_;
+  std::vector<leaf> after_;
+  std::deque<std::string> retained_;
+  cell_delta delta_;
+};
+
+using cell_span = std::span<const cell>;
+
+std::int64_t counter_cell_value(const cell& counter, std::int64_t initial) {
+  if (counter.siblings.empty()) return counter.counter_value(initial);
+  auto bytes = counter.siblings.front().value;
+  return counter.counter_value(static_cast<std::int64_t>(varint_reader{bytes}.fixed64()));
+}
+
+void materialize_field(const merge_plan::merged_field& merged, cell_span field_cells, capnp::DynamicStruct::Builder record) {
+  if (merged.kind == merge_kind::counter) {
+    const auto initial = record.asReader().get(merged.field).as<std::int64_t>();
+    return record.set(merged.field, counter_cell_value(field_cells.front(), initial));
+  }
+  std::vector<const cell*> live_cells;
+  for (const auto& each : field_cells)  // a peer with another schema may have added to one
+    if (!each.siblings.empty()) live_cells.push_back(&each);
+  auto list = record.init(merged.field, static_cast<unsigned>(live_cells.size())).as<capnp::DynamicList>();
+  for (unsigned index = 0; index < live_cells.size(); ++index) {
+    if (merged.kind == merge_kind::set) {
+      set_element_from_key(list, index, std::string{live_cells[index]->id.substr(lww_cell_id.size())});
+    } else {
+      canonical_message entry{live_cells[index]->siblings.front().value};
+      list.set(index, entry.as(merged.key->getContainingStruct()));
+    }
+  }
+}
+
+}  // namespace
+
+std::string cell_id(capnp::StructSchema::Field field) {
+  const auto number = field.getIndex() + 1;  // the same for ever, whatever fields are added
+  return {static_cast<char>(number >> 8), static_cast<char>(number)};
+}
+
+record_message::record_message(std::optional<std::string_view> bytes)
+    : reader_(as_words(bytes ? *bytes : empty_record()), record_reader_options()) {}
+
+std::string encode_delta(const merge_plan& plan, const record_write& update, const cell_map& current,
+                const cell_map::tag_resolver& dot_of) {
+  delta_builder builder{plan, update, current, dot_of};
+  std::string bytes;
+  builder.build().encode(bytes);
+  return bytes;
+}
+
+std::string materialize(const merge_plan& plan, const cell_map& record_cells) {
+  if (const auto* whole = record_cells.find(whole_record_cell_id); whole != nullptr && !whole->siblings.empty())
+    return apply_contributions(plan, whole->siblings.front().value, record_cells);
+  small_message_builder builder;
+  const auto* lww_cell = record_cells.find(lww_cell_id);
+  (void)merge_lww_fields(plan, lww_cell == nullptr ? std::vector<sibling>{} : lww_cell->siblings, builder);
+  auto root = builder.getRoot<capnp::DynamicStruct>(plan.type);
+  for (const auto& merged : plan.merged_fields) {
+    const auto id = cell_id(merged.field);
+    const auto begin = std::ranges::lower_bound(record_cells.items(), id, {}, &cell::id);
+    auto end = begin;
+    while (end != record_cells.items().end() && end->id.starts_with(id)) ++end;
+    if (begin != end) materialize_field(merged, {begin, end}, root);
+  }
+  return to_bytes(builder);
+}
+
+}  // namespace understudy::versions

@@ -1,0 +1,235 @@
+#include "runtime/crdt/request_view.hpp"
+
+#include "runtime/crdt/counter_record.hpp"
+#include "runtime/crdt/crdt_codec.hpp"
+
+#include <algorithm>
+#include <limits>
+#include <stdexcept>
+
+namespace understudy::crdt {
+namespace {
+
+std::uint64_t hash_combine(std::uint64_t hash, std::uint64_t value) {
+  hash = (hash ^ value) * 0x9e3779b97f4a7c15u;
+  return hash ^ (hash >> 32);
+}
+std::uint64_t hash_combine(std::uint64_t hash, const dot& value) {
+  return hash_combine(hash_combine(hash, value.origin.value), value.number);
+}
+
+/// Bytes that are made for the handler: aligned, as those of the state are.
+record_bytes aligned_copy(const std::string& bytes) {
+  auto buffer = std::make_unique<char[]>(std::max<std::size_t>(bytes.size(), 1));
+  std::ranges::copy(bytes, buffer.get());
+  return {std::move(buffer), bytes.size()};
+}
+
+bool is_expired(const merge_plan& plan, std::string_view bytes, std::int64_t now_ms) {
+  if (!plan.expiry_field) return false;
+  const auto aligned = aligned_copy(std::string{bytes});
+  record_message message{*aligned};
+  const auto expires_at_ms = message.as(plan.type).get(*plan.expiry_field).as<std::int64_t>();
+  return expires_at_ms != 0 && expires_at_ms <= now_ms;
+}
+
+/// What replaces all cells of a record by one value, or by nothing.
+std::string encode_overwrite_delta(std::string_view value, bool is_put, const cell_map& current,
+                      const cell_map::tag_resolver& dot_of) {
+  auto resets = current.make_reset_delta(dot_of);
+  if (is_put) resets.changes.insert(resets.changes.begin(), cell_change{{}, true, {}, value});
+  std::string bytes;
+  resets.encode(bytes);
+  return bytes;
+}
+
+}  // namespace
+
+const merge_plans& request_view::no_plans() {
+  static const merge_plans none;
+  return none;
+}
+
+void request_view::reset() {
+  reset_read_only();
+  write_set_.reset();
+  if (!read_bases_.empty()) read_bases_.clear();
+  retained_.clear();
+}
+
+request_view::resolved_record request_view::resolve(std::string_view key, record_store::winner found) const {
+  if (found.form == record_form::single) return {std::move(found.value), {found.id}};
+  if (found.form == record_form::cells) return resolve_cells(key);
+  return resolve_siblings(key, std::move(found));
+}
+
+request_view::resolved_record request_view::resolve_cells(std::string_view key) const {
+  const auto* plan = plans_.find(key);
+  if (plan == nullptr || (!plan->uses_cells && !plan->is_counter_record))
+    throw std::runtime_error{
+        "a record was written with fields that merge, and this program's schema declares none: "
+        "put their annotations back"};
+  const auto record_cells = records_.cells_of(key);
+  if (plan->uses_cells) return {aligned_copy(materialize(*plan, record_cells)), {{}, true}};
+  const sibling* winner = nullptr;
+  if (const auto* record_cell = record_cells.find({}); record_cell != nullptr && !record_cell->siblings.empty()) {
+    const auto is_live = [&](const sibling& each) { return !is_expired(*plan, each.value, now_ms()); };
+    const auto newest = std::ranges::find_if(record_cell->siblings, is_live);
+    winner = newest == record_cell->siblings.end() ? &record_cell->siblings.front() : &*newest;
+  }
+  if (winner == nullptr) return {aligned_copy(apply_contributions(*plan, std::nullopt, record_cells)), {}};
+  const auto aligned = aligned_copy(std::string{winner->value});
+  return {aligned_copy(apply_contributions(*plan, *aligned, record_cells)), {records_.tag_resolver()(winner->tag)}};
+}
+
+request_view::resolved_record request_view::resolve_siblings(std::string_view key,
+                                                    record_store::winner found) const {
+  const auto* plan = plans_.find(key);
+  if (plan == nullptr || (!plan->custom_merge && !plan->expiry_field))
+    return {std::move(found.value), {found.id}};
+  const auto siblings = records_.siblings_of(key);
+  if (plan->custom_merge) {
+    std::vector<record_bytes> aligned;
+    std::vector<std::string_view> values;
+    for (const auto& each : siblings) values.push_back(*aligned.emplace_back(aligned_copy(each.value)));
+    return {aligned_copy(plan->custom_merge(values)), {found.id, true}};
+  }
+  for (const auto& each : siblings)
+    if (!is_expired(*plan, each.value, now_ms())) return {aligned_copy(each.value), {each.id}};
+  return {std::move(found.value), {found.id}};
+}
+
+record_bytes request_view::get(std::string_view key) {
+  if (const auto* buffered = write_set_.find(key)) {
+    if (buffered->kind != understudy::change_kind::put) return std::nullopt;
+    return std::string_view{buffered->value};
+  }
+  if (write_set_.is_cleared()) return std::nullopt;
+  auto found = records_.get(key);
+  if (found.form == record_form::single) return std::move(found.value);
+  auto resolved = resolve(key, std::move(found));
+  read_bases_.try_emplace(std::string{key}, resolved.base);
+  return std::move(resolved.value);
+}
+
+std::vector<record_bytes> request_view::siblings(std::string_view key) {
+  const bool has_siblings = plans_.exposes_siblings() && write_set_.find(key) == nullptr && !write_set_.is_cleared() &&
+                       records_.get(key).form == record_form::siblings;
+  if (!has_siblings) return record_view::siblings(key);
+  const auto found = records_.siblings_of(key);
+  read_bases_.insert_or_assign(std::string{key}, read_base{found.front().id, true});
+  std::vector<record_bytes> siblings;
+  for (const auto& each : found) siblings.push_back(aligned_copy(each.value));
+  return siblings;
+}
+
+void request_view::erase(std::string_view key) {
+  const auto* buffered = write_set_.find(key);
+  if (buffered != nullptr ? buffered->kind == understudy::change_kind::put : !write_set_.is_cleared() && records_.contains(key))
+    write_set_.erase(key);
+}
+
+std::uint64_t request_view::size() {
+  auto count = write_set_.is_cleared() ? 0 : records_.size();
+  write_set_.for_each_latest([&](const request_changes::value_type& each) {
+    const bool existed = !write_set_.is_cleared() && records_.contains(each.key);
+    const bool exists = each.kind == understudy::change_kind::put;
+    count += static_cast<std::uint64_t>(exists) - static_cast<std::uint64_t>(existed);
+  });
+  return count;
+}
+
+std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget, const record_callback& visit) {
+  std::uint32_t next = 0;
+  if (!write_set_.is_cleared())
+    next = records_.scan(first_slot, budget, [&](std::string_view key, record_store::winner found) {
+      if (write_set_.find(key) == nullptr) visit(key, *resolve(key, std::move(found)).value);
+    });
+  write_set_.for_each_latest([&](const request_changes::value_type& each) {
+    const auto slot = state::slot_of(each.key);
+    if (each.kind == understudy::change_kind::put && slot >= first_slot && (next == 0 || slot < next))
+      visit(each.key, each.value);
+  });
+  return next;
+}
+
+std::uint64_t request_view::revision(std::string_view key) {
+  if (write_set_.is_cleared() || write_set_.find(key) != nullptr) return 0;
+  const auto found = records_.get(key);
+  if (found.form == record_form::cells) {
+    std::uint64_t hash = 0;  // whatever their order
+    auto record_cells = records_.cells_of(key);
+    record_cells.for_each_tag([&, id = records_.tag_resolver()](std::uint64_t tag) { hash += hash_combine(3, id(tag)); });
+    return hash | 1;
+  }
+  if (!found.id.none()) return hash_combine(1, found.id) | 1;
+  std::uint64_t hash = 2;  // that there is none is certain to last only while nothing is applied
+  for (const auto& each : records_.applied().dots()) hash = hash_combine(hash, each);
+  return hash | 1;
+}
+
+std::size_t request_view::bytes() const {
+  auto total = write_set_.bytes();
+  if (!write_set_.is_cleared()) return total;
+  std::vector<change> resets;
+  append_counter_resets(resets);
+  for (const auto& each : resets) total += each.key.size() + each.value.size();
+  return total;
+}
+
+std::vector<change> request_view::changes(const dot& entry_id, std::vector<change> reusable) const {
+  auto result = std::move(reusable);
+  result.clear();
+  if (write_set_.is_cleared()) {
+    append_counter_resets(result);
+    result.push_back({change_kind::clear, {}, {}, {}});
+  }
+  for (const auto& each : write_set_.all())
+    if (write_set_.is_latest(each)) result.push_back(make_change(each, entry_id));
+  return result;
+}
+
+/// What clearing takes of counters has to be said of each.
+void request_view::append_counter_resets(std::vector<change>& out) const {
+  scan_budget unlimited{std::numeric_limits<std::size_t>::max()};
+  records_.scan(0, unlimited, [&](std::string_view key, const record_store::winner& found) {
+    if (found.form != record_form::cells) return;
+    const auto resets = records_.cells_of(key).make_reset_delta(records_.tag_resolver());
+    if (resets.changes.empty()) return;
+    std::string bytes;
+    resets.encode(bytes);
+    out.push_back({change_kind::merge, retain(std::string{key}), retain(std::move(bytes)), {}});
+  });
+}
+
+/// Throws nothing that the handler has not met: only what it was shown is looked at again.
+change request_view::make_change(const request_changes::value_type& buffered, const dot& entry_id) const {
+  if (auto merge = make_delta(buffered, entry_id))
+    return {change_kind::merge, buffered.key, retain(std::move(*merge)), {}};
+  const bool is_put = buffered.kind == understudy::change_kind::put;
+  const auto found = records_.get(buffered.key);
+  const auto recorded_base = read_bases_.find(buffered.key);
+  const auto origin_base = recorded_base == read_bases_.end() ? read_base{found.id} : recorded_base->second;
+  if (found.form != record_form::cells)
+    return {is_put ? change_kind::put : change_kind::erase, buffered.key, buffered.value, origin_base.id, origin_base.saw_all_siblings};
+  auto delta = encode_overwrite_delta(buffered.value, is_put, records_.cells_of(buffered.key), records_.tag_resolver());
+  return {change_kind::merge, buffered.key, retain(std::move(delta)), origin_base.id, origin_base.saw_all_siblings};
+}
+
+/// nullopt: the record is written or erased as one value.
+std::optional<std::string> request_view::make_delta(const request_changes::value_type& buffered,
+                                                  const dot& entry_id) const {
+  const auto* plan = plans_.find(buffered.key);
+  const bool is_put = buffered.kind == understudy::change_kind::put;
+  const bool is_update = is_put && !buffered.overwrites;
+  if (plan == nullptr || (!plan->uses_cells && !(plan->is_counter_record && is_update))) return std::nullopt;
+  const auto before = is_update ? resolve(buffered.key) : resolved_record{std::nullopt, {}};
+  record_write write{entry_id.origin, std::nullopt, std::nullopt, buffered.overwrites};
+  if (before.value) write.before = *before.value;
+  if (is_put) write.after = buffered.value;
+  const auto record_cells = records_.cells_of(buffered.key);
+  if (plan->is_counter_record) return encode_increments(*plan, write, record_cells, records_.tag_resolver());
+  return encode_delta(*plan, write, record_cells, records_.tag_resolver());
+}
+
+}  // namespace understudy::versions

@@ -1,0 +1,49 @@
+#include "runtime/net/http/origin_check.hpp"
+
+#include <algorithm>
+#include <arpa/inet.h>
+#include <array>
+#include <string_view>
+
+namespace understudy {
+
+namespace {
+
+/// "host.example:8101" and "[::1]:8101" without the port and the brackets.
+std::string host_without_port(std::string_view authority) {
+  if (authority.starts_with('[')) return std::string{authority.substr(1, authority.find(']') - 1)};
+  auto host = authority.substr(0, authority.rfind(':'));
+  if (host.ends_with('.')) host.remove_suffix(1);
+  return std::string{host};
+}
+
+bool is_ip_address(const std::string& host) {
+  std::array<unsigned char, 16> bytes{};
+  return ::inet_pton(AF_INET, host.c_str(), bytes.data()) == 1 ||
+         ::inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1;  // "::ffff:10.0.0.1" has dots
+}
+
+bool same_host(std::string_view a, std::string_view b) {
+  return !case_insensitive_less{}(a, b) && !case_insensitive_less{}(b, a);
+}
+
+}  // namespace
+
+std::string check_origin(const http_headers& headers, const std::vector<std::string>& names) {
+  const auto at = headers.find("Host");
+  const std::string asked = at == headers.end() ? "" : at->second;
+  if (const auto origin = headers.find("Origin"); origin != headers.end()) {
+    const auto scheme = origin->second.find("://");
+    if (scheme == std::string::npos || !same_host(origin->second.substr(scheme + 3), asked))
+      return "requests from pages of other sites are refused";
+  }
+  const auto host = host_without_port(asked);
+  // Names without a dot, as localhost, are not in the public DNS. Without a Host it is no browser.
+  if (host.find('.') == host.npos || is_ip_address(host) ||
+      std::ranges::any_of(names, [&](const std::string& name) { return same_host(name, host); }))
+    return {};
+  return "this node is not called by the name in Host: use its IP address, or the name that its "
+         "configuration has";
+}
+
+}  // namespace understudy

@@ -1,0 +1,391 @@
+#include "runtime/net/links/link_broker.hpp"
+
+#include "runtime/cluster/node_status.hpp"
+#include "runtime/node/node_actor.hpp"
+
+#include <sys/socket.h>
+
+namespace understudy {
+
+namespace {
+
+using caf::io::connection_handle;
+
+constexpr std::size_t read_bytes_max = 64u << 10;
+/// The limit of unauthenticated connections is the number of nodes plus this number.
+constexpr std::size_t extra_unauthenticated_max = 16;
+constexpr std::chrono::milliseconds handshake_timeout{2000};
+
+/// Sends a handshake frame directly. The socket's buffer is still empty, so the frame fits.
+/// Returns false if the connection is broken.
+bool send_handshake_frame(int descriptor, const frame& handshake) {
+  frame_stager stager;
+  stager.add(handshake);
+  std::vector<char> bytes;
+  stager.fill(bytes, 2 * hello_bytes_max);
+  const auto sent = ::send(descriptor, bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+  return sent == static_cast<ssize_t>(bytes.size());
+}
+
+/// Returns the name of the dialed peer, or an empty name for an inbound connection.
+std::string_view dialed_name(const link_connection& connection) {
+  return connection.dialed != nullptr ? connection.dialed->name() : std::string_view{};
+}
+
+}  // namespace
+
+link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> setup)
+    : broker(config),
+      node_(setup->node),
+      setup_(std::move(setup)),
+      admission_(std::in_place, node_, setup_->peer_addresses) {
+  limits_.bytes_max = setup_->limits.max_frame;
+  for (const auto& member : node_->nodes)
+    if (member.id != node_->id) add_peer(member);
+}
+
+link_broker::~link_broker() = default;
+
+caf::behavior link_broker::make_behavior() {
+  // The exit is delayed because CAF leaks a listener that is added and closed in one iteration of
+  // the event loop.
+  set_exit_handler([this](const caf::exit_msg& message) {
+    after(std::chrono::milliseconds{1}, [this, reason = message.reason] { quit(reason); });
+  });
+  setup_->network->attach(caf::actor_cast<caf::actor>(this));
+  node_->registry->add(links_key(), caf::actor_cast<caf::actor>(this));
+  add_doorman(setup_->listener.release());
+  for (auto& other : peers_) dial(*other);
+  poll_busy_peers();
+  const local_handlers local{[this](link_flush) { flush_all(); },
+                             [this](const dial_finished& m) {
+                               if (auto* other = find_peer(m.peer))
+                                 on_dial_ended(*other, *m.outcome);
+                             },
+                             [this](const node_discovered& m) { on_node_learnt(m); },
+                             [this](cluster_id_known) { disconnect_foreign_peers(); }};
+  return {[this](const caf::io::new_data_msg& m) { on_data(m); },
+          local,
+          [this](const caf::io::data_transferred_msg& m) { on_transferred(m); },
+          [this](const task& work) { work(); },
+          [this](const caf::io::new_connection_msg& m) { on_accepted(m.handle); },
+          [this](const caf::io::connection_closed_msg& m) {
+            if (const auto connection = find_connection(m.handle)) on_closed(connection);
+          },
+          [this](const frame& f) { report_dropped(*node_, f, "no_actor"); },
+          [](const caf::io::acceptor_closed_msg&) {}};
+}
+
+/// Sends the queued frames, such as the node's leave message, as far as the sockets accept them.
+/// Then closes all connections.
+void link_broker::on_exit() {
+  if (node_) node_->registry->remove(links_key(), caf::actor_cast<caf::actor>(this));
+  flush_all();
+  for (auto& other : peers_) other->writer().close();
+  while (!connections_.empty()) {
+    const auto connection = connections_.begin()->second;
+    ::shutdown(connection->descriptor(), SHUT_RDWR);
+    close(connection->handle);
+    connection->closed = true;
+    connections_.erase(connections_.begin());
+  }
+  peers_.clear();
+  admission_.reset();
+  setup_.reset();
+  node_.reset();
+}
+
+template <class Message>
+void link_broker::notify_monitor(Message message) {
+  if (auto monitor = node_->registry->find(monitor_key())) post(monitor, std::move(message));
+}
+
+// -- Connections
+
+void link_broker::on_accepted(connection_handle handle) {
+  if (unauthenticated_count_ >= node_->nodes.size() + extra_unauthenticated_max) {
+    admission_->count_rejection();
+    close(handle);
+    return;
+  }
+  ++unauthenticated_count_;
+  add_connection(handle, nullptr);
+}
+
+void link_broker::add_connection(connection_handle handle, link_peer* dialed) {
+  auto connection = std::make_shared<link_connection>();
+  connection->handle = handle;
+  connection->serial = ++last_serial_;
+  connection->dialed = dialed;
+  connection->reader = wire_reader{limits_};
+  connection->remote_address = peer_address_text(connection->descriptor());
+  connections_[handle.id()] = connection;
+  configure_read(handle, caf::io::receive_policy::at_most(read_bytes_max));
+  start_handshake_timer(*connection);
+}
+
+/// Returns an owning pointer, so that the connection outlives a disconnect() by the caller.
+link_connection_ptr link_broker::find_connection(connection_handle handle) const {
+  const auto entry = connections_.find(handle.id());
+  return entry == connections_.end() ? nullptr : entry->second;
+}
+
+void link_broker::on_data(const caf::io::new_data_msg& message) {
+  const auto connection = find_connection(message.handle);
+  if (!connection) return;
+  const auto fatal_error = connection->reader.consume(
+      std::as_bytes(std::span{message.buf.data(), message.buf.size()}),
+      [&](const frame& received) { on_frame(connection, received); },
+      [&](frame_error error) { on_frame_error(connection, error); });
+  if (fatal_error != frame_error::none)
+    on_frame_error(connection, fatal_error);
+  else if (connection->peer == nullptr && connection->reader.buffered() > hello_bytes_max)
+    on_frame_error(connection, frame_error::oversized);
+}
+
+void link_broker::on_frame(const link_connection_ptr& connection, const frame& received) {
+  if (connection->closed) return;
+  if (connection->peer == nullptr) return on_handshake_frame(connection, received);
+  if (received.head().from.node != connection->peer->id())
+    return report_dropped(*node_, received, "forged_sender");
+  if (!node_->registry->deliver(received)) report_dropped(*node_, received, "no_actor");
+}
+
+/// Skips a single malformed frame from a peer. Closes the connection if the framing is lost, or
+/// if the connection is unauthenticated.
+void link_broker::on_frame_error(const link_connection_ptr& connection, frame_error error) {
+  if (connection->closed) return;
+  const auto* sender = connection->peer;
+  node_->metrics
+      ->make_counter("understudy_frames_refused_total", "Bytes that are no frame of ours",
+                     {{"reason", to_string(error)}})
+      .add();
+  if (sender != nullptr && error == frame_error::malformed)
+    return admission_->report_malformed_frame(sender->name());
+  admission_->report_rejection(sender != nullptr ? sender->name() : connection->remote_address,
+                               dialed_name(*connection),
+                               {"it sends bytes that are no frame (" + to_string(error) + ")"});
+  disconnect(connection);
+}
+
+/// Takes the pointer by value, because the caller's pointer may be the one that the peer resets.
+void link_broker::disconnect(link_connection_ptr connection) {
+  if (connection->closed) return;
+  // CAF keeps a connection open until its buffer is written, which never happens if the peer does
+  // not read. After shutdown(), the remaining writes fail.
+  if (connection->peer != nullptr) ::shutdown(connection->descriptor(), SHUT_RDWR);
+  close(connection->handle);
+  on_closed(connection);
+}
+
+void link_broker::on_closed(const link_connection_ptr& connection) {
+  if (std::exchange(connection->closed, true)) return;
+  connections_.erase(connection->handle.id());
+  if (connection->peer != nullptr) {
+    if (connection->peer->connection() == connection) on_link_lost(*connection->peer);
+  } else if (connection->dialed != nullptr) {
+    connection->dialed->reconnect().end_handshake();
+    dial_after_backoff(*connection->dialed);
+  } else {
+    --unauthenticated_count_;
+  }
+}
+
+// -- Handshake
+
+/// Closes the connection unless the handshake completes in time. The timer restarts while a dialed
+/// peer is busy in a long handler: that peer replies afterwards, and a new dial would take longer.
+void link_broker::start_handshake_timer(const link_connection& connection) {
+  after(handshake_timeout, [this, handle = connection.handle, serial = connection.serial] {
+    const auto pending = find_connection(handle);
+    if (!pending || pending->serial != serial || pending->peer != nullptr) return;
+    const auto* dialed = pending->dialed;
+    if (dialed != nullptr &&
+        node_->ports.clock->now() - setup_->heartbeat->last_busy_at(dialed->id()) < handshake_timeout)
+      return start_handshake_timer(*pending);
+    disconnect(pending);
+  });
+}
+
+void link_broker::on_handshake_frame(const link_connection_ptr& connection, const frame& received) {
+  auto* dialed = connection->dialed;
+  if (const auto rejection = read_rejection(received); rejection && dialed != nullptr) {
+    const auto foreign_node = rejection->foreign_node.is_none() ? node_id{} : dialed->id();
+    admission_->report_rejection(dialed->name(), dialed->name(),
+                                 {"it says: " + rejection->reason, foreign_node});
+    dialed->reconnect().maximize_backoff();
+    return disconnect(connection);
+  }
+  const auto& remote = connection->remote_address;
+  const auto handshake = read_hello(received);
+  const auto reason = handshake ? admission_->check(*handshake, remote, dialed_name(*connection))
+                                : link_rejection{"its first frame is no hello"};
+  if (reason.reason.empty()) return on_valid_hello(connection, *handshake);
+  admission_->report_rejection(remote + (handshake ? " (node '" + handshake->node + "')" : ""),
+                               dialed_name(*connection), reason);
+  if (dialed == nullptr)
+    (void)send_handshake_frame(connection->descriptor(), make_rejection(*node_, reason));
+  else
+    dialed->reconnect().maximize_backoff();
+  disconnect(connection);
+}
+
+void link_broker::on_valid_hello(const link_connection_ptr& connection, const hello& received) {
+  auto* sender = find_peer(node_id_of(received.node));
+  const bool outbound = connection->dialed != nullptr;
+  if (sender == nullptr || (outbound && !sender->is_dialed_by_self()))
+    return disconnect(connection);
+  if (outbound) return establish(connection, *sender, received);
+  if (sender->is_dialed_by_self()) {
+    disconnect(connection);
+    return on_reconnect_request(*sender, received.incarnation);
+  }
+  if (!send_handshake_frame(connection->descriptor(), make_hello(*node_, setup_->address, "")))
+    return disconnect(connection);
+  establish(connection, *sender, received);
+}
+
+/// A request from a new incarnation proves that the current link is dead. A request from the linked
+/// incarnation is stale and leaves the link up.
+void link_broker::on_reconnect_request(link_peer& sender, std::uint64_t incarnation) {
+  if (sender.connection() && admission_->incarnation_of(sender.id()) != incarnation)
+    return disconnect(sender.connection());
+  sender.reconnect().reset_backoff();
+  dial(sender);
+}
+
+void link_broker::establish(const link_connection_ptr& connection, link_peer& other,
+                            const hello& received) {
+  if (connection->dialed == nullptr)
+    --unauthenticated_count_;
+  else
+    setup_->heartbeat->on_link_up(other.id(), connection->descriptor());
+  // A peer opens a new connection only if the previous connection is dead.
+  if (auto previous = other.attach(connection))
+    disconnect(std::move(previous));
+  admission_->on_link_up(other.id(), received, connection->remote_address);
+  ack_writes(connection->handle, true);
+  node_->ports.log->write(severity::info, "link_up", {{"peer", other.name()}});
+  notify_monitor(link_up{other.id()});
+}
+
+/// Closes the links to nodes of another cluster that were admitted before this node knew its own
+/// cluster id.
+void link_broker::disconnect_foreign_peers() {
+  for (auto& other : peers_)
+    if (other->connection() && admission_->revoke_if_foreign(other->id()))
+      disconnect(other->connection());
+}
+
+// -- Peers
+
+link_peer* link_broker::find_peer(node_id node) {
+  for (auto& other : peers_)
+    if (other->id() == node) return other.get();
+  return nullptr;
+}
+
+link_peer& link_broker::add_peer(const peer& identity) {
+  admission_->add_peer(identity.id);
+  auto* queue = setup_->network->add(identity.id);
+  return *peers_.emplace_back(std::make_unique<link_peer>(*node_, identity, *queue));
+}
+
+/// Adds a peer or changes the address of a peer. The sender has validated the address, so a parse
+/// error is only logged.
+void link_broker::on_node_learnt(const node_discovered& message) {
+  if (message.node == node_->id) return;
+  if (std::exchange(announced_addresses_[message.node], message.address) == message.address) return;
+  const auto address = parse_endpoint(message.address);
+  if (!address)
+    return node_->ports.log->write(severity::error, "address_unusable",
+                                   {{"node", message.name}, {"error", address.error().text}});
+  auto* other = find_peer(message.node);
+  if (other == nullptr) other = &add_peer({message.node, message.name});
+  setup_->set_address(message.node, *address);
+  admission_->set_address(message.node, *address);
+  other->reconnect().reset_backoff();
+  dial(*other);
+}
+
+void link_broker::on_link_lost(link_peer& other) {
+  const auto uptime = other.detach();
+  admission_->on_link_down(other.id());
+  node_->ports.log->write(severity::info, "link_down", {{"peer", other.name()}});
+  notify_monitor(link_down{other.id(), false});
+  // An immediate dial detects a dead process quickly, through "connection refused". A link that
+  // broke right after its handshake backs off, to avoid a busy loop.
+  if (uptime > reconnect_state::backoff_min)
+    dial(other);
+  else
+    dial_after_backoff(other);
+}
+
+/// Periodically marks each linked peer as busy if the peer has sent a busy heartbeat in the last
+/// second.
+void link_broker::poll_busy_peers() {
+  constexpr std::chrono::milliseconds interval{250};
+  const auto now = node_->ports.clock->now();
+  for (auto& other : peers_)
+    if (other->connection())
+      other->set_busy(now - setup_->heartbeat->last_busy_at(other->id()) < std::chrono::seconds{1});
+  after(interval, [this] { poll_busy_peers(); });
+}
+
+void link_broker::dial(link_peer& other) {
+  if (other.connection() || !other.reconnect().begin_connect()) return;
+  setup_->dial(other.id(), caf::actor_cast<caf::actor>(this));
+}
+
+void link_broker::dial_after_backoff(link_peer& other) {
+  if (other.connection()) return;
+  const auto backoff = other.reconnect().start_timer();
+  if (!backoff) return;
+  const auto delay_ms_max = static_cast<std::uint64_t>(backoff->count());
+  const std::chrono::milliseconds delay{
+      node_->ports.random->between(delay_ms_max / 2, delay_ms_max)};
+  after(delay, [this, &other] {
+    other.reconnect().on_timer_expired();
+    dial(other);
+  });
+}
+
+void link_broker::on_dial_ended(link_peer& other, dial_outcome& outcome) {
+  other.reconnect().end_connect();
+  if (!outcome.socket) {
+    if (outcome.refused && other.reconnect().on_connection_refused())
+      notify_monitor(link_down{other.id(), true});
+    return dial_after_backoff(other);
+  }
+  if (other.connection()) return;
+  // The Hello is sent before CAF owns the socket, because CAF leaks a socket that is added and
+  // closed in one iteration of the event loop.
+  if (!send_handshake_frame(outcome.socket.get(),
+                            make_hello(*node_, setup_->address, other.name())))
+    return dial_after_backoff(other);
+  add_connection(add_scribe(outcome.socket.release()), &other);
+  other.reconnect().begin_handshake();
+}
+
+// -- Writing
+
+void link_broker::flush_all() {
+  if (!setup_) return;
+  setup_->network->begin_flush();
+  for (auto& other : peers_) flush_peer(*other);
+}
+
+void link_broker::flush_peer(link_peer& other) {
+  if (other.connection() && other.writer().write(*this, other.connection()->handle))
+    post(caf::actor_cast<caf::actor>(this), link_flush{});
+}
+
+void link_broker::on_transferred(const caf::io::data_transferred_msg& message) {
+  const auto connection = find_connection(message.handle);
+  if (!connection || connection->peer == nullptr) return;
+  auto& other = *connection->peer;
+  if (other.connection() != connection) return;
+  if (other.writer().on_transferred(message.written, message.remaining)) flush_peer(other);
+}
+
+}  // namespace understudy

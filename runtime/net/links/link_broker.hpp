@@ -1,0 +1,120 @@
+#pragma once
+/// The links of one node: a full mesh with one TCP connection per pair of nodes.
+///
+/// The broker owns the sockets and runs the handshake. `peer_admission` decides which nodes may
+/// link, `link_peer` holds the state per node, and `link_writer` sends the queued frames.
+///
+/// In each pair, the node with the smaller name dials. While the link is down, the other node sends
+/// reconnect requests: that node connects, sends Hello and is disconnected, and the first node then
+/// dials immediately. A restarted node therefore does not wait for the backoff of its peers, and
+/// both nodes notice when no process listens at the other's address.
+///
+/// Receives: frames from peers (delivered through the node's directory), link_flush, dial_ended,
+/// node_learnt, cluster_id_known and timers. Sends: link_up and link_down to the heartbeat monitor.
+///
+/// Bounds: unauthenticated connections (without a valid Hello) are limited in number, bytes and
+/// time. Invalid input from a peer is counted and logged, and at worst closes the connection.
+
+#include "runtime/cluster/node_discovered.hpp"
+#include "runtime/net/links/dialer.hpp"
+#include "runtime/net/links/link_network.hpp"
+#include "runtime/net/links/link_peer.hpp"
+#include "runtime/net/links/peer_admission.hpp"
+#include "runtime/net/datagrams/live_busy_heartbeat.hpp"
+#include "runtime/cluster/cluster_id_actor.hpp"
+
+#include <caf/io/broker.hpp>
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+namespace understudy {
+
+/// The result of a TCP connect. A dialer's thread sends this message to the broker.
+struct dial_finished {
+  node_id peer;
+  std::shared_ptr<dial_outcome> outcome;
+};
+
+struct link_setup {
+  node_ptr node;
+  link_config limits;
+  std::shared_ptr<link_network> network;
+  std::shared_ptr<live_busy_heartbeat> heartbeat;  ///< Learns the addresses of the peers from the broker.
+  owned_socket listener;
+  endpoint address;                           ///< The address of this node.
+  std::map<node_id, endpoint> peer_addresses = {};  ///< The configured addresses of the other nodes.
+  /// Starts a TCP connect, which ends with a dial_ended message to `broker`. The broker runs at
+  /// most one connect per node at a time.
+  std::function<void(node_id, const caf::actor& broker)> dial;
+  /// Changes the address that later calls of `dial` use for a node.
+  std::function<void(node_id, const endpoint&)> set_address;
+};
+
+class link_broker final : public caf::io::broker {
+ public:
+  link_broker(caf::actor_config& config, std::shared_ptr<link_setup> setup);
+  ~link_broker() override;
+
+ protected:
+  caf::behavior make_behavior() override;
+  void on_exit() override;
+  const char* name() const override { return "links"; }
+
+ private:
+  // Connections.
+  void on_accepted(caf::io::connection_handle handle);
+  void add_connection(caf::io::connection_handle handle, link_peer* dialed);
+  link_connection_ptr find_connection(caf::io::connection_handle handle) const;
+  void on_data(const caf::io::new_data_msg& message);
+  void on_frame(const link_connection_ptr& connection, const frame& received);
+  void on_frame_error(const link_connection_ptr& connection, frame_error error);
+  void disconnect(link_connection_ptr connection);
+  void on_closed(const link_connection_ptr& connection);
+
+  // Handshake.
+  void start_handshake_timer(const link_connection& connection);
+  void on_handshake_frame(const link_connection_ptr& connection, const frame& received);
+  void on_valid_hello(const link_connection_ptr& connection, const hello& received);
+  void on_reconnect_request(link_peer& sender, std::uint64_t incarnation);
+  void establish(const link_connection_ptr& connection, link_peer& other, const hello& received);
+  void disconnect_foreign_peers();
+
+  // Peers.
+  link_peer* find_peer(node_id node);
+  link_peer& add_peer(const peer& identity);
+  void on_node_learnt(const node_discovered& message);
+  void on_link_lost(link_peer& other);
+  void poll_busy_peers();
+  void dial(link_peer& other);
+  void dial_after_backoff(link_peer& other);
+  void on_dial_ended(link_peer& other, dial_outcome& outcome);
+
+  // Writing.
+  void flush_all();
+  void flush_peer(link_peer& other);
+  void on_transferred(const caf::io::data_transferred_msg& message);
+
+  template <class F>
+  void after(duration delay, F f) {
+    node_->ports.clock->after(delay, caf::actor_cast<caf::actor>(this), task{std::move(f)});
+  }
+  template <class Message>
+  void notify_monitor(Message message);
+
+  node_ptr node_;
+  std::shared_ptr<link_setup> setup_;
+  std::optional<peer_admission> admission_;  ///< Empty after on_exit().
+  frame_limits limits_;
+  std::vector<std::unique_ptr<link_peer>> peers_;
+  std::map<node_id, std::string> announced_addresses_;                 ///< From node_learnt.
+  std::unordered_map<std::int64_t, link_connection_ptr> connections_;  ///< By handle id.
+  std::size_t unauthenticated_count_ = 0;  ///< Inbound connections without a valid Hello.
+  std::uint64_t last_serial_ = 0;
+};
+
+}  // namespace understudy

@@ -1,0 +1,90 @@
+#include "runtime/net/links/link_hello.hpp"
+
+#include "messages/link.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+// What comes from outside goes into logs and answers: no more of it than helps.
+constexpr std::size_t name_length_max = 128;
+constexpr std::size_t reason_length_max = 512;
+
+std::string truncated_text(capnp::Text::Reader text, std::size_t length_max = name_length_max) {
+  return std::string{text.begin(), std::min(text.size(), length_max)};
+}
+
+}  // namespace
+
+frame make_hello(const node_context& self, const endpoint& address, std::string_view expected_node) {
+  return make_frame<message::Hello>({0, {self.id, {}}, {}, {}}, [&](message::Hello::Builder hello) {
+    hello.setVersion(link_version);
+    hello.setCluster(self.cluster);
+    hello.setNode(self.name);
+    hello.setExpectedNode(std::string{expected_node});
+    hello.setIncarnation(self.incarnation);
+    hello.setClusterId(self.identity->id().value);
+    hello.setAddress(to_string(address));
+  });
+}
+
+frame make_rejection(const node_context& self, const link_rejection& rejection) {
+  return make_frame<message::HelloRejected>({0, {self.id, {}}, {}, {}},
+                                      [&](message::HelloRejected::Builder body) {
+                                        body.setReason(rejection.reason);
+                                        body.setForeignCluster(!rejection.foreign_node.is_none());
+                                      });
+}
+
+std::optional<hello> read_hello(const frame& f) {
+  if (f.type() != capnp::typeId<message::Hello>()) return std::nullopt;
+  try {
+    opened_frame opened{f};
+    auto body = opened.body<message::Hello>();
+    if (body.getAddress().size() == 0) return std::nullopt;
+    return hello{.version = body.getVersion(),
+                 .cluster = truncated_text(body.getCluster()),
+                 .node = truncated_text(body.getNode()),
+                 .expected_node = truncated_text(body.getExpectedNode()),
+                 .incarnation = body.getIncarnation(),
+                 .id = {body.getClusterId()},
+                 .address = truncated_text(body.getAddress())};
+  } catch (const kj::Exception&) {
+    return std::nullopt;
+  }
+}
+
+std::optional<link_rejection> read_rejection(const frame& f) {
+  if (f.type() != capnp::typeId<message::HelloRejected>()) return std::nullopt;
+  try {
+    opened_frame opened{f};
+    auto body = opened.body<message::HelloRejected>();
+    return link_rejection{truncated_text(body.getReason(), reason_length_max),
+                        body.getForeignCluster() ? f.head().from.node : node_id{}};
+  } catch (const kj::Exception&) {
+    return std::nullopt;
+  }
+}
+
+link_rejection check_hello(const node_context& self, const hello& handshake, std::string_view dialled,
+                     const endpoint* expected_address) {
+  if (handshake.version < link_version)
+    return {"protocol version " + std::to_string(handshake.version) + " is too old"};
+  if (handshake.cluster != self.cluster)
+    return {"this is cluster '" + self.cluster + "', not '" + handshake.cluster + "'"};
+  if (handshake.node == self.name) return {"both nodes are named '" + self.name + "'"};
+  if (!dialled.empty() && handshake.node != dialled)
+    return {"node '" + handshake.node + "' answers where '" + std::string{dialled} + "' should be"};
+  if (dialled.empty() && handshake.expected_node != self.name)
+    return {"this is node '" + self.name + "', not '" + handshake.expected_node + "'"};
+  if (expected_address == nullptr)
+    return {"node '" + handshake.node + "' is no member of cluster '" + self.cluster + "'"};
+  // Whoever was dialled is where this node has it.
+  auto reason =
+      rules::check_same_cluster(self.cluster, {self.name, self.identity->id(), {}},
+                      {handshake.node, handshake.id, dialled.empty() ? handshake.address : std::string{}}, *expected_address);
+  if (reason.empty()) return {};
+  return {std::move(reason), node_id_of(handshake.node)};
+}
+
+}  // namespace understudy

@@ -1,0 +1,39 @@
+#include "runtime/net/links/link_network.hpp"
+
+#include "runtime/caf/post.hpp"
+
+namespace understudy {
+
+link_network::link_network(const std::vector<peer>& nodes, node_id self,
+                           const link_config& limits)
+    : bytes_max_(limits.max_inflight), frame_max_(limits.max_frame) {
+  for (const auto& node : nodes)
+    if (node.id != self)
+      outboxes_.emplace(node.id, std::make_unique<outbox>(limits.max_inflight));
+}
+
+outbox* link_network::find(node_id node) const {
+  auto it = outboxes_.find(node);
+  if (it != outboxes_.end()) return it->second.get();
+  std::lock_guard lock{mutex_};
+  it = discovered_.find(node);
+  return it == discovered_.end() ? nullptr : it->second.get();
+}
+
+outbox* link_network::add(node_id node) {
+  if (auto* existing = find(node)) return existing;
+  std::lock_guard lock{mutex_};
+  return discovered_.emplace(node, std::make_unique<outbox>(bytes_max_)).first->second.get();
+}
+
+errc link_network::send(node_id to, const frame& f) {
+  auto* out = find(to);
+  if (out == nullptr) return errc::unreachable;
+  // The peer would end the connection over it, and take the other frames with it.
+  if (f.size() > frame_max_) return errc::overloaded;
+  if (auto error = out->push(f); error != errc::none) return error;
+  if (!flush_pending_.exchange(true)) post(broker_, link_flush{});
+  return errc::none;
+}
+
+}  // namespace understudy

@@ -1,0 +1,77 @@
+#pragma once
+/// One other node of the cluster, as the link broker sees it: the established connection to the
+/// node, the writer for that connection, and the state of reconnecting.
+
+#include "messages/wire.hpp"
+#include "runtime/net/links/link_writer.hpp"
+#include "runtime/net/links/reconnect_state.hpp"
+#include "runtime/node/context.hpp"
+
+#include <caf/io/connection_handle.hpp>
+
+#include <memory>
+#include <string>
+
+namespace understudy {
+
+class link_peer;
+
+/// One TCP connection, before or after the handshake.
+struct link_connection {
+  caf::io::connection_handle handle;
+  std::uint64_t serial = 0;     ///< Unique, whereas CAF reuses handles.
+  std::string remote_address;   ///< For example "127.0.0.1:41234".
+  link_peer* dialed = nullptr;  ///< The peer that this node dialed; null for an inbound connection.
+  link_peer* peer = nullptr;    ///< Null until the handshake has succeeded.
+  bool closed = false;
+  wire_reader reader;
+
+  /// Returns the socket. In CAF 0.17, the id of a handle is the file descriptor.
+  int descriptor() const { return static_cast<int>(handle.id()); }
+};
+
+using link_connection_ptr = std::shared_ptr<link_connection>;
+
+class link_peer {
+ public:
+  /// `self` and `queue` must outlive the peer.
+  link_peer(const node_context& self, peer identity, outbox& queue);
+
+  node_id id() const { return identity_.id; }
+  const std::string& name() const { return identity_.name; }
+
+  /// Returns true if the local node opens the link, and false if the peer opens the link.
+  bool is_dialed_by_self() const { return dialed_by_self_; }
+
+  /// Returns the established connection, or null while the link is down.
+  const link_connection_ptr& connection() const { return connection_; }
+
+  /// Makes `connection` the established connection and sets its socket options. Discards the frames
+  /// that were queued for a previous connection.
+  /// @returns the previous connection, which the caller must close, or null.
+  link_connection_ptr attach(link_connection_ptr connection);
+
+  /// Marks the link as down and discards unsent frames. Returns how long the link was up.
+  duration detach();
+
+  /// Extends the TCP timeout while the peer is busy in a long handler. A busy peer does not read,
+  /// so the kernel would otherwise close the link and lose the requests in flight.
+  /// Requires an established connection.
+  void set_busy(bool busy);
+
+  link_writer& writer() { return writer_; }
+  reconnect_state& reconnect() { return reconnect_; }
+
+ private:
+  const node_context& self_;
+  peer identity_;
+  bool dialed_by_self_;
+  metrics::gauge up_gauge_;
+  link_writer writer_;
+  reconnect_state reconnect_;
+  link_connection_ptr connection_;
+  time_point up_since_;
+  bool busy_ = false;
+};
+
+}  // namespace understudy

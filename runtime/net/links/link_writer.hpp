@@ -1,0 +1,46 @@
+#pragma once
+/// Writes the frames that are queued for one peer to the peer's socket.
+///
+/// The writer calls send() on the socket directly. Only the bytes that the socket does not accept
+/// go through CAF's write buffer, which costs two more system calls. While CAF's buffer holds
+/// bytes, the writer is blocked and frames stay in the bounded outbox (backpressure).
+
+#include "runtime/net/links/frame_stager.hpp"
+#include "runtime/net/links/outbox.hpp"
+#include "runtime/node/context.hpp"
+
+#include <caf/io/connection_handle.hpp>
+#include <caf/io/fwd.hpp>
+
+namespace understudy {
+
+class link_writer {
+ public:
+  /// `queue` must outlive the writer.
+  link_writer(outbox& queue, metrics::counter bytes_sent)
+      : outbox_(queue), bytes_sent_(std::move(bytes_sent)) {}
+
+  /// Starts accepting frames for a new connection.
+  void open();
+
+  /// Discards all unsent frames. The outbox rejects new frames until the next open().
+  void close();
+
+  /// Writes queued frames until the queue is empty, the socket is full or 1 MiB is written.
+  /// @returns true in the last case: the caller must call again after other actors have run.
+  [[nodiscard]] bool write(caf::io::abstract_broker& broker, caf::io::connection_handle handle);
+
+  /// Records that CAF has written `written` bytes of its buffer and still holds `remaining` bytes.
+  /// @returns true if the writer is no longer blocked.
+  bool on_transferred(std::size_t written, std::size_t remaining);
+
+ private:
+  void count_written(std::size_t bytes);
+
+  outbox& outbox_;
+  frame_stager stager_;
+  metrics::counter bytes_sent_;
+  bool blocked_ = false;  ///< The socket is full, and CAF's buffer holds bytes.
+};
+
+}  // namespace understudy

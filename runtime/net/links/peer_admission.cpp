@@ -1,0 +1,109 @@
+#include "runtime/net/links/peer_admission.hpp"
+
+namespace understudy {
+
+namespace {
+
+constexpr std::chrono::seconds unexpected_address_delay{3};
+constexpr std::size_t logged_kinds_max = 64;
+
+std::string host_of(const std::string& address) {
+  return address.substr(0, address.rfind(':'));
+}
+
+bool announces_address(const hello& received, const endpoint& expected) {
+  const auto announced = parse_endpoint(received.address);
+  return announced && may_be_same_endpoint(*announced, expected);
+}
+
+}  // namespace
+
+peer_admission::peer_admission(node_ptr node, std::map<node_id, endpoint> addresses)
+    : node_(std::move(node)),
+      addresses_(std::move(addresses)),
+      rejections_(node_->metrics->make_counter("understudy_links_refused_total",
+                                               "Connections that did not become links")) {}
+
+link_rejection peer_admission::check(hello received, const std::string& remote_address,
+                                   std::string_view dialed) {
+  const auto sender = node_id_of(received.node);
+  const auto address = addresses_.find(sender);
+  const auto* expected = address == addresses_.end() ? nullptr : &address->second;
+  const auto entry = peers_.find(sender);
+  auto* history = entry == peers_.end() ? nullptr : &entry->second;
+  const auto host = host_of(remote_address);
+  const bool cloned =
+      history != nullptr && history->linked_host && is_clone(*history, received, host, *expected);
+  const auto announced = received.address;
+  if (history != nullptr && tolerates_address(*history, received)) received.address.clear();
+  auto reason = check_hello(*node_, received, dialed, expected);
+  if (!reason.reason.empty() || !cloned) return reason;
+  return {"node '" + received.node + "' is here already, from " + *history->linked_host +
+              " with the address " + history->last_hello.address +
+              ": another one of its name comes from " + host + " with the address " + announced +
+              ", and only one of them may run",
+          sender};
+}
+
+/// Returns true if `received` comes from a second process that runs on a copy of the linked peer's
+/// data directory, and therefore has the same cluster id. A node that has restarted at another
+/// address is admitted as soon as its previous link is down.
+bool peer_admission::is_clone(const peer_history& linked, const hello& received,
+                              const std::string& host, const endpoint& expected) {
+  const auto& current = linked.last_hello;
+  if (received.incarnation == current.incarnation) return false;
+  if (received.address == current.address && host == *linked.linked_host) return false;
+  return !announces_address(received, expected) || announces_address(current, expected);
+}
+
+/// Returns true if a node without a cluster id may announce an address that differs from the
+/// configured address.
+bool peer_admission::tolerates_address(peer_history& history, const hello& received) {
+  if (received.address == history.last_hello.address) return true;
+  if (!received.id.is_none() || !node_->identity->id().is_none() || !history.last_hello.node.empty())
+    return false;
+  // Behind NAT, every node announces an unexpected address. The delay lets a node with the expected
+  // address connect first.
+  const auto now = node_->ports.clock->now();
+  if (!history.unexpected_address_since) history.unexpected_address_since = now;
+  return now - *history.unexpected_address_since >= unexpected_address_delay;
+}
+
+void peer_admission::on_link_up(node_id peer, const hello& accepted,
+                                const std::string& remote_address) {
+  auto& history = peers_.at(peer);
+  history.last_hello = accepted;
+  history.linked_host = host_of(remote_address);
+}
+
+bool peer_admission::revoke_if_foreign(node_id peer) {
+  auto& last_hello = peers_.at(peer).last_hello;
+  if (last_hello.id.is_none() || last_hello.id == node_->identity->id()) return false;
+  last_hello = {};
+  return true;
+}
+
+void peer_admission::report_rejection(const std::string& remote, std::string_view dialed,
+                                      const link_rejection& reason) {
+  count_rejection();
+  const bool foreign = !reason.foreign_node.is_none();
+  if (foreign)
+    node_->identity->record_foreign_node(reason.foreign_node, reason.reason, node_->ports.clock->now());
+  if (!should_log(std::string{dialed} + reason.reason)) return;
+  if (foreign)
+    return node_->ports.log->write(
+        severity::event, node_->name + " is not linked with " + remote + ": " + reason.reason);
+  node_->ports.log->write(severity::warning, "link_refused",
+                          {{"peer", remote}, {"why", reason.reason}});
+}
+
+void peer_admission::report_malformed_frame(const std::string& peer_name) {
+  if (should_log("malformed " + peer_name))
+    node_->ports.log->write(severity::warning, "frame_malformed", {{"peer", peer_name}});
+}
+
+bool peer_admission::should_log(std::string kind) {
+  return logged_kinds_.size() < logged_kinds_max && logged_kinds_.insert(std::move(kind)).second;
+}
+
+}  // namespace understudy

@@ -1,0 +1,76 @@
+#pragma once
+/// Admission control for links: decides whether a Hello may establish a link, and reports
+/// rejections.
+///
+/// The stateless rules are in link_hello.hpp and runtime/cluster/cluster_identity.hpp. This class adds
+/// the rules that depend on earlier handshakes: detection of a cloned node, and tolerance of
+/// address translation. The class owns the expected address and the last accepted Hello of each
+/// peer. Each kind of rejection is logged once, and at most 64 kinds are logged.
+
+#include "runtime/net/links/link_hello.hpp"
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+
+namespace understudy {
+
+class peer_admission {
+ public:
+  /// `addresses` holds the configured address of each other node.
+  peer_admission(node_ptr node, std::map<node_id, endpoint> addresses);
+
+  /// Starts tracking the handshakes of `peer`.
+  void add_peer(node_id peer) { peers_.try_emplace(peer); }
+  void set_address(node_id peer, const endpoint& address) { addresses_[peer] = address; }
+
+  /// Validates a Hello that arrived from `remote_address`. `dialed` names the node that this node
+  /// dialed, and is empty for an inbound connection.
+  /// @returns the reason for rejecting the Hello. An empty text means that the Hello is accepted.
+  link_rejection check(hello received, const std::string& remote_address, std::string_view dialed);
+
+  /// Records that `accepted` has established the link to `peer`.
+  void on_link_up(node_id peer, const hello& accepted, const std::string& remote_address);
+  void on_link_down(node_id peer) { peers_.at(peer).linked_host.reset(); }
+
+  /// Returns the incarnation in the last accepted Hello of `peer`.
+  std::uint64_t incarnation_of(node_id peer) const {
+    return peers_.at(peer).last_hello.incarnation;
+  }
+
+  /// Forgets the last Hello of `peer` if the Hello named another cluster id than this node has now.
+  /// @returns true in that case. The caller must then close the link.
+  bool revoke_if_foreign(node_id peer);
+
+  /// Counts a rejected connection without logging.
+  void count_rejection() { rejections_.add(); }
+
+  /// Counts and logs a rejected connection. `remote` describes the other side for the log.
+  void report_rejection(const std::string& remote, std::string_view dialed,
+                        const link_rejection& reason);
+
+  /// Logs that an admitted peer has sent a malformed frame.
+  void report_malformed_frame(const std::string& peer_name);
+
+ private:
+  struct peer_history {
+    hello last_hello;                        ///< Of the current link, or else of the last link.
+    std::optional<std::string> linked_host;  ///< The remote host while the link is up.
+    std::optional<time_point> unexpected_address_since;
+  };
+
+  static bool is_clone(const peer_history& linked, const hello& received, const std::string& host,
+                       const endpoint& expected);
+  bool tolerates_address(peer_history& history, const hello& received);
+  bool should_log(std::string kind);
+
+  node_ptr node_;
+  std::map<node_id, endpoint> addresses_;
+  std::map<node_id, peer_history> peers_;
+  std::set<std::string> logged_kinds_;
+  metrics::counter rejections_;
+};
+
+}  // namespace understudy

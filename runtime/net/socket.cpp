@@ -1,0 +1,109 @@
+#include "runtime/net/socket.hpp"
+
+#include <netdb.h>
+
+#include <arpa/inet.h>
+#include <cstring>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <system_error>
+#include <unistd.h>
+
+namespace understudy {
+
+namespace {
+
+constexpr int backlog = 256;
+
+failure listen_error(const endpoint& address, const std::string& label, int error_number) {
+  auto subject = label + " " + to_string(address);
+  if (error_number == EADDRINUSE)
+    return {errc::io_failed,
+            subject + " is in use by another program; stop that one or choose another port"};
+  if (error_number == EADDRNOTAVAIL)
+    return {errc::io_failed, subject + " is no address of this machine; choose one that is"};
+  return {errc::io_failed,
+          "cannot listen on " + subject + ": " + std::generic_category().message(error_number)};
+}
+
+owned_socket bind_socket(const addrinfo& socket_address) {
+  const bool stream = socket_address.ai_socktype == SOCK_STREAM;
+  const int type = stream ? SOCK_STREAM | SOCK_NONBLOCK : SOCK_DGRAM;
+  owned_socket s{::socket(socket_address.ai_family, type | SOCK_CLOEXEC, 0)};
+  int on = 1;
+  // Datagram sockets that reuse an address would share it.
+  if (!s || (stream && ::setsockopt(s.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||
+      ::bind(s.get(), socket_address.ai_addr, socket_address.ai_addrlen) != 0 ||
+      (stream && ::listen(s.get(), backlog) != 0)) {
+    auto error_number = errno;
+    s = owned_socket{};
+    errno = error_number;
+  }
+  return s;
+}
+
+}  // namespace
+
+owned_socket& owned_socket::operator=(owned_socket&& other) noexcept {
+  std::swap(descriptor_, other.descriptor_);
+  return *this;
+}
+
+owned_socket::~owned_socket() {
+  if (descriptor_ >= 0) ::close(descriptor_);
+}
+
+namespace {
+
+result<owned_socket> bind_to(const endpoint& address, const std::string& label, int type) {
+  addrinfo hints{};
+  hints.ai_family = AF_UNSPEC;
+  hints.ai_socktype = type;
+  hints.ai_flags = AI_PASSIVE;
+  addrinfo* found = nullptr;
+  auto error =
+      ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
+  if (error != 0)
+    return failure{errc::invalid_config, label + " " + to_string(address) +
+                                             " cannot be resolved: " + ::gai_strerror(error)};
+  std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> addresses{found, ::freeaddrinfo};
+  auto s = bind_socket(*addresses);
+  if (!s) return listen_error(address, label, errno);
+  return s;
+}
+
+}  // namespace
+
+result<owned_socket> listen_on(const endpoint& address, const std::string& label) {
+  return bind_to(address, label, SOCK_STREAM);
+}
+
+result<owned_socket> bind_datagrams(const endpoint& address, const std::string& label) {
+  return bind_to(address, label, SOCK_DGRAM);
+}
+
+std::uint16_t bound_port(const owned_socket& s) {
+  sockaddr_storage socket_address{};
+  socklen_t size = sizeof socket_address;
+  if (::getsockname(s.get(), reinterpret_cast<sockaddr*>(&socket_address), &size) != 0) return 0;
+  if (socket_address.ss_family == AF_INET6) return ntohs(reinterpret_cast<sockaddr_in6&>(socket_address).sin6_port);
+  return ntohs(reinterpret_cast<sockaddr_in&>(socket_address).sin_port);
+}
+
+std::string peer_address_text(int descriptor) {
+  sockaddr_storage socket_address{};
+  socklen_t size = sizeof socket_address;
+  if (::getpeername(descriptor, reinterpret_cast<sockaddr*>(&socket_address), &size) != 0) return "unknown";
+  return address_text(socket_address);
+}
+
+std::string address_text(const sockaddr_storage& socket_address) {
+  char host[64];
+  char port[16];
+  if (::getnameinfo(reinterpret_cast<const sockaddr*>(&socket_address), sizeof socket_address, host, sizeof host, port,
+                    sizeof port, NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+    return "unknown";
+  return std::string{host} + ":" + port;
+}
+
+}  // namespace understudy

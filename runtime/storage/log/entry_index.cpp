@@ -1,0 +1,121 @@
+#include "runtime/storage/log/entry_index.hpp"
+
+#include "runtime/ensure.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+namespace understudy {
+namespace {
+
+/// The last run that begins at or before `index`.
+template <class Runs>
+auto find_run(const Runs& runs, log_index index) {
+  auto after = std::upper_bound(runs.begin(), runs.end(), index,
+                                [](log_index i, const auto& run) { return i < run.first; });
+  return std::prev(after);
+}
+
+}  // namespace
+
+void entry_epochs::reset(log_index base_index, understudy::epoch epoch) {
+  base_index_ = base_index;
+  base_epoch_ = epoch;
+  last_ = base_index;
+  runs_.clear();
+}
+
+void entry_epochs::push(understudy::epoch epoch) {
+  ensure(epoch >= last_epoch(), epoch.value, last_epoch().value);
+  last_ = last_.next();
+  if (runs_.empty() || runs_.back().epoch != epoch) runs_.push_back({last_, epoch});
+}
+
+void entry_epochs::truncate_after(log_index last, understudy::epoch epoch_of_last) {
+  if (last < base_index_) return reset(last, epoch_of_last);
+  if (last >= last_) return;
+  while (!runs_.empty() && runs_.back().first > last) runs_.pop_back();
+  last_ = last;
+}
+
+void entry_epochs::compact_through(log_index index) {
+  const auto epoch = at(index);
+  ensure(epoch.has_value(), index.value, base_index_.value, last_.value);
+  base_index_ = index;
+  base_epoch_ = *epoch;
+  if (index == last_) return runs_.clear();
+  const auto first = find_run(runs_, index.next());
+  runs_.erase(runs_.begin(), first);
+  runs_.front().first = index.next();
+}
+
+std::optional<understudy::epoch> entry_epochs::at(log_index index) const {
+  if (index < base_index_ || index > last_) return std::nullopt;
+  if (index == base_index_) return base_epoch_;
+  return find_run(runs_, index)->epoch;
+}
+
+void entry_locations::reset(log_index base_index) {
+  base_index_ = base_index;
+  offsets_.clear();
+  runs_.clear();
+}
+
+void entry_locations::push(const entry_location& location) {
+  if (runs_.empty() || runs_.back().segment != location.segment)
+    runs_.push_back({last().next(), location.segment});
+  offsets_.push_back(static_cast<std::uint32_t>(location.offset / 8));
+}
+
+void entry_locations::truncate_after(log_index last) {
+  if (last < base_index_) return reset(last);
+  if (last >= this->last()) return;
+  offsets_.resize(last.value - base_index_.value);
+  while (!runs_.empty() && runs_.back().first > last) runs_.pop_back();
+}
+
+void entry_locations::compact_through(log_index index) {
+  ensure(index >= base_index_ && index <= last(), index.value, base_index_.value, last().value);
+  const auto count = static_cast<std::ptrdiff_t>(index.value - base_index_.value);
+  const auto end = last();
+  offsets_.erase(offsets_.begin(), offsets_.begin() + count);
+  base_index_ = index;
+  if (index == end) return runs_.clear();
+  runs_.erase(runs_.begin(), find_run(runs_, index.next()));
+  runs_.front().first = index.next();
+}
+
+log_index entry_locations::first_after_segment(std::uint64_t segment) const {
+  auto run = std::find_if(runs_.begin(), runs_.end(),
+                          [segment](const auto& record) { return record.segment > segment; });
+  return run == runs_.end() ? last().next() : run->first;
+}
+
+entry_location entry_locations::at(log_index index) const {
+  return {run_of(index)->segment, offset_of(index)};
+}
+
+std::vector<std::uint64_t> entry_locations::segment_offsets(log_index first,
+                                                    std::uint64_t bytes_max) const {
+  auto run = run_of(first);
+  auto end = std::next(run) == runs_.end() ? last().next() : std::next(run)->first;
+  auto start = offset_of(first);
+  std::vector<std::uint64_t> offsets{start};
+  for (auto index = first.next(); index < end; index = index.next()) {
+    auto offset = offset_of(index);
+    if (offset - start >= bytes_max) break;
+    offsets.push_back(offset);
+  }
+  return offsets;
+}
+
+std::vector<entry_locations::run>::const_iterator entry_locations::run_of(log_index index) const {
+  ensure(index > base_index_ && index <= last(), index.value, base_index_.value, last().value);
+  return find_run(runs_, index);
+}
+
+std::uint64_t entry_locations::offset_of(log_index index) const {
+  return std::uint64_t{offsets_[index.value - base_index_.value - 1]} * 8;
+}
+
+}  // namespace understudy

@@ -1,0 +1,204 @@
+#include "runtime/storage/log/log_jobs.hpp"
+
+#include "runtime/ensure.hpp"
+#include "runtime/mutants.hpp"
+
+#include <algorithm>
+#include <map>
+#include <new>
+#include <utility>
+
+namespace understudy {
+namespace {
+
+constexpr std::size_t retained_buffer_bytes_max = 8u << 20;  // a larger one is given back after use
+constexpr std::size_t large_payload_bytes = 256u << 10;
+
+failure out_of_memory(const std::string& directory) {
+  return {errc::io_failed, directory + ": no memory for the log's buffers"};
+}
+
+log_record to_record(const pending_record& pending) {
+  log_record record{pending.kind, pending.index, pending.epoch, pending.commit, {}};
+  if (pending.bytes) record.payload = std::as_bytes(std::span{*pending.bytes});
+  return record;
+}
+
+/// Written from where it lies: a copy of it would cost more than a write of its own.
+bool is_large(const pending_record& record) {
+  return record.bytes && record.bytes->size() >= large_payload_bytes && record.bytes->size() % 8 == 0;
+}
+
+status sync_segment(log_files& files, file& target) {
+  if (mutant(bug::sync_skipped)) return done{};
+  if (!mutant(bug::sync_error_ignored)) return files.sync(target);
+  (void)target.sync();
+  return done{};
+}
+
+}  // namespace
+
+log_entry to_entry(const log_record& record) {
+  const auto* bytes = reinterpret_cast<const char*>(record.payload.data());
+  return {{record.index}, record.epoch, std::make_shared<const std::string>(bytes, record.payload.size())};
+}
+
+std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std::string directory) {
+  // One entry per directory in use in this process: a node's own log, or in a simulation that
+  // of each node. An entry's disk lives as long as its log_files, so the pointer is unambiguous.
+  static std::mutex mutex;
+  static std::map<std::pair<const disk*, std::string>, std::weak_ptr<log_files>> owned;
+  std::lock_guard lock{mutex};
+  std::erase_if(owned, [](const auto& entry) { return entry.second.expired(); });
+  auto& slot = owned[{storage.get(), directory}];
+  if (auto previous = slot.lock()) {
+    previous->write_gate.close();
+    previous->sync_gate.close();
+    previous->allocation_gate.close();
+  }
+  auto files = std::make_shared<log_files>();
+  files->storage = std::move(storage);
+  files->directory = std::move(directory);
+  slot = files;
+  return files;
+}
+
+void write_job::run() noexcept {
+  try {
+    encode();
+    outcome = files->write_gate.enter([this] { return write(); });
+    if (buffer_.size() > retained_buffer_bytes_max) std::vector<std::byte>{}.swap(buffer_);
+  } catch (const std::bad_alloc&) {
+    outcome = out_of_memory(files->directory);
+  }
+}
+
+status write_job::write() {
+  if (previous_segment && !mutant(bug::previous_segment_not_synced))
+    if (auto synced = files->sync(*previous_segment); !synced) return synced;
+  auto position = offset;
+  for (const auto slice : slices_) {
+    auto written = target->write_at(position, slice);
+    if (!written && !mutant(bug::write_error_ignored)) return written;
+    position += slice.size();
+  }
+  return sync ? sync_segment(*files, *target) : done{};
+}
+
+void sync_job::run() noexcept {
+  outcome = sync_segment(*files, *target);
+}
+
+void write_job::encode() {
+  slices_.clear();
+  auto copied = static_cast<std::size_t>(bytes);
+  for (const auto& queued : records)
+    if (is_large(queued)) copied -= queued.bytes->size();
+  if (buffer_.size() < copied) buffer_.resize(copied);
+  auto* to = buffer_.data();
+  auto* slice = to;
+  std::uint64_t position = 0;
+  for (const auto& queued : records) {
+    auto record = to_record(queued);
+    std::byte header_payload[segment_header_payload_bytes];
+    if (queued.kind == record_kind::segment) {
+      header->file_id = file_id_of(*target);
+      encode_segment_header(*header, header_payload);
+      record.payload = header_payload;
+    }
+    const log_record_location location{seed, offset + position, offset};
+    position += log_record_bytes(record.payload.size());
+    if (!is_large(queued)) {
+      encode_record(record, location, to);
+      to += log_record_bytes(record.payload.size());
+      continue;
+    }
+    encode_header(record, location, to);
+    to += record_header_bytes;
+    slices_.push_back({std::exchange(slice, to), to});
+    slices_.push_back(record.payload);
+  }
+  if (slice != to) slices_.push_back({slice, to});
+}
+
+void preallocate_job::run() noexcept {
+  try {
+    outcome = files->allocation_gate.enter([this]() -> status {
+      if (segment.handle) return extend_segment(segment, bytes, mode);
+      auto created = create_segment(*files->storage, files->directory, segment.name, bytes, mode);
+      if (!created) return created.error();
+      segment = std::move(*created);
+      return done{};
+    });
+  } catch (const std::bad_alloc&) {
+    outcome = out_of_memory(files->directory);
+  }
+}
+
+void remove_job::run() noexcept {
+  (void)files->allocation_gate.enter([this]() -> status {
+    while (!names.empty()) {
+      auto removed = files->storage->remove(path_in(files->directory, names.front()));
+      if (!removed && removed.error().code != errc::not_found) return removed;
+      names.erase(names.begin());
+      if (auto synced = files->storage->sync_directory(files->directory); !synced) return synced;
+    }
+    return done{};
+  });
+}
+
+void read_job::run() noexcept {
+  try {
+    outcome = read();
+  } catch (const std::bad_alloc&) {
+    outcome = out_of_memory(files->directory);
+  }
+}
+
+result<std::vector<log_entry>> read_job::read() const {
+  auto opened = files->storage->open(path_in(files->directory, segment), open_mode::read);
+  if (!opened) return opened.error();
+  // All but the payload of the last entry, whose length is not known before it is read.
+  auto start = offsets.front();
+  std::vector<std::byte> window(static_cast<std::size_t>(offsets.back() - start) +
+                                record_header_bytes);
+  auto count = read_fully(**opened, start, window);
+  if (!count) return count.error();
+  window.resize(*count);
+  std::vector<log_entry> entries;
+  std::uint64_t total = 0;
+  for (auto offset : offsets) {
+    auto rest = std::span<const std::byte>{window};
+    rest = rest.subspan(static_cast<std::size_t>(std::min<std::uint64_t>(offset - start, *count)));
+    auto header = decode_header(rest, segment.seed(), offset);
+    if (!header) return corruption_error(offset);
+    total += header->length;
+    if (total > bytes_max && !entries.empty()) break;
+    auto entry = read_entry(**opened, rest, *header, offset);
+    if (!entry) return entry.error();
+    if (entry->index.value != first.value + entries.size()) return corruption_error(offset);
+    entries.push_back(std::move(*entry));
+  }
+  return entries;
+}
+
+result<log_entry> read_job::read_entry(file& segment_handle, std::span<const std::byte> bytes,
+                                       const record_header& header, std::uint64_t offset) const {
+  std::vector<std::byte> buffer;
+  if (header.total_bytes() > bytes.size()) {
+    buffer.resize(static_cast<std::size_t>(header.total_bytes()));
+    auto count = read_fully(segment_handle, offset, buffer);
+    if (!count) return count.error();
+    bytes = std::span<const std::byte>{buffer}.first(*count);
+  }
+  auto record = decode_record(bytes, segment.seed(), offset);
+  if (!record || record->record.kind != record_kind::entry) return corruption_error(offset);
+  return to_entry(record->record);
+}
+
+failure read_job::corruption_error(std::uint64_t offset) const {
+  return {errc::corrupted, path_in(files->directory, segment) + ": offset " +
+                               std::to_string(offset) + ": an entry is damaged"};
+}
+
+}  // namespace understudy

@@ -1,0 +1,129 @@
+#include "runtime/storage/log/record_format.hpp"
+
+#include "runtime/mutants.hpp"
+
+#include <xxhash.h>
+
+#include <cstring>
+
+namespace understudy {
+namespace {
+
+constexpr std::uint64_t segment_magic = 0x474f4c5453444e55;  // "UNDSTLOG"
+constexpr std::uint64_t offset_multiplier = 0x9e3779b97f4a7c15;         // odd: distinct offsets stay distinct
+
+template <class Number>
+void store_le(std::byte* to, Number value) {
+  for (std::size_t i = 0; i < sizeof(Number); ++i) to[i] = static_cast<std::byte>(value >> (8 * i));
+}
+
+template <class Number>
+Number load_le(const std::byte* from) {
+  std::uint64_t value = 0;
+  for (std::size_t i = 0; i < sizeof(Number); ++i)
+    value |= std::to_integer<std::uint64_t>(from[i]) << (8 * i);
+  return static_cast<Number>(value);
+}
+
+std::uint32_t header_checksum(const std::byte* header, std::uint64_t seed, std::uint64_t offset) {
+  return static_cast<std::uint32_t>(
+      XXH3_64bits_withSeed(header + 4, record_header_bytes - 4, seed ^ (offset * offset_multiplier)));
+}
+
+std::uint64_t payload_hash(const std::byte* payload, std::size_t length) {
+  return XXH3_64bits(payload, log_record_bytes(length) - record_header_bytes);
+}
+
+bool is_known_kind(std::uint8_t kind) {
+  return kind >= static_cast<std::uint8_t>(record_kind::entry) &&
+         kind <= static_cast<std::uint8_t>(record_kind::reset);
+}
+
+void write_header(const log_record& record, const log_record_location& location, std::uint64_t hash,
+                  std::byte* out) {
+  store_le(out + 4, static_cast<std::uint32_t>(record.payload.size()));
+  store_le(out + 8, hash);
+  store_le(out + 16, static_cast<std::uint32_t>(location.group_offset / 8));
+  store_le(out + 20, static_cast<std::uint32_t>(record.kind));
+  store_le(out + 24, record.index);
+  store_le(out + 32, record.epoch.value);
+  store_le(out + 40, record.commit.value);
+  store_le(out, header_checksum(out, location.seed, location.offset));
+}
+
+}  // namespace
+
+void encode_record(const log_record& record, const log_record_location& location, std::byte* out) {
+  const auto length = record.payload.size();
+  auto* payload = out + record_header_bytes;
+  if (length != 0) std::memcpy(payload, record.payload.data(), length);
+  std::memset(payload + length, 0, log_record_bytes(length) - record_header_bytes - length);
+  write_header(record, location, payload_hash(payload, length), out);
+}
+
+void encode_header(const log_record& record, const log_record_location& location, std::byte* out) {
+  write_header(record, location, payload_hash(record.payload.data(), record.payload.size()), out);
+}
+
+std::optional<record_header> decode_header(std::span<const std::byte> bytes, std::uint64_t seed,
+                                           std::uint64_t offset) {
+  if (bytes.size() < record_header_bytes) return std::nullopt;
+  const auto* data = bytes.data();
+  auto kind = load_le<std::uint32_t>(data + 20);
+  if (kind > 0xff || !is_known_kind(static_cast<std::uint8_t>(kind))) return std::nullopt;
+  record_header header;
+  header.group_offset = std::uint64_t{load_le<std::uint32_t>(data + 16)} * 8;
+  if (header.group_offset > offset) return std::nullopt;
+  if (load_le<std::uint32_t>(data) != header_checksum(data, seed, offset)) return std::nullopt;
+  header.length = load_le<std::uint32_t>(data + 4);
+  header.hash = load_le<std::uint64_t>(data + 8);
+  header.record.kind = static_cast<record_kind>(kind);
+  header.record.index = load_le<std::uint64_t>(data + 24);
+  header.record.epoch = {load_le<std::uint64_t>(data + 32)};
+  header.record.commit = {load_le<std::uint64_t>(data + 40)};
+  return header;
+}
+
+std::optional<record_header> decode_record(std::span<const std::byte> bytes, std::uint64_t seed,
+                                           std::uint64_t offset) {
+  auto header = decode_header(bytes, seed, offset);
+  if (!header || header->total_bytes() > bytes.size()) return std::nullopt;
+  const auto* payload = bytes.data() + record_header_bytes;
+  const bool intact = payload_hash(payload, header->length) == header->hash;
+  if (!intact && !mutant(bug::payload_unchecked)) return std::nullopt;
+  header->record.payload = {payload, header->length};
+  return header;
+}
+
+void encode_segment_header(const segment_header& header, std::byte* out) {
+  store_le(out, segment_magic);
+  store_le(out + 8, header.version);
+  store_le(out + 12, header.file_id);
+  store_le(out + 16, header.number);
+  store_le(out + 24, header.previous_end);
+  store_le(out + 32, header.vote_epoch.value);
+  store_le(out + 40, header.vote_candidate.value);
+}
+
+std::optional<segment_header> decode_segment_header(std::span<const std::byte> payload) {
+  if (payload.size() != segment_header_payload_bytes) return std::nullopt;
+  const auto* data = payload.data();
+  if (load_le<std::uint64_t>(data) != segment_magic) return std::nullopt;
+  segment_header header;
+  header.version = load_le<std::uint32_t>(data + 8);
+  header.file_id = load_le<std::uint32_t>(data + 12);
+  header.number = load_le<std::uint64_t>(data + 16);
+  header.previous_end = load_le<std::uint64_t>(data + 24);
+  header.vote_epoch = {load_le<std::uint64_t>(data + 32)};
+  header.vote_candidate = {load_le<std::uint64_t>(data + 40)};
+  return header;
+}
+
+std::optional<std::uint32_t> peek_format_version(std::span<const std::byte> file_start) {
+  if (file_start.size() < segment_header_bytes) return std::nullopt;
+  const auto* payload = file_start.data() + record_header_bytes;
+  if (load_le<std::uint64_t>(payload) != segment_magic) return std::nullopt;
+  return load_le<std::uint32_t>(payload + 8);
+}
+
+}  // namespace understudy

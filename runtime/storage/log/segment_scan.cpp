@@ -1,0 +1,83 @@
+#include "runtime/storage/log/recovery.hpp"
+#include "runtime/ports/whole_file.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+
+namespace understudy {
+namespace {
+
+failure corrupted_at(const std::string& path, std::uint64_t offset, const std::string& message) {
+  return {errc::corrupted, path + ": offset " + std::to_string(offset) + ": " + message};
+}
+
+std::uint64_t end_of_content(std::span<const std::byte> bytes) {
+  // Most of a segment is zeros written ahead: whole blocks are compared with zeros, then bytes.
+  static constexpr std::array<std::byte, 4096> zeros{};
+  while (bytes.size() >= zeros.size() &&
+         std::memcmp(bytes.last(zeros.size()).data(), zeros.data(), zeros.size()) == 0)
+    bytes = bytes.first(bytes.size() - zeros.size());
+  auto last =
+      std::find_if(bytes.rbegin(), bytes.rend(), [](std::byte b) { return b != std::byte{}; });
+  return static_cast<std::uint64_t>(bytes.rend() - last);
+}
+
+/// The valid record at `offset`, if it may stand there: in the group of the record before it, or
+/// as the first of its own.
+std::optional<record_header> next_record(std::span<const std::byte> bytes, std::uint64_t seed,
+                                         std::uint64_t offset, std::uint64_t group) {
+  auto header = decode_record(bytes.subspan(offset), seed, offset);
+  if (!header) return std::nullopt;
+  if (header->group_offset != group && header->group_offset != offset) return std::nullopt;
+  if ((header->record.kind == record_kind::segment) != (offset == 0)) return std::nullopt;
+  return header;
+}
+
+/// A group that begins after `end` was written only after everything before it was synced, or is
+/// as readable as that.
+bool has_later_group(std::span<const std::byte> bytes, std::uint64_t seed, std::uint64_t end,
+                         std::uint64_t dirty_end) {
+  for (auto offset = end + 8; offset < dirty_end; offset += 8) {
+    auto header = decode_record(bytes.subspan(offset), seed, offset);
+    if (header && header->group_offset > end) return true;
+  }
+  return false;
+}
+
+status check_version(std::span<const std::byte> bytes, const std::string& path) {
+  auto version = peek_format_version(bytes);
+  if (!version || *version <= log_format_version) return done{};
+  return newer_format_error(path, "written in log format", *version, log_format_version);
+}
+
+}  // namespace
+
+result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const segment_name& name,
+                                     const std::string& path, const record_visitor& visit,
+                                     unsynced_tail tail_state) {
+  scanned_segment scanned;
+  auto seed = name.seed();
+  if (auto version = check_version(bytes, path); !version) return version.error();
+  while (scanned.end < bytes.size()) {
+    auto next = next_record(bytes, seed, scanned.end, scanned.last_group_offset);
+    if (!next) break;
+    if (next->record.kind == record_kind::segment) {
+      auto header = decode_segment_header(next->record.payload);
+      if (!header || header->number != name.number)
+        return corrupted_at(path, 0, "the segment's header belongs to another file");
+      scanned.header = *header;
+      scanned.has_header = true;
+    }
+    if (auto visited = visit(next->record, scanned.end); !visited)
+      return corrupted_at(path, scanned.end, visited.error().text);
+    scanned.last_group_offset = next->group_offset;
+    scanned.end += next->total_bytes();
+  }
+  scanned.dirty_end = std::max(scanned.end, end_of_content(bytes));
+  if (tail_state != unsynced_tail::lost && has_later_group(bytes, seed, scanned.end, scanned.dirty_end))
+    return corrupted_at(path, scanned.end, "a damaged record is followed by later ones");
+  return scanned;
+}
+
+}  // namespace understudy

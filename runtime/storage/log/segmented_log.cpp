@@ -1,0 +1,560 @@
+#include "runtime/storage/log/segmented_log.hpp"
+
+#include "runtime/ensure.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/coverage.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <limits>
+#include <utility>
+
+namespace understudy {
+namespace {
+
+/// The segment that replay_segment() reads.
+struct replay_source {
+  log_files& files;
+  const segment_name& name;
+  std::uint64_t end;  ///< offset at which reading stops
+};
+
+/// Calls `each` for the entries of [at, last] that lie in one segment. Returns the index of the
+/// first entry that was not replayed.
+result<log_index> replay_segment(const replay_source& segment, const entry_locations& locations,
+                                 log_index index, log_index last,
+                                 const std::function<void(const log_entry&)>& visit) {
+  const auto path = path_in(segment.files.directory, segment.name);
+  const auto seed = segment.name.seed();
+  const auto start = locations.at(index).offset;
+  auto bytes = read_segment(*segment.files.storage, path, start, segment.end);
+  if (!bytes) return bytes.error();
+  for (; index <= last && locations.at(index).segment == segment.name.number; index = index.next()) {
+    const auto offset = locations.at(index).offset;
+    if (offset - start > bytes->view().size())
+      return failure{errc::io_failed, path + ": became shorter while it was read"};
+    auto record = decode_record(bytes->view().subspan(offset - start), seed, offset);
+    if (!record)
+      return failure{errc::corrupted, path + ": offset " + std::to_string(offset) + ": entry " +
+                                          to_string(index) + " is damaged"};
+    visit(to_entry(record->record));
+  }
+  return index;
+}
+
+constexpr std::uint64_t group_bytes_max = 4u << 20;  // bounds the latency of one group commit
+constexpr std::uint64_t brief_bytes_max = 256u
+                                          << 10;  // an unsynced write this small takes tens of us
+constexpr std::uint64_t first_segment_bytes = 1u
+                                              << 20;  // small, so that a new log is ready quickly
+constexpr auto disk_full_retry_interval = std::chrono::milliseconds{500};
+
+std::uint64_t make_salt(const clock& time, std::uint64_t number) {
+  auto now = static_cast<std::uint64_t>(time.now().time_since_epoch().count());
+  return (static_cast<std::uint64_t>(time.wall_ms()) << 20) ^ now ^ (number << 56);
+}
+
+}  // namespace
+
+segmented_log::segmented_log(std::shared_ptr<log_files> files, std::shared_ptr<executor> jobs,
+                             std::shared_ptr<clock> time, const log_options& options)
+    : files_(std::move(files)),
+      executor_(std::move(jobs)),
+      clock_(std::move(time)),
+      options_(options),
+      cache_(options.cache_bytes),
+      write_job_(std::make_shared<write_job>()),
+      sync_job_(std::make_shared<sync_job>()),
+      preallocate_job_(std::make_shared<preallocate_job>()),
+      remove_job_(std::make_shared<remove_job>()) {
+  write_job_->files = files_;
+  sync_job_->files = files_;
+  preallocate_job_->files = files_;
+  preallocate_job_->mode = options_.sync_interval > duration{0} ? preallocation::reserved : preallocation::zeroed;
+  remove_job_->files = files_;
+}
+
+segmented_log::~segmented_log() {
+  if (attachment_) attachment_->log.store(nullptr, std::memory_order_release);
+}
+
+status segmented_log::start(recovered_log recovered) {
+  epochs_ = std::move(recovered.epochs);
+  locations_ = std::move(recovered.locations);
+  vote_ = grouped_vote_ = recovered.vote;
+  commit_ = grouped_commit_ = recovered.commit;
+  durable_ = synced_ = writing_up_to_ = epochs_.last();
+  grouped_epoch_ = epochs_.last_epoch();
+  for (const auto& segment : recovered.segments) {
+    segments_.push_back({segment.name, segment.size, clock_->now()});
+    sealed_bytes_ += segment.size;
+  }
+  if (recovered.segments.empty()) return done{};
+  const auto& newest = recovered.segments.back();
+  auto opened = files_->storage->open(path_in(files_->directory, newest.name), open_mode::read_write);
+  if (!opened) return opened.error();
+  sealed_bytes_ -= newest.size;
+  current_ = segment_file{newest.name, std::shared_ptr<file>{std::move(*opened)}, newest.size};
+  current_end_ = newest.content.end;
+  // A segment's header identifies the file that the header was written to. If this file is a copy,
+  // continue in a new segment, so that a later restart can detect the next copy.
+  if (newest.content.header.file_id != file_id_of(*current_->handle)) current_->capacity = current_end_;
+  return done{};
+}
+
+void segmented_log::attach(caf::actor owner, callbacks handlers) {
+  if (attachment_) attachment_->log.store(nullptr, std::memory_order_release);
+  attachment_ = std::make_shared<attachment>();
+  attachment_->owner = std::move(owner);
+  attachment_->handlers = std::move(handlers);
+  attachment_->log.store(this, std::memory_order_release);
+  write_done_task_ = bind_to_owner([](segmented_log& log) { log.on_write_done(); });
+  pending_votes_.clear();  // these callbacks belong to the previous owner
+  retry_scheduled_ = sync_timer_armed_ = false;
+  if (has_unsynced_data_) schedule_sync();
+  // The executor sends the completions of running jobs to the previous owner. Lanes are FIFO, so an
+  // empty job on the same lane reports each completion to the new owner.
+  if (writing_) {
+    coverage_mark(coverage_point::owner_changed_during_write);
+    executor_->run(
+        lane::log, [] {}, attachment_->owner, write_done_task_);
+  }
+  if (syncing_)
+    executor_->run(
+        lane::sync, [] {}, attachment_->owner,
+        bind_to_owner([](segmented_log& log) { log.on_sync_done(); }));
+  if (preallocating_)
+    executor_->run(
+        lane::bulk, [] {}, attachment_->owner,
+        bind_to_owner([](segmented_log& log) { log.on_prepare_done(); }));
+  if (removing_)
+    executor_->run(
+        lane::bulk, [] {}, attachment_->owner,
+        bind_to_owner([](segmented_log& log) { log.on_remove_done(); }));
+  if (failure_)
+    executor_->run(
+        lane::log, [] {}, attachment_->owner,
+        bind_to_owner([](segmented_log& log) { log.notify_failure(); }));
+  if (!next_segment_) preallocate_segment();
+  write_next_group();
+}
+
+std::uint64_t segmented_log::disk_bytes() const {
+  return sealed_bytes_ + (current_ ? segments_.back().bytes : 0) + (next_segment_ ? next_segment_->capacity : 0);
+}
+
+void segmented_log::append(log_entry entry, log_index commit) {
+  ensure(entry.bytes && entry.index == epochs_.last().next(), entry.index.value,
+         epochs_.last().value);
+  ensure(entry.bytes->size() < std::numeric_limits<std::uint32_t>::max() / 2, entry.bytes->size());
+  epochs_.push(entry.epoch);
+  commit_ = std::max(commit_, commit);
+  enqueue(record_kind::entry, entry.index.value, entry.epoch, commit, entry.bytes);
+  cache_.push(std::move(entry));
+  write_next_group();
+}
+
+void segmented_log::truncate_after(log_index last) {
+  auto epoch = epochs_.at(last);
+  ensure(epoch.has_value(), last.value, epochs_.first().value, epochs_.last().value);
+  if (last == epochs_.last()) return;
+  if (writing_) coverage_mark(coverage_point::truncation_waited);
+  epochs_.truncate_after(last, *epoch);
+  cache_.truncate_after(last);
+  if (!mutant(bug::durable_index_not_truncated)) {
+    durable_ = std::min(durable_, last);
+    synced_ = std::min(synced_, last);
+    writing_up_to_ = std::min(writing_up_to_, last);
+    syncing_up_to_ = std::min(syncing_up_to_, last);
+  }
+  // Drop truncated records that are still pending instead of writing them.
+  std::erase_if(pending_, [last](const pending_record& record) {
+    return record.kind != record_kind::vote && record.index > last.value;
+  });
+  if (!mutant(bug::truncation_not_written)) enqueue(record_kind::truncate, last.value, *epoch);
+  last_truncation_ = last_operation_;
+  write_next_group();
+}
+
+void segmented_log::reset_after(log_index last, understudy::epoch epoch) {
+  epochs_.reset(last, epoch);
+  cache_.clear();
+  durable_ = synced_ = writing_up_to_ = syncing_up_to_ = last;  // as durable as the snapshot is
+  commit_ = std::max(commit_, last);
+  std::erase_if(pending_, [](const pending_record& record) { return record.kind != record_kind::vote; });
+  enqueue(record_kind::reset, last.value, epoch, last);
+  last_truncation_ = last_operation_;
+  write_next_group();
+}
+
+void segmented_log::compact(log_index up_to, const log_retention& retention) {
+  ensure(up_to <= synced_, up_to.value, synced_.value);
+  // Until a truncation is durable, a crash can restore the truncated entries. The entries before
+  // them must then still exist.
+  if (failure_ || last_truncation_ > last_durable_operation_) return;
+  auto bytes = sealed_bytes_ + current_end_;
+  const auto now = clock_->now();
+  auto compacted_through = epochs_.first().previous();
+  while (segments_.size() > 1) {
+    const auto& oldest = segments_.front();
+    const auto end = locations_.first_after_segment(oldest.name.number).previous();
+    const bool retained = bytes - oldest.bytes < retention.bytes && now - oldest.filled_at < retention.age;
+    if (end > up_to || retained) break;
+    compacted_through = std::max(compacted_through, end);
+    bytes -= oldest.bytes;
+    sealed_bytes_ -= oldest.bytes;
+    obsolete_.push_back(oldest.name);
+    segments_.pop_front();
+  }
+  epochs_.compact_through(compacted_through);
+  locations_.compact_through(compacted_through);
+  cache_.compact_through(compacted_through);
+  remove_obsolete_segments();
+}
+
+void segmented_log::store_vote(understudy::vote new_vote, std::function<void()> callback) {
+  ensure(new_vote.epoch >= vote_.epoch, new_vote.epoch.value, vote_.epoch.value);
+  ensure(new_vote.epoch > vote_.epoch || vote_.candidate.is_none() || new_vote.candidate == vote_.candidate,
+         new_vote.epoch.value, new_vote.candidate.value, vote_.candidate.value);
+  vote_ = new_vote;
+  if (mutant(bug::vote_not_durable)) return callback ? callback() : void();
+  enqueue(record_kind::vote, new_vote.candidate.value, new_vote.epoch);
+  if (callback && !failure_) pending_votes_.push_back({last_operation_, std::move(callback)});
+  write_next_group();
+}
+
+void segmented_log::enqueue(record_kind kind, std::uint64_t index, understudy::epoch epoch, log_index commit,
+                         entry_bytes bytes) {
+  if (failure_) return;
+  pending_.push_back({kind, index, epoch, commit, std::move(bytes), ++last_operation_});
+}
+
+std::vector<log_entry> segmented_log::read_cached(log_index first, std::size_t bytes_max) const {
+  return cache_.read(first, bytes_max);
+}
+
+void segmented_log::read(log_index first, std::size_t bytes_max,
+                         std::function<void(read_result)> callback) {
+  ensure(attachment_ != nullptr, first.value);
+  auto job = std::make_shared<read_job>();
+  job->files = files_;
+  std::function<void()> work = [] {};
+  if (first < epochs_.first() || first > epochs_.last()) {
+    job->outcome = failure{errc::not_found, "entry " + to_string(first) + " is not in the log"};
+  } else if (cache_.contains(first)) {
+    job->outcome = cache_.read(first, bytes_max);
+  } else {
+    auto location = locations_.at(first);  // an uncached entry is durable, so its place is known
+    job->segment = segments_[location.segment - segments_.front().name.number].name;
+    job->first = first;
+    job->offsets = locations_.segment_offsets(first, bytes_max);
+    // Read only durable entries: later entries may be in the group that is being written.
+    const auto durable = std::max(durable_, first).value - first.value + 1;
+    if (job->offsets.size() > durable) job->offsets.resize(static_cast<std::size_t>(durable));
+    job->bytes_max = bytes_max;
+    work = [job] { job->run(); };
+  }
+  executor_->run(lane::bulk, std::move(work), attachment_->owner,
+             bind_to_owner([job, callback = std::move(callback)](segmented_log& log) {
+               callback(log.drop_truncated(std::move(job->outcome)));
+             }));
+}
+
+segmented_log::read_result segmented_log::drop_truncated(read_result read) const {
+  if (!read) return read;
+  auto gone = std::find_if(read->begin(), read->end(), [this](const log_entry& entry) {
+    return epochs_.at(entry.index) != entry.epoch;
+  });
+  read->erase(gone, read->end());
+  if (read->empty())
+    return failure{errc::not_found, "the entries were removed while they were read"};
+  return read;
+}
+
+status segmented_log::replay(log_index first, log_index last,
+                             const std::function<void(const log_entry&)>& visit) const {
+  ensure(is_idle());
+  if (first > last) return done{};
+  if (first < epochs_.first() || last > epochs_.last())
+    return failure{errc::not_found, files_->directory + ": holds entries " +
+                                        to_string(epochs_.first()) + " to " +
+                                        to_string(epochs_.last()) + ", not " + to_string(first) +
+                                        " to " + to_string(last)};
+  for (auto index = first; index <= last;) {
+    const auto number = locations_.at(index).segment;
+    const auto& segment = segments_[number - segments_.front().name.number];
+    const bool newest = number == segments_.back().name.number;
+    auto next = replay_segment({*files_, segment.name, newest ? current_end_ : segment.bytes},
+                               locations_, index, last, visit);
+    if (!next) return next.error();
+    index = *next;
+  }
+  return done{};
+}
+
+// -- group commit
+
+void segmented_log::write_next_group() {
+  if (failure_ || writing_ || !attachment_ || pending_.empty()) return;
+  if (!fits(pending_.front().disk_bytes())) {
+    auto needed = segment_header_bytes + pending_.front().disk_bytes();
+    const bool next_is_ready = next_segment_ && next_segment_->capacity >= needed;
+    if (!next_is_ready && !preallocating_) preallocate_segment();
+    if (!next_is_ready) return;
+    roll_segment();
+  }
+  form_group();
+  auto job = [job = write_job_] { job->run(); };
+  if (write_job_->sync || write_job_->previous_segment || write_job_->bytes > brief_bytes_max) {
+    executor_->run(lane::log, std::move(job), attachment_->owner, write_done_task_);
+  } else {
+    executor_->try_run_inline(lane::log, std::move(job), attachment_->owner, write_done_task_);
+  }
+  if (!next_segment_) preallocate_segment();
+}
+
+bool segmented_log::fits(std::uint64_t bytes) const {
+  return current_ && current_end_ + bytes <= current_->capacity;
+}
+
+bool segmented_log::has_room(std::uint64_t bytes) const {
+  if (!full_) return true;
+  for (const auto& queued : pending_) bytes += queued.disk_bytes();
+  constexpr std::uint64_t vote_reserve_bytes = 4096;  // bytes reserved for votes while the disk is full
+  return fits(bytes + vote_reserve_bytes);
+}
+
+/// Switches to the preallocated segment. The next group starts with the segment's header record.
+void segmented_log::roll_segment() {
+  if (current_) {
+    if (has_unsynced_data_ || syncing_) write_job_->previous_segment = current_->handle;
+    sealed_bytes_ += segments_.back().bytes;
+    segments_.back().filled_at = clock_->now();
+  }
+  segments_.push_back({next_segment_->name, next_segment_->capacity, {}});
+  write_job_->header = segment_header{next_segment_->name.number, current_end_, grouped_vote_.epoch,
+                                  grouped_vote_.candidate};
+  current_ = std::move(*next_segment_);
+  next_segment_.reset();
+  current_end_ = 0;
+}
+
+void segmented_log::form_group() {
+  write_job_->target = current_->handle;
+  write_job_->seed = current_->seed;
+  write_job_->offset = current_end_;
+  write_job_->records.clear();
+  take_pending_records();
+  write_job_->bytes = current_end_ - write_job_->offset;
+  write_job_->sync = must_sync();
+  writing_up_to_ = std::max(std::min(locations_.last(), last_index_surviving_truncation()),
+                              epochs_.first().previous());
+  writing_ = true;
+}
+
+void segmented_log::take_pending_records() {
+  auto end = current_end_;
+  if (end == 0 && !pending_.empty()) {
+    write_job_->records.push_back(
+        {record_kind::segment, locations_.last().value, grouped_epoch_, grouped_commit_, nullptr, 0});
+    end += segment_header_bytes;
+  }
+  while (!pending_.empty()) {
+    auto& queued = pending_.front();
+    auto bytes = queued.disk_bytes();
+    auto group = end - current_end_;
+    if (end + bytes > current_->capacity) break;
+    if (group > segment_header_bytes && group + bytes > group_bytes_max) break;
+    index_record(queued, end);
+    end += bytes;
+    operations_grouped_ = queued.operation;
+    write_job_->records.push_back(std::move(queued));
+    pending_.pop_front();
+  }
+  current_end_ = end;
+}
+
+/// Returns true if the current group must be synced at once. Even with a sync interval, only
+/// entries may stay unsynced: a lost vote is undetectable, callers rely on a truncation
+/// immediately, and a segment header preserves the vote after the earlier segments are deleted.
+bool segmented_log::must_sync() const {
+  if (options_.sync_interval == duration{0}) return true;
+  return std::any_of(write_job_->records.begin(), write_job_->records.end(),
+                     [](const auto& record) { return record.kind != record_kind::entry; });
+}
+
+void segmented_log::schedule_sync() {
+  if (std::exchange(sync_timer_armed_, true)) return;
+  clock_->after(options_.sync_interval, attachment_->owner, bind_to_owner([](segmented_log& log) {
+                 log.sync_timer_armed_ = false;
+                 log.sync_due_ = log.has_unsynced_data_;
+                 log.sync_if_due();
+               }));
+}
+
+/// Starts the interval sync if one is due. Waits for a running write, because that write may have
+/// to sync the previous segment first.
+void segmented_log::sync_if_due() {
+  if (!sync_due_ || syncing_ || writing_ || failure_ || !attachment_) return;
+  sync_due_ = has_unsynced_data_ = false;
+  syncing_ = true;
+  syncing_up_to_ = durable_;
+  sync_job_->target = current_->handle;
+  executor_->run(
+      lane::sync, [job = sync_job_] { job->run(); }, attachment_->owner,
+      bind_to_owner([](segmented_log& log) { log.on_sync_done(); }));
+}
+
+void segmented_log::on_sync_done() {
+  if (!std::exchange(syncing_, false)) return;
+  sync_job_->target.reset();
+  if (!sync_job_->outcome) return fail(sync_job_->outcome.error());
+  synced_ = std::max(synced_, syncing_up_to_);
+  sync_if_due();
+  auto attached = attachment_;
+  if (attached->handlers.on_durable) attached->handlers.on_durable(durable_);
+}
+
+/// Returns the last grouped index that no pending truncation removes.
+log_index segmented_log::last_index_surviving_truncation() const {
+  // Pending truncations have increasing indexes, because a new truncation drops the pending records
+  // with larger indexes. The first truncation is therefore the lowest.
+  auto first = std::find_if(pending_.begin(), pending_.end(), [](const pending_record& record) {
+    return record.kind == record_kind::truncate || record.kind == record_kind::reset;
+  });
+  return first == pending_.end() ? locations_.last() : log_index{first->index};
+}
+
+void segmented_log::index_record(const pending_record& record, std::uint64_t offset) {
+  grouped_commit_ = std::max(grouped_commit_, record.commit);
+  switch (record.kind) {
+    case record_kind::entry:
+      locations_.push({current_->name.number, offset});
+      grouped_epoch_ = record.epoch;
+      return;
+    case record_kind::truncate:
+      locations_.truncate_after({record.index});
+      grouped_epoch_ = record.epoch;
+      return;
+    case record_kind::reset:
+      locations_.reset({record.index});
+      grouped_epoch_ = record.epoch;
+      return;
+    case record_kind::vote: grouped_vote_ = {record.epoch, {record.index}}; return;
+    case record_kind::segment: return;
+  }
+}
+
+/// Handles the completion of the running write, in the owner's context.
+void segmented_log::on_write_done() {
+  if (!writing_) return;
+  writing_ = false;
+  write_job_->records.clear();
+  write_job_->header.reset();
+  write_job_->previous_segment.reset();
+  if (failure_) return;
+  if (!write_job_->outcome) return fail(write_job_->outcome.error());
+  durable_ = writing_up_to_;
+  has_unsynced_data_ = !write_job_->sync;
+  if (has_unsynced_data_) {
+    schedule_sync();
+  } else {
+    synced_ = durable_;
+    sync_due_ = false;
+  }
+  sync_if_due();
+  const auto operations_done = last_durable_operation_ = operations_grouped_;
+  write_next_group();  // keep the disk busy while the callbacks run
+  cache_.trim(durable_);
+  auto attached = attachment_;
+  if (attached->handlers.on_durable) attached->handlers.on_durable(durable_);
+  // A callback may have attached another owner or destroyed the log.
+  while (attached->log.load(std::memory_order_acquire) && !pending_votes_.empty() &&
+         pending_votes_.front().operation <= operations_done) {
+    auto callback = std::move(pending_votes_.front().callback);
+    pending_votes_.pop_front();
+    callback();
+  }
+}
+
+// -- segment preallocation and removal
+
+std::uint64_t segmented_log::next_segment_bytes() const {
+  auto bytes = options_.segment_bytes;
+  if (!current_) bytes = std::min(bytes, first_segment_bytes);
+  if (pending_.empty() || fits(pending_.front().disk_bytes()))
+    return std::max<std::uint64_t>(bytes, 2 * segment_header_bytes);
+  return std::max(bytes, segment_header_bytes + pending_.front().disk_bytes());
+}
+
+/// Preallocates the next segment, or enlarges that segment for the first pending record.
+void segmented_log::preallocate_segment() {
+  if (failure_ || preallocating_ || retry_scheduled_ || !attachment_) return;
+  preallocating_ = true;
+  preallocate_job_->bytes = next_segment_bytes();
+  if (next_segment_) {
+    preallocate_job_->segment = std::move(*next_segment_);
+    next_segment_.reset();
+  } else {
+    auto number = current_ ? current_->name.number + 1 : 1;
+    preallocate_job_->segment = segment_file{{number, make_salt(*clock_, number)}, nullptr, 0};
+  }
+  executor_->run(
+      lane::bulk, [job = preallocate_job_] { job->run(); }, attachment_->owner,
+      bind_to_owner([](segmented_log& log) { log.on_prepare_done(); }));
+}
+
+void segmented_log::on_prepare_done() {
+  if (!preallocating_) return;
+  preallocating_ = false;
+  if (preallocate_job_->segment.handle) next_segment_ = std::move(preallocate_job_->segment);
+  preallocate_job_->segment = {};
+  if (preallocate_job_->outcome) {
+    full_ = false;
+    return write_next_group();
+  }
+  if (preallocate_job_->outcome.error().code != errc::disk_full) return fail(preallocate_job_->outcome.error());
+  full_ = true;
+  schedule_preallocation_retry();
+}
+
+void segmented_log::schedule_preallocation_retry() {
+  retry_scheduled_ = true;
+  clock_->after(disk_full_retry_interval, attachment_->owner, bind_to_owner([](segmented_log& log) {
+                 log.retry_scheduled_ = false;
+                 log.preallocate_segment();
+               }));
+}
+
+void segmented_log::remove_obsolete_segments() {
+  if (removing_ || obsolete_.empty() || !attachment_) return;
+  removing_ = true;
+  remove_job_->names = std::exchange(obsolete_, {});
+  executor_->run(
+      lane::bulk, [job = remove_job_] { job->run(); }, attachment_->owner,
+      bind_to_owner([](segmented_log& log) { log.on_remove_done(); }));
+}
+
+/// Handles the completion of a removal. The next compaction retries the segments that remain.
+void segmented_log::on_remove_done() {
+  if (!std::exchange(removing_, false)) return;
+  auto& tail_state = remove_job_->names;
+  obsolete_.insert(obsolete_.begin(), tail_state.begin(), tail_state.end());
+  tail_state.clear();
+}
+
+void segmented_log::fail(const failure& reason) {
+  if (failure_) return;
+  coverage_mark(coverage_point::disk_failed);
+  failure_ = reason;
+  pending_.clear();
+  pending_votes_.clear();
+  notify_failure();
+}
+
+void segmented_log::notify_failure() {
+  auto attached = attachment_;
+  if (attached->handlers.on_failure) attached->handlers.on_failure(*failure_);
+}
+
+}  // namespace understudy

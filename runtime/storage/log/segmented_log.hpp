@@ -1,0 +1,169 @@
+#pragma once
+/// A write-ahead log in segment files with group commit. Implements change_log on the disk and
+/// executor ports.
+///
+/// The log owns the index of its entries, a cache of the newest entries, and the files. At most one
+/// write runs at a time (lane::log). Records that are appended during that write form the next
+/// group. The next segment is preallocated (lane::bulk) as soon as a segment is started, so a full
+/// disk is detected one segment ahead: full() becomes true while the current segment still has
+/// space for votes and accepted entries. Preallocation on a full disk is retried every 500 ms.
+///
+/// Callbacks go to the actor that called attach() last. The executor reports a job's completion to
+/// the actor that started the job, so attach() requests the outstanding completions again.
+///
+/// With a sync interval, a group of entries is written without a sync. A timer starts the sync
+/// (lane::sync), and later groups are written concurrently. The synced records always form a prefix
+/// of the log, because a segment is synced before the next segment is written.
+///
+/// Invariants: synced_ <= durable_ <= last_index(). A record counts as synced only after a sync
+/// that began after the record's write returned. After any failed write or sync, the log writes
+/// nothing and reports no further progress.
+
+#include "runtime/storage/log/change_log.hpp"
+#include "runtime/storage/log/entry_cache.hpp"
+#include "runtime/storage/log/entry_index.hpp"
+#include "runtime/storage/log/log_jobs.hpp"
+#include "runtime/storage/log/recovery.hpp"
+
+#include <atomic>
+#include <deque>
+
+namespace understudy {
+
+class segmented_log final : public change_log {
+ public:
+  segmented_log(std::shared_ptr<log_files> files, std::shared_ptr<executor> jobs,
+                std::shared_ptr<clock> time, const log_options& options);
+  ~segmented_log() override;
+  segmented_log(const segmented_log&) = delete;
+  segmented_log& operator=(const segmented_log&) = delete;
+
+  /// Adopts the result of recovery. Blocks on the disk. Must be called before attach().
+  status start(recovered_log recovered);
+
+  void attach(caf::actor owner, callbacks handlers) override;
+  log_index first_index() const override { return epochs_.first(); }
+  log_index last_index() const override { return epochs_.last(); }
+  understudy::epoch last_epoch() const override { return epochs_.last_epoch(); }
+  std::optional<understudy::epoch> epoch_at(log_index index) const override { return epochs_.at(index); }
+  log_index durable_index() const override { return durable_; }
+  log_index synced_index() const override { return synced_; }
+  understudy::vote vote() const override { return vote_; }
+  log_index stored_commit_index() const override { return commit_; }
+  bool is_full() const override { return full_; }
+  bool has_room(std::uint64_t bytes) const override;
+  bool is_idle() const override { return !writing_ && pending_.empty(); }
+  std::uint64_t disk_bytes() const override;
+  std::uint64_t sealed_bytes() const override { return sealed_bytes_; }
+  void append(log_entry entry, log_index commit) override;
+  void truncate_after(log_index last) override;
+  void store_vote(understudy::vote new_vote, std::function<void()> callback) override;
+  void compact(log_index up_to, const log_retention& retention) override;
+  void reset_after(log_index last, understudy::epoch epoch) override;
+  status replay(log_index first, log_index last,
+                const std::function<void(const log_entry&)>& visit) const override;
+  std::vector<log_entry> read_cached(log_index first, std::size_t bytes_max) const override;
+  void read(log_index first, std::size_t bytes_max,
+            std::function<void(result<std::vector<log_entry>>)> callback) override;
+
+ private:
+  /// The link to one owner. The owner's tasks do nothing after another owner is attached or the log
+  /// is destroyed.
+  struct attachment {
+    std::atomic<segmented_log*> log;
+    caf::actor owner;
+    callbacks handlers;
+  };
+  struct used_segment {
+    segment_name name;
+    std::uint64_t bytes;
+    time_point filled_at;  ///< when the segment became full, or when the log started
+  };
+  struct pending_vote {
+    std::uint64_t operation;
+    std::function<void()> callback;
+  };
+  using read_result = result<std::vector<log_entry>>;
+
+  /// Returns a task that calls f(log) unless the owner has changed by then.
+  template <class F>
+  task bind_to_owner(F f) const {
+    return task{[attached = attachment_, f = std::move(f)] {
+      if (auto* log = attached->log.load(std::memory_order_acquire)) f(*log);
+    }};
+  }
+  void enqueue(record_kind kind, std::uint64_t index, understudy::epoch epoch, log_index commit = {},
+            entry_bytes bytes = {});
+
+  void write_next_group();
+  bool fits(std::uint64_t bytes) const;
+  void roll_segment();
+  void form_group();
+  void take_pending_records();
+  bool must_sync() const;
+  void schedule_sync();
+  void sync_if_due();
+  void on_sync_done();
+  log_index last_index_surviving_truncation() const;
+  void index_record(const pending_record& record, std::uint64_t offset);
+  void on_write_done();
+  void preallocate_segment();
+  std::uint64_t next_segment_bytes() const;
+  void on_prepare_done();
+  void schedule_preallocation_retry();
+  void fail(const failure& reason);
+  void notify_failure();
+  void remove_obsolete_segments();
+  void on_remove_done();
+  read_result drop_truncated(read_result read) const;
+
+  std::shared_ptr<log_files> files_;
+  std::shared_ptr<executor> executor_;
+  std::shared_ptr<clock> clock_;
+  log_options options_;
+  std::shared_ptr<attachment> attachment_;  ///< null before the first attach()
+  task write_done_task_;                   ///< created once per owner, reused for every group
+
+  entry_epochs epochs_;  ///< of all appended entries
+  entry_locations locations_;  ///< of the entries that were assigned to a group
+  entry_cache cache_;
+  understudy::vote vote_{};
+  log_index commit_;
+  log_index durable_;
+  log_index synced_;
+  std::optional<failure> failure_;
+  bool full_ = false;
+
+  std::deque<used_segment> segments_;  ///< by number, the current one last
+  std::uint64_t sealed_bytes_ = 0;      ///< size of all but the current one
+  std::optional<segment_file> current_;
+  std::uint64_t current_end_ = 0;
+  std::optional<segment_file> next_segment_;  ///< preallocated and still empty
+  bool preallocating_ = false;
+  bool retry_scheduled_ = false;
+
+  std::deque<pending_record> pending_;
+  std::uint64_t last_operation_ = 0;          ///< number of the last requested operation
+  std::uint64_t operations_grouped_ = 0;  ///< last operation that was assigned to a group
+  std::uint64_t last_durable_operation_ = 0;     ///< last operation that was written
+  std::uint64_t last_truncation_ = 0;     ///< last operation that removed entries
+  std::deque<pending_vote> pending_votes_;
+  understudy::vote grouped_vote_{};  ///< last grouped vote, for the next segment's header
+  log_index grouped_commit_;
+  understudy::epoch grouped_epoch_;  ///< of the entry places_.last()
+  bool has_unsynced_data_ = false;    ///< written records exist for which no sync has started
+  bool sync_timer_armed_ = false;
+  bool sync_due_ = false;  ///< the sync starts once no write or sync is running
+  bool syncing_ = false;
+  log_index syncing_up_to_;  ///< value of synced_ after the running sync
+  bool writing_ = false;
+  log_index writing_up_to_;  ///< value of durable_ after the running write
+  std::shared_ptr<write_job> write_job_;
+  std::shared_ptr<sync_job> sync_job_;
+  std::shared_ptr<preallocate_job> preallocate_job_;
+  std::shared_ptr<remove_job> remove_job_;
+  std::vector<segment_name> obsolete_;  ///< compacted segments to delete, oldest first
+  bool removing_ = false;
+};
+
+}  // namespace understudy

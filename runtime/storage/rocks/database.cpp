@@ -1,0 +1,176 @@
+#include "runtime/storage/rocks/database.hpp"
+
+#include "runtime/storage/state/state.hpp"
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+
+namespace understudy::rocks {
+
+namespace {
+
+std::string corruption_marker_path(const std::string& path) {
+  return path + "/damaged";
+}
+
+std::string records_upper_bound() {
+  std::string key;
+  encode_key(key, state::slot_count, {});
+  return key;
+}
+
+/// What was found once, a line each.
+std::string suspected_corruption_path(const std::string& path) {
+  return path + "/suspected";
+}
+
+std::string first_line(const std::string& file) {
+  std::ifstream location{file};
+  std::string line;
+  std::getline(location, line);
+  return line;
+}
+
+bool has_line(const std::string& file, const std::string& wanted) {
+  std::ifstream location{file};
+  for (std::string line; std::getline(location, line);)
+    if (line == wanted) return true;
+  return false;
+}
+
+}  // namespace
+
+void encode_key(std::string& out, std::uint32_t slot, std::string_view key) {
+  out.resize(slot_bytes);
+  out[0] = static_cast<char>(slot >> 8);
+  out[1] = static_cast<char>(slot);
+  out.append(key);
+}
+
+failure to_failure(const rocksdb::Status& rocks_status, const std::string& path) {
+  auto text = path + ": " + rocks_status.ToString();
+  std::ranges::replace(text, '\n', ' ');
+  if (rocks_status.IsNotSupported() || text.find("newer version of RocksDB") != std::string::npos)
+    return {errc::newer_format, text + "; run the newer program"};
+  if (rocks_status.IsNoSpace()) return {errc::disk_full, std::move(text)};
+  if (rocks_status.IsCorruption() || rocks_status.IsPathNotFound()) return {errc::corrupted, std::move(text)};
+  return {errc::io_failed, std::move(text)};
+}
+
+void flush_listener::OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo& job) {
+  std::lock_guard lock{mutex_};
+  flushed_sequence_ = std::max(flushed_sequence_.load(), job.largest_seqno);
+  state_changed_.notify_all();
+}
+
+void flush_listener::OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* error) {
+  std::lock_guard lock{mutex_};
+  if (!error_) error_ = *error;
+  state_changed_.notify_all();
+}
+
+rocksdb::Status flush_listener::wait_for_flush(std::uint64_t sequence) const {
+  std::unique_lock lock{mutex_};
+  state_changed_.wait(lock, [&] { return error_ || flushed_sequence_ >= sequence; });
+  return error_.value_or(rocksdb::Status::OK());
+}
+
+void flush_listener::clear_error() {
+  std::lock_guard lock{mutex_};
+  error_.reset();
+}
+
+std::optional<rocksdb::Status> flush_listener::background_error() const {
+  std::lock_guard lock{mutex_};
+  return error_;
+}
+
+result<std::shared_ptr<database>> database::open(rocksdb::Options options, const std::string& path,
+                                                 bool create) {
+  std::error_code error;
+  if (!create && !std::filesystem::exists(path + "/CURRENT", error))
+    return failure{errc::not_found, path + ": there is no database"};
+  if (auto damage = first_line(corruption_marker_path(path)); !damage.empty())
+    return failure{errc::corrupted, std::move(damage)};
+  auto listener = std::make_shared<flush_listener>();
+  options.create_if_missing = options.error_if_exists = create;
+  options.listeners = {listener};
+  rocksdb::DB* opened = nullptr;
+  const auto outcome = rocksdb::DB::Open(options, path, &opened);
+  if (!outcome.ok()) return to_failure(outcome, path);
+  std::shared_ptr<database> instance{new database{path, std::move(listener)}};
+  instance->db_.reset(opened);
+  instance->self_ = instance;
+  return instance;
+}
+
+void database::close() {
+  std::lock_guard lock{cursor_mutex_};
+  if (!db_) return;
+  for (auto& visit : scans_) release_scan(visit);
+  db_.reset();
+}
+
+void database::release_scan(scan_state& scan) {
+  scan.iterator.reset();
+  if (scan.snapshot != nullptr) db_->ReleaseSnapshot(std::exchange(scan.snapshot, nullptr));
+}
+
+void database::report_corruption(const failure& error) const {
+  std::lock_guard lock{corruption_mutex_};
+  if (!reported_corruptions_.insert(error.text).second) return;
+  const bool confirmed = has_line(suspected_corruption_path(path_), error.text);
+  std::ofstream{confirmed ? corruption_marker_path(path_) : suspected_corruption_path(path_), std::ios::app} << error.text
+                                                                                   << std::endl;
+}
+
+class database::snapshot_cursor final : public record_cursor {
+ public:
+  snapshot_cursor(std::shared_ptr<database> parent, scan_handle scan)
+      : database_(std::move(parent)), scan_(scan) {}
+  ~snapshot_cursor() override {
+    std::lock_guard lock{database_->cursor_mutex_};
+    if (database_->db_) database_->release_scan(*scan_);
+    database_->scans_.erase(scan_);
+  }
+
+  result<bool> read(std::size_t bytes_max,
+                    const std::function<void(std::string_view, std::string_view)>& visit) override {
+    std::lock_guard lock{database_->cursor_mutex_};
+    if (!database_->db_) return failure{errc::wrong_owner, database_->path_ + ": was closed"};
+    auto& it = *scan_->iterator;
+    std::size_t bytes = 0;
+    for (; it.Valid() && bytes < bytes_max; it.Next()) {
+      const auto key = it.key().ToStringView().substr(slot_bytes);
+      visit(key, it.value().ToStringView());
+      bytes += key.size() + it.value().size();
+    }
+    if (it.Valid()) return true;
+    if (it.status().ok()) return false;
+    auto error = to_failure(it.status(), database_->path_);
+    if (error.code == errc::corrupted) database_->report_corruption(error);
+    return error;
+  }
+
+ private:
+  std::shared_ptr<database> database_;
+  scan_handle scan_;
+};
+
+std::unique_ptr<record_cursor> database::open_cursor() {
+  std::lock_guard lock{cursor_mutex_};
+  auto scan = scans_.emplace(scans_.end());
+  scan->snapshot = db_->GetSnapshot();
+  rocksdb::ReadOptions options;
+  options.snapshot = scan->snapshot;
+  options.fill_cache = false;
+  static const std::string end = records_upper_bound();
+  static const rocksdb::Slice bound{end};
+  options.iterate_upper_bound = &bound;
+  scan->iterator.reset(db_->NewIterator(options));
+  scan->iterator->SeekToFirst();
+  return std::make_unique<snapshot_cursor>(self_.lock(), scan);
+}
+
+}  // namespace understudy::rocks

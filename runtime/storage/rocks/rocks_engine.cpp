@@ -1,0 +1,116 @@
+#include "runtime/storage/rocks/rocks_engine.hpp"
+
+#include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/rocks/rocks_state.hpp"
+
+#include <rocksdb/cache.h>
+#include <rocksdb/env.h>
+#include <rocksdb/filter_policy.h>
+#include <rocksdb/table.h>
+#include <rocksdb/utilities/table_properties_collectors.h>
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::string_view engine_name = "rocksdb";
+constexpr int unlimited = 1 << 20;  ///< more than there will ever be
+
+/// What goes wrong comes by status and listener. RocksDB's own log would lie on the disk that may
+/// be full, where Debian's build, which has its assertions, ends the process with the second line
+/// that finds no space.
+class null_logger final : public rocksdb::Logger {
+ public:
+  using rocksdb::Logger::Logv;
+  void Logv(const char*, va_list) override {}
+};
+
+class rocks_state_engine final : public state_engine {
+ public:
+  explicit rocks_state_engine(const rocks_limits& limits)
+      : limits_(limits), cache_(rocksdb::NewLRUCache(limits.cache_bytes)) {}
+
+  std::string_view name() const override { return engine_name; }
+
+  result<std::unique_ptr<state>> create(const state_location& location, std::uint64_t number) const override {
+    if (auto created = make_log_directory(*location.storage, location.directory); !created) return created.error();
+    auto opened = open_state(location, number, true);
+    if (!opened) return opened.error();
+    return std::unique_ptr<state>{std::move(*opened)};
+  }
+
+  result<std::unique_ptr<state>> open(const state_location& location,
+                                      const store_name& store) const override {
+    if (store.engine != engine_name) return engine_mismatch_error(location, store, engine_name);
+    auto opened = open_state(location, store.number, false);
+    if (!opened) return opened.error();
+    if (auto loaded = (*opened)->load(); !loaded) return loaded.error();
+    return std::unique_ptr<state>{std::move(*opened)};
+  }
+
+ private:
+  result<std::unique_ptr<rocks::rocks_state>> open_state(const state_location& location, std::uint64_t number,
+                                                      bool create) const {
+    const auto path = location.storage->real_path(state_directory(location, number));
+    if (path.empty())
+      return failure{errc::invalid_config,
+                     "state = \"rocksdb\" needs a real disk; use \"memory\" in a simulation"};
+    auto opened = rocks::database::open(options(), path, create);
+    if (!opened) return opened.error();
+    return std::make_unique<rocks::rocks_state>(
+        std::move(*opened), store_name{std::string{engine_name}, number}, limits_.memtable_bytes);
+  }
+
+  rocksdb::Options options() const {
+    rocksdb::Options db_options;
+    // Nothing is written out but by the owner, who waits for nothing: no bound of RocksDB's may
+    // begin a write or hold one up.
+    db_options.write_buffer_size = std::size_t{64} << 30;
+    db_options.arena_block_size = 1u << 20;
+    // A megabyte of filter, so that what is new is not looked for among what is in memory.
+    db_options.memtable_whole_key_filtering = true;
+    db_options.memtable_prefix_bloom_size_ratio = (1 << 20) / static_cast<double>(db_options.write_buffer_size);
+    db_options.max_total_wal_size = 1;  // there is none, and no space is to be reserved for it
+    db_options.max_write_buffer_number = 64;
+    db_options.level0_slowdown_writes_trigger = unlimited;
+    db_options.level0_stop_writes_trigger = unlimited;
+    db_options.soft_pending_compaction_bytes_limit = 0;
+    db_options.hard_pending_compaction_bytes_limit = 0;
+    db_options.avoid_flush_during_shutdown = true;
+    db_options.max_bgerror_resume_count = 0;
+    db_options.max_background_jobs = 2;
+    db_options.allow_concurrent_memtable_write = false;  // one writer
+    db_options.enable_write_thread_adaptive_yield = false;
+    db_options.max_open_files = 512;
+    db_options.level_compaction_dynamic_level_bytes = true;
+    db_options.bytes_per_sync = 1u << 20;  // many small syncs in place of one that the log waits for
+    db_options.compression = rocksdb::kLZ4Compression;
+    // So that walks soon need not pass over what was deleted.
+    db_options.table_properties_collector_factories = {
+        rocksdb::NewCompactOnDeletionCollectorFactory(1024, 512)};
+    db_options.info_log = std::make_shared<null_logger>();
+    db_options.stats_dump_period_sec = 0;
+    db_options.stats_persist_period_sec = 0;
+    rocksdb::BlockBasedTableOptions table;
+    table.block_cache = cache_;
+    table.cache_index_and_filter_blocks = true;
+    table.pin_l0_filter_and_index_blocks_in_cache = true;
+    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+    table.format_version = 5;
+    db_options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+    return db_options;
+  }
+
+  rocks_limits limits_;
+  std::shared_ptr<rocksdb::Cache> cache_;
+};
+
+}  // namespace
+
+engine_ptr rocks_engine(const rocks_limits& limits) {
+  return std::make_shared<rocks_state_engine>(limits);
+}
+
+}  // namespace understudy

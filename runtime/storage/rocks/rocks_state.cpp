@@ -1,0 +1,275 @@
+#include "runtime/storage/rocks/rocks_state.hpp"
+
+#include "runtime/ensure.hpp"
+#include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
+
+#include <rocksdb/perf_context.h>
+
+#include <algorithm>
+#include <cstring>
+#include <limits>
+#include <optional>
+#include <tuple>
+#include <vector>
+
+namespace understudy::rocks {
+
+namespace {
+
+constexpr std::uint32_t format_version = 1;
+constexpr std::size_t metadata_bytes = 36;
+/// RocksDB's bound, less what is put before a key.
+constexpr std::size_t length_max = std::numeric_limits<std::uint32_t>::max() - 64;
+
+// Of a walk, in steps of a walk_budget.
+constexpr std::size_t seek_steps = 50;
+constexpr std::size_t steps_per_key = 5;
+constexpr std::size_t bytes_per_step = 256;
+constexpr std::uint64_t skipped_keys_threshold = 400;  ///< with one seek
+constexpr std::uint32_t slots_per_seek_max = 256;     ///< slots that one seek is for
+
+/// Versions of records that this thread's iterators have left behind, ever: shown, replaced or
+/// deleted ones.
+std::uint64_t skipped_key_count() {
+  const auto& counts = *rocksdb::get_perf_context();
+  return counts.internal_delete_skipped_count + counts.internal_key_skipped_count;
+}
+
+std::uint32_t slot_of_key(const rocksdb::Slice& key) {
+  return static_cast<std::uint32_t>(static_cast<unsigned char>(key[0])) << 8 |
+         static_cast<unsigned char>(key[1]);
+}
+
+/// The slot to go on with, when the budget is spent before the iterator's end.
+std::optional<std::uint32_t> visit_within_budget(rocksdb::Iterator& it, scan_budget& budget,
+                                              const record_callback& visit) {
+  std::vector<std::uint64_t> aligned;
+  std::optional<std::uint32_t> slot;
+  for (; it.Valid(); it.Next()) {
+    const auto next = slot_of_key(it.key());
+    if (slot && next != *slot && budget.is_exhausted()) return next;
+    slot = next;
+    const auto value = it.value();
+    aligned.resize(value.size() / sizeof(std::uint64_t) + 1);
+    std::memcpy(aligned.data(), value.data(), value.size());
+    visit(it.key().ToStringView().substr(slot_bytes),
+      {reinterpret_cast<const char*>(aligned.data()), value.size()});
+    budget.spend(steps_per_key + value.size() / bytes_per_step);
+  }
+  return std::nullopt;
+}
+
+rocksdb::WriteOptions no_wal_options() {
+  rocksdb::WriteOptions options;
+  options.disableWAL = true;
+  return options;
+}
+
+std::string slot_start_key(std::uint32_t slot) {
+  std::string key;
+  encode_key(key, slot, {});
+  return key;
+}
+
+}  // namespace
+
+rocks_state::rocks_state(std::shared_ptr<database> db, store_name name, std::size_t memtable_bytes)
+    : db_(std::move(db)), name_(std::move(name)), memtable_bytes_(memtable_bytes) {}
+
+rocks_state::~rocks_state() {
+  db_->close();
+}
+
+/// version u32, number u64, index u64, epoch u64, records u64.
+std::string rocks_state::encode_metadata() const {
+  std::string bytes;
+  put_u32(bytes, format_version);
+  put_u64(bytes, name_.number);
+  put_u64(bytes, applied_.index.value);
+  put_u64(bytes, applied_.epoch.value);
+  put_u64(bytes, size_);
+  return bytes;
+}
+
+status rocks_state::load() {
+  std::string bytes;
+  const auto outcome = db_->db().Get({}, rocksdb::Slice{metadata_key}, &bytes);
+  if (!outcome.ok() && !outcome.IsNotFound()) return to_failure(outcome, db_->path());
+  const auto version = bytes.size() < 4 ? 0 : get_u32(bytes.data());
+  if (version > format_version)
+    return newer_format_error(db_->path(), "records in format", version, format_version);
+  if (bytes.size() != metadata_bytes || get_u64(bytes.data() + 4) != name_.number)
+    return failure{errc::corrupted,
+                   db_->path() + ": the records are not those that its snapshot names"};
+  applied_ = {{get_u64(bytes.data() + 12)}, {get_u64(bytes.data() + 20)}};
+  size_ = get_u64(bytes.data() + 28);
+  durable_ = applied_.index;
+  return done{};
+}
+
+void rocks_state::throw_if_failed(const rocksdb::Status& outcome) const {
+  if (outcome.ok()) return;
+  auto error = to_failure(outcome, db_->path());
+  if (error.code == errc::corrupted) db_->report_corruption(error);
+  throw state_failure{std::move(error)};
+}
+
+record_bytes rocks_state::get(std::string_view key) const {
+  encode_key(key_buffer_, slot_of(key), key);
+  rocksdb::PinnableSlice value;
+  const auto outcome = db_->db().Get({}, db_->db().DefaultColumnFamily(), key_buffer_, &value);
+  if (outcome.IsNotFound()) return std::nullopt;
+  throw_if_failed(outcome);
+  auto copy = std::make_unique_for_overwrite<char[]>(std::max<std::size_t>(value.size(), 1));
+  std::memcpy(copy.get(), value.data(), value.size());
+  return {std::move(copy), value.size()};
+}
+
+bool rocks_state::exists(std::string_view key) const {
+  if (auto it = batch_keys_.find(key); it != batch_keys_.end()) return it->second;
+  if (batch_cleared_ || size_ == 0) return false;
+  encode_key(key_buffer_, slot_of(key), key);
+  rocksdb::PinnableSlice value;
+  const auto outcome = db_->db().Get({}, db_->db().DefaultColumnFamily(), key_buffer_, &value);
+  if (!outcome.IsNotFound()) throw_if_failed(outcome);
+  return outcome.ok();
+}
+
+void rocks_state::clear() {
+  throw_if_failed(batch_.DeleteRange(slot_start_key(0), slot_start_key(slot_count)));
+  batch_keys_.clear();
+  batch_cleared_ = true;
+  size_ = 0;
+}
+
+void rocks_state::add_to_batch(const state_change& change) {
+  if (change.kind == change_kind::cleared) return clear();
+  ensure(change.key.size() <= length_max && change.value.size() <= length_max, change.key.size(),
+         change.value.size());
+  const bool existed = exists(change.key);
+  const bool is_put = change.kind == change_kind::put;
+  if (!existed && !is_put) return;
+  encode_key(key_buffer_, slot_of(change.key), change.key);
+  throw_if_failed(is_put ? batch_.Put(key_buffer_, rocksdb::Slice{change.value}) : batch_.Delete(key_buffer_));
+  size_ += static_cast<std::uint64_t>(is_put) - static_cast<std::uint64_t>(existed);
+  batch_keys_[change.key] = is_put;
+}
+
+void rocks_state::apply(std::span<const state_change> changes, const entry_id& entry) {
+  batch_.Clear();
+  batch_keys_.clear();
+  batch_cleared_ = false;
+  const auto before = std::pair{applied_, size_};
+  for (const auto& change : changes) add_to_batch(change);
+  applied_ = entry;
+  throw_if_failed(batch_.Put(rocksdb::Slice{metadata_key}, encode_metadata()));
+  const auto written = db_->db().Write(no_wal_options(), &batch_);
+  if (!written.ok()) std::tie(applied_, size_) = before;
+  throw_if_failed(written);
+  unflushed_bytes_ += batch_.GetDataSize();
+  batch_keys_.clear();  // it has views of the caller's
+}
+
+/// One call to RocksDB passes over all that was deleted before the next record, however much that
+/// is. So each seek is for some slots only: for fewer where much was deleted.
+std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
+                                const record_callback& visit) const {
+  std::string end;
+  rocksdb::Slice bound;
+  rocksdb::ReadOptions options;
+  options.iterate_upper_bound = &bound;  // read anew with every seek
+  std::unique_ptr<rocksdb::Iterator> it;
+  for (std::uint32_t span = 1; first_slot < slot_count;) {
+    const auto to = std::min(first_slot + span, slot_count);
+    encode_key(end, to, {});
+    bound = end;
+    if (!it) it.reset(db_->db().NewIterator(options));
+    const auto before = skipped_key_count();
+    it->Seek(slot_start_key(first_slot));
+    if (const auto next = visit_within_budget(*it, budget, visit)) return *next;
+    throw_if_failed(it->status());
+    const auto skipped = skipped_key_count() - before;
+    budget.spend(seek_steps + skipped * steps_per_key);
+    if (budget.is_exhausted()) return to % slot_count;
+    span = skipped > skipped_keys_threshold ? std::max(span / 2, 1u) : std::min(span * 2, slots_per_seek_max);
+    first_slot = to;
+  }
+  return 0;
+}
+
+bool rocks_state::poll_flushes() {
+  const auto flushed = db_->listener().flushed_sequence();
+  while (!pending_flushes_.empty() && pending_flushes_.front().sequence <= flushed) {
+    durable_ = pending_flushes_.front().index;
+    pending_flushes_.pop_front();
+  }
+  return !pending_flushes_.empty();
+}
+
+bool rocks_state::prepare_apply(log_index synced) {
+  if (db_->listener().background_error()) return try_resume(synced);
+  const bool full = unflushed_bytes_ >= memtable_bytes_;
+  if (!flush_requested_ && (!full || poll_flushes())) return true;
+  if (synced < applied_.index) return false;
+  const auto sequence = db_->db().GetLatestSequenceNumber();
+  rocksdb::FlushOptions options;
+  options.wait = false;
+  options.allow_write_stall = true;  // none is possible: see the options of the database
+  const auto flush_status = db_->db().Flush(options);
+  if (flush_status.IsNoSpace()) return false;  // the write before it has just failed
+  throw_if_failed(flush_status);
+  pending_flushes_.push_back({sequence, applied_.index});
+  flush_requested_ = false;
+  unflushed_bytes_ = 0;
+  return true;
+}
+
+/// A full disk only keeps changes out until there is space; it is looked for whenever somebody asks
+/// for everything to be written out. What else went wrong is final.
+bool rocks_state::try_resume(log_index synced) {
+  const auto background_error = db_->listener().background_error();
+  if (!background_error->IsNoSpace()) throw_if_failed(*background_error);
+  if (!flush_requested_ || synced < applied_.index) return false;
+  flush_requested_ = false;
+  if (const auto resumed = db_->db().Resume(); !resumed.ok()) {
+    if (!resumed.IsNoSpace() && !resumed.IsBusy()) throw_if_failed(resumed);
+    return false;
+  }
+  db_->listener().clear_error();
+  mark_all_flushed();
+  return true;
+}
+
+void rocks_state::mark_all_flushed() {
+  unflushed_bytes_ = 0;
+  pending_flushes_.clear();
+  flush_requested_ = false;
+  durable_ = applied_.index;
+}
+
+void rocks_state::request_flush() {
+  flush_requested_ = unflushed_bytes_ > 0 || db_->listener().background_error();
+}
+
+result<log_index> rocks_state::flushed_index() {
+  if (const auto background_error = db_->listener().background_error()) {
+    auto error = to_failure(*background_error, db_->path());
+    if (error.code == errc::corrupted) db_->report_corruption(error);
+    return error;
+  }
+  const bool all_flushed = !poll_flushes() && unflushed_bytes_ == 0;
+  return all_flushed ? applied_.index : durable_;
+}
+
+status rocks_state::flush_and_wait() {
+  const bool pending = poll_flushes() || unflushed_bytes_ > 0;
+  auto outcome = db_->db().Flush({});
+  if (outcome.ok() && pending)
+    outcome = db_->listener().wait_for_flush(db_->db().GetLatestSequenceNumber());
+  if (!outcome.ok()) return to_failure(outcome, db_->path());
+  mark_all_flushed();
+  return done{};
+}
+
+}  // namespace understudy::rocks

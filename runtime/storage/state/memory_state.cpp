@@ -1,0 +1,168 @@
+#include "runtime/storage/state/memory_state.hpp"
+
+#include "runtime/ensure.hpp"
+#include "runtime/storage/state/slot_table.hpp"
+
+#include <array>
+#include <limits>
+#include <utility>
+#include <vector>
+
+namespace understudy {
+namespace {
+
+constexpr std::size_t length_max = std::numeric_limits<std::uint32_t>::max();
+
+std::uint32_t slot_of_hash(std::uint64_t hash) {
+  return static_cast<std::uint32_t>(hash % state::slot_count);
+}
+
+/// The tables of all slots; those that stand together are made when the first of them is written,
+/// so that a small state costs little.
+class slot_tables {
+ public:
+  /// Null: nothing was ever written near it.
+  const slot_table* find(std::uint32_t slot) const {
+    const auto& group = groups_[slot / group_slots];
+    return group ? &(*group)[slot % group_slots] : nullptr;
+  }
+  slot_table* find(std::uint32_t slot) {
+    return const_cast<slot_table*>(std::as_const(*this).find(slot));
+  }
+  slot_table& at(std::uint32_t slot) {
+    auto& group = groups_[slot / group_slots];
+    if (!group) group = std::make_unique<std::array<slot_table, group_slots>>();
+    return (*group)[slot % group_slots];
+  }
+  void prefetch(std::uint32_t slot) const {
+    if (const auto* table = find(slot)) understudy::prefetch(table);
+  }
+  /// The first slot at or after `slot` that may have records.
+  std::uint32_t next_used_slot(std::uint32_t slot) const {
+    for (; slot < state::slot_count; ++slot) {
+      const auto& group = groups_[slot / group_slots];
+      if (!group)
+        slot |= group_slots - 1;  // and on to the next group
+      else if ((*group)[slot % group_slots].scan_cost() > 0)
+        break;
+    }
+    return slot;
+  }
+
+ private:
+  static constexpr std::uint32_t group_slots = 32;
+  std::vector<std::unique_ptr<std::array<slot_table, group_slots>>> groups_{state::slot_count /
+                                                                            group_slots};
+};
+
+class memory_state final : public state {
+ public:
+  record_bytes get(std::string_view key) const override {
+    auto hash = key_hash(key);
+    const auto* table = tables_.find(slot_of_hash(hash));
+    const auto* block = table ? table->find(key, hash) : nullptr;
+    if (!block) return std::nullopt;
+    return slot_table::read(block).value;
+  }
+  void apply(std::span<const state_change> changes, const entry_id& entry) override {
+    applied_ = entry;
+    if (changes.size() == 1) return apply_change(changes[0], key_hash(changes[0].key));
+    hashes_.clear();
+    for (const auto& change : changes) hashes_.push_back(key_hash(change.key));
+    // What a change will read is fetched while the changes before it are made.
+    for_each_prefetched(hashes_, [&](std::size_t index) { apply_change(changes[index], hashes_[index]); });
+  }
+  void prefetch(std::span<const std::uint64_t> hashes) const {
+    // Each step reads what the one before it has asked for, which takes a while to come.
+    for (const auto hash : hashes) tables_.prefetch(slot_of_hash(hash));
+    for (const auto hash : hashes) prefetch_buckets(hash);
+    for (const auto hash : hashes) prefetch_header(hash);
+    for (const auto hash : hashes) prefetch_body(hash);
+  }
+  entry_id applied() const override { return applied_; }
+  std::uint64_t size() const override { return size_; }
+  std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, const record_callback& visit) const override {
+    for (auto slot = first_slot; (slot = tables_.next_used_slot(slot)) < slot_count;) {
+      if (const auto* table = find_table(slot + 2)) table->prefetch_buckets();
+      if (const auto* table = find_table(slot + 1)) table->prefetch_blocks();
+      const auto* table = tables_.find(slot++);
+      table->for_each([&](const slot_table::entry& record) { visit(record.key, record.value); });
+      budget.spend(table->scan_cost() + (slot % slots_per_step == 0 ? 1 : 0));
+      if (budget.is_exhausted()) return slot % slot_count;
+    }
+    return 0;
+  }
+  std::shared_ptr<const void> release_cleared() override { return std::move(cleared_); }
+
+ private:
+  static constexpr std::size_t prefetch_distance = 4;
+  static constexpr std::uint32_t slots_per_step = 16;  ///< of a walk, when they are empty
+  static constexpr std::uint64_t inline_free_records_max = 1000;
+
+  const slot_table* find_table(std::uint32_t slot) const {
+    return slot < slot_count ? tables_.find(slot) : nullptr;
+  }
+  /// `then(i)`: what looking up that one will read has been asked for a while ago.
+  template <class Visitor>
+  void for_each_prefetched(std::span<const std::uint64_t> hashes, Visitor&& visit) const {
+    const auto count = hashes.size();
+    for (std::size_t i = 0; i < count + 4 * prefetch_distance; ++i) {
+      if (i < count) tables_.prefetch(slot_of_hash(hashes[i]));
+      if (const auto index = i - prefetch_distance; index < count) prefetch_buckets(hashes[index]);
+      if (const auto index = i - 2 * prefetch_distance; index < count) prefetch_header(hashes[index]);
+      if (const auto index = i - 3 * prefetch_distance; index < count) prefetch_body(hashes[index]);
+      if (const auto index = i - 4 * prefetch_distance; index < count) visit(index);
+    }
+  }
+  void prefetch_buckets(std::uint64_t hash) const {
+    if (const auto* table = tables_.find(slot_of_hash(hash))) table->prefetch_buckets(hash);
+  }
+  void prefetch_header(std::uint64_t hash) const {
+    if (const auto* table = tables_.find(slot_of_hash(hash))) table->prefetch_header(hash);
+  }
+  void prefetch_body(std::uint64_t hash) const {
+    if (const auto* table = tables_.find(slot_of_hash(hash))) table->prefetch_body(hash);
+  }
+  void apply_change(const state_change& change, std::uint64_t hash) {
+    switch (change.kind) {
+      case change_kind::put: return put(change.key, hash, change.value);
+      case change_kind::erased: return erase(change.key, hash);
+      case change_kind::cleared: return clear();
+    }
+  }
+  void put(std::string_view key, std::uint64_t hash, std::string_view value) {
+    ensure(key.size() <= length_max && value.size() <= length_max, key.size(), value.size());
+    if (tables_.at(slot_of_hash(hash)).put(key, hash, value)) ++size_;
+  }
+  void erase(std::string_view key, std::uint64_t hash) {
+    auto* table = tables_.find(slot_of_hash(hash));
+    if (table && table->erase(key, hash)) --size_;
+  }
+  void clear() {
+    if (size_ > inline_free_records_max) cleared_ = std::make_shared<slot_tables>(std::move(tables_));
+    tables_ = {};
+    size_ = 0;
+  }
+
+  slot_tables tables_;
+  std::shared_ptr<const slot_tables> cleared_;
+  std::uint64_t size_ = 0;
+  entry_id applied_;
+  std::vector<std::uint64_t> hashes_;  ///< of the changes being made
+};
+
+}  // namespace
+
+std::uint32_t state::slot_of(std::string_view key) {
+  return slot_of_hash(key_hash(key));
+}
+
+std::unique_ptr<state> make_memory_state() {
+  return std::make_unique<memory_state>();
+}
+
+void prefetch_keys(const state& records, std::span<const std::uint64_t> hashes) {
+  static_cast<const memory_state&>(records).prefetch(hashes);
+}
+
+}  // namespace understudy

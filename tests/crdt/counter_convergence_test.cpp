@@ -1,0 +1,231 @@
+// Values that are set, added to and erased, as kv's are by SET, INCR and DEL, against a naive
+// implementation that keeps every operation for ever.
+#include "runtime/crdt/request_view.hpp"
+#include "tests/crdt/random_replicas.hpp"
+
+#include <algorithm>
+
+#include "tests/crdt/merges.capnp.h"
+
+namespace understudy::crdt {
+namespace {
+
+const merge_plans& amount_plans() {
+  static const merge_plans plans = [] {
+    service s{"amounts"};
+    s.kind<merges::Amount>("");
+    return *merge_plans::from_service(s, conflict_policy::newest);
+  }();
+  return plans;
+}
+
+struct amount_operation {
+  std::tuple<std::uint64_t, std::string, origin_id> order;  ///< stamp, node, origin
+  seen_numbers seen;
+  std::optional<std::int64_t> adds = {};  ///< otherwise it replaces all that it saw
+  std::optional<std::string> sets = {};
+};
+
+std::string amount_in(const crdt::record_store& all, record_form* form = nullptr) {
+  request_view view{all, 0, {}, amount_plans()};
+  record<merges::Amount> found{view, "k"};
+  if (form != nullptr) *form = all.get("k").form;
+  return found.exists() ? found.read().getValue().cStr() : "none";
+}
+
+class amounts : public random_replicas {
+ public:
+  using random_replicas::random_replicas;
+  std::size_t added = 0;
+
+ private:
+  std::string naive(const version_vector& applied) const {
+    const amount_operation* newest = nullptr;
+    std::optional<std::int64_t> sum;
+    for (const auto& [id, each] : operations_) {
+      const auto takes = [&, &of = id](const auto& other) {
+        return applied.covers(other.first) && !other.second.adds && had_seen(other.second.seen, of);
+      };
+      if (!applied.covers(id) || std::ranges::any_of(operations_, takes)) continue;
+      if (each.adds) sum = sum.value_or(0) + *each.adds;
+      if (each.sets && (newest == nullptr || newest->order < each.order)) newest = &each;
+    }
+    if (newest == nullptr) return sum ? std::to_string(*sum) : "none";
+    if (*newest->sets == "text" || !sum) return *newest->sets;
+    return std::to_string(std::stoll(*newest->sets) + *sum);
+  }
+
+  void write(replica& at) override {
+    const auto stamp = next_stamp(at);
+    amount_operation made{{stamp.value, at.name, at.origin}, seen_by(at)};
+    const auto before = amount_in(at.records);
+    request_view view{at.records, 0, {}, amount_plans()};
+    record<merges::Amount> target{view, "k"};
+    const auto dice = below(10);
+    if (dice < 6 && before != "text") {
+      const auto amount = static_cast<std::int64_t>(below(9)) - 4;
+      const auto number = before == "none" ? 0 : std::stoll(before);
+      target.edit().setValue(std::to_string(number + amount));
+      made.adds = amount;
+      ++added;
+    } else if (dice < 9) {
+      made.sets = dice == 8 ? "text" : std::to_string(below(100));
+      target.reset().setValue(*made.sets);
+    } else {
+      target.erase();
+    }
+    target.flush();
+    if (!view.has_changes()) return;
+    const auto id = next_id(at);
+    operations_.emplace(id, std::move(made));
+    commit(at, {id, stamp, at.name, at.records.applied(), view.changes(id), {}});
+  }
+
+  void expect_right(const replica& one) override {
+    EXPECT_EQ(amount_in(one.records), naive(one.records.applied())) << one.name;
+  }
+
+  std::map<dot, amount_operation> operations_;
+};
+
+TEST(AddingConvergence, WhatIsThereFollowsFromTheSetOfOperations) {
+  std::size_t snapshots = 0;
+  std::size_t added = 0;
+  for (std::uint64_t seed = 0; seed < 2000 && !testing::Test::HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    amounts replicas{seed};
+    replicas.run();
+    snapshots += replicas.snapshots;
+    added += replicas.added;
+  }
+  EXPECT_GT(snapshots, 100u);
+  EXPECT_GT(added, 1000u);
+}
+
+TEST(AddingConvergence, ASetValueIsAPlainRecord) {
+  record_store all;
+  const auto run = [&](auto&& change) {
+    request_view view{all, 0, {}, amount_plans()};
+    record<merges::Amount> target{view, "k"};
+    change(target);
+    target.flush();
+    const dot id{{1}, all.applied()[{1}] + 1};
+    ASSERT_TRUE(all.apply({id, {id.number}, "a", all.applied(), view.changes(id), {}}));
+  };
+  record_form form{};
+  run([](auto& value) { value.reset().setValue("5"); });
+  EXPECT_EQ(amount_in(all, &form), "5");
+  EXPECT_EQ(form, record_form::single);
+  run([](auto& value) { value.edit().setValue("7"); });
+  EXPECT_EQ(amount_in(all, &form), "7");
+  EXPECT_EQ(form, record_form::cells);
+  run([](auto& value) { value.edit().setExpires(9); });
+  EXPECT_EQ(amount_in(all, &form), "7");
+  EXPECT_EQ(form, record_form::single);
+}
+
+/// A replica that takes writes, and gives others its entries in order.
+class leader {
+ public:
+  leader(std::string name, std::uint64_t origin) : name_(std::move(name)), origin_{origin} {}
+
+  void add(const std::string& key, std::int64_t amount) {
+    const auto before = value(key);
+    const auto number = before == "none" ? 0 : std::stoll(before);
+    write(key, [&](auto& target) { target.edit().setValue(std::to_string(number + amount)); });
+  }
+  void set(const std::string& key, const std::string& to) {
+    write(key, [&](auto& target) { target.reset().setValue(to); });
+  }
+  void erase(const std::string& key) {
+    write(key, [](auto& target) { target.erase(); });
+  }
+  std::string value(const std::string& key) const {
+    request_view view{records, 0, {}, amount_plans()};
+    record<merges::Amount> found{view, key};
+    return found.exists() ? found.read().getValue().cStr() : "none";
+  }
+  void hear(const leader& other) {
+    for (auto& next = heard_[&other]; next < other.log_.size(); ++next) {
+      entry read;
+      ASSERT_TRUE(*entry_batch_reader{*other.log_[next]}.next(read));
+      ASSERT_EQ(*records.apply(read), apply_outcome::applied);
+    }
+  }
+
+  crdt::record_store records;
+
+ private:
+  template <class F>
+  void write(const std::string& key, F&& change) {
+    request_view view{records, 0, {}, amount_plans()};
+    record<merges::Amount> target{view, key};
+    change(target);
+    target.flush();
+    const dot id{origin_, records.applied()[origin_] + 1};
+    const entry made{id, {records.latest_timestamp().value + 1}, name_, records.applied(), view.changes(id),
+                     {}};
+    log_.push_back(std::make_unique<std::string>());
+    entry_batch_writer{*log_.back()}.add(made);
+    ASSERT_TRUE(records.apply(made));
+  }
+
+  std::string name_;
+  origin_id origin_;
+  std::vector<std::unique_ptr<std::string>> log_;
+  std::map<const leader*, std::size_t> heard_;
+};
+
+// {a, b} | {c}: c had added to ten counters. However often a and b overwrite these and others, they
+// keep ten sums for c, and of each other only what is under way.
+TEST(AddingConvergence, AnAbsentReplicaCostsOneSumForEachCounterThatItHadAddedTo) {
+  leader a{"a", 1};
+  leader b{"b", 2};
+  leader c{"c", 3};
+  const auto shared = [](int i) { return "shared" + std::to_string(i % 10); };
+  for (int i = 0; i < 10; ++i) c.add(shared(i), 5);
+  for (auto* each : {&a, &b}) each->hear(c);
+  std::size_t most = 0;
+  for (int i = 0; i < 1000; ++i) {
+    const auto own = "own" + std::to_string(i);
+    a.add(shared(i), 1);
+    a.add(own, 1);
+    b.hear(a);
+    b.set(shared(i), std::to_string(i));
+    b.erase(own);
+    a.hear(b);
+    most = std::max({most, a.records.reset_log_size(), b.records.reset_log_size()});
+  }
+  EXPECT_GE(most, 10u);
+  EXPECT_LE(most, 20u);
+  c.add(shared(0), 3);
+  std::string all;
+  scan_budget budget{1 << 20};
+  ASSERT_EQ(a.records.write_chunk(0, 1 << 20, budget, all), 0u);
+  ASSERT_TRUE(c.records.merge_chunk(all));
+  a.hear(c);
+  for (const auto* each : {&a, &c}) {
+    EXPECT_EQ(each->value(shared(0)), "993") << "990 was set, and 3 added by who did not know it";
+    EXPECT_EQ(each->value(shared(1)), "991");
+    EXPECT_EQ(each->value("own7"), "none");
+  }
+}
+
+// The same as in a record of several fields: merging_test.cpp.
+TEST(AddingConvergence, ASumStopsAtTheLargestNumber) {
+  leader a{"a", 1};
+  leader b{"b", 2};
+  a.set("n", "9223372036854775800");
+  b.hear(a);
+  a.add("n", 6);
+  b.add("n", 7);
+  a.hear(b);
+  b.hear(a);
+  for (const auto* each : {&a, &b}) EXPECT_EQ(each->value("n"), "9223372036854775807");
+  b.add("n", -2);
+  a.hear(b);
+  for (const auto* each : {&a, &b}) EXPECT_EQ(each->value("n"), "9223372036854775805");
+}
+
+}  // namespace
+}  // namespace understudy::versions

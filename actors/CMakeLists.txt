@@ -1,10 +1,6 @@
-file(GLOB_RECURSE actor_sources CONFIGURE_DEPENDS active_passive/*.cpp client/*.cpp dns/*.cpp leader_follower/*.cpp leader_leader/*.cpp leaderless/*.cpp
-     multi_writer/*.cpp replica/*.cpp router/*.cpp singleton/*.cpp stateless/*.cpp)
-if(actor_sources)
-  understudy_library(actors GROUP 5 SOURCES ${actor_sources} LINK understudy::runtime understudy::crdt)
-endif()
-foreach(folder app simulation compare)
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
-    add_subdirectory(${folder})
-  endif()
-endforeach()
+file(GLOB_RECURSE actor_sources CONFIGURE_DEPENDS active_passive/*.cpp client/*.cpp dns/*.cpp leader_follower/*.cpp
+     leader_leader/*.cpp leaderless/*.cpp multi_writer/*.cpp node/health/*.cpp replica/*.cpp router/*.cpp singleton/*.cpp
+     stateless/*.cpp)
+understudy_library(actors GROUP 5 SOURCES ${actor_sources} LINK understudy::runtime understudy::crdt)
+add_subdirectory(node)
+add_subdirectory(testkit)

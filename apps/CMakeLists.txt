@@ -1,5 +1,3 @@
-file(GLOB programs RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS */CMakeLists.txt)
-foreach(program IN LISTS programs)
-  get_filename_component(folder ${program} DIRECTORY)
+foreach(folder cli balance counter guard kv lab tags)
   add_subdirectory(${folder})
 endforeach()

@@ -11,7 +11,7 @@
 
 #include "actors/dns/health_view.hpp"
 #include "runtime/dns/answer_table.hpp"
-#include "runtime/health/checker.hpp"
+#include "actors/node/health/health_checker.hpp"
 #include "runtime/node/context.hpp"
 
 #include <caf/actor.hpp>

@@ -1,7 +1,7 @@
 #include "actors/leader_follower/candidate.hpp"
 
-#include "actors/leader_follower/disk/rollback_detector.hpp"
-#include "actors/leader_follower/disk/quorum_loss_detector.hpp"
+#include "actors/leader_follower/recovery/rollback_detector.hpp"
+#include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
 #include "actors/leader_follower/election/vote_messages.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"

@@ -10,8 +10,8 @@
 /// follower when a leader or a newer epoch shows.
 /// Source: Ongaro's thesis 3.4, 9.6; leadership transfer 3.10 (no pre-vote).
 
-#include "actors/leader_follower/disk/quorum_loss_detector.hpp"
-#include "actors/leader_follower/requests/follower_reads.hpp"
+#include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
+#include "actors/leader_follower/reads/follower_reads.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 
 namespace understudy {

@@ -1,7 +1,7 @@
 #include "actors/leader_follower/follower.hpp"
 
-#include "actors/leader_follower/disk/rollback_detector.hpp"
-#include "actors/leader_follower/disk/truncation_journal.hpp"
+#include "actors/leader_follower/recovery/rollback_detector.hpp"
+#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/election/election_timer.hpp"
 #include "actors/leader_follower/election/vote_messages.hpp"
 #include "actors/leader_follower/membership/witness.hpp"

@@ -10,7 +10,7 @@
 /// pauses do not count as the leader's silence.
 /// Source: Ongaro's thesis 3.3-3.6, 9.6.
 
-#include "actors/leader_follower/requests/follower_reads.hpp"
+#include "actors/leader_follower/reads/follower_reads.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 #include "actors/leader_follower/snapshots/snapshot_receiver.hpp"
 

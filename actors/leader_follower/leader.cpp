@@ -1,6 +1,6 @@
 #include "actors/leader_follower/leader.hpp"
 
-#include "actors/leader_follower/disk/rollback_detector.hpp"
+#include "actors/leader_follower/recovery/rollback_detector.hpp"
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/leader_follower/election/leadership_transfer.hpp"
 #include "actors/leader_follower/election/vote_messages.hpp"
@@ -9,7 +9,7 @@
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/replication/quiescence.hpp"
 #include "actors/leader_follower/replication/replicator.hpp"
-#include "actors/leader_follower/requests/follower_reads.hpp"
+#include "actors/leader_follower/reads/follower_reads.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
 #include "actors/replica/periodic_tasks.hpp"
 #include "runtime/ensure.hpp"

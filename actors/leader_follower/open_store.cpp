@@ -1,6 +1,6 @@
 #include "actors/leader_follower/open_store.hpp"
 
-#include "actors/leader_follower/disk/truncation_journal.hpp"
+#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
 #include "runtime/storage/log/corruption.hpp"

@@ -1,6 +1,6 @@
 #include "actors/leader_follower/store.hpp"
 
-#include "actors/leader_follower/disk/truncation_journal.hpp"
+#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 #include "messages/text.hpp"
 #include "runtime/ensure.hpp"

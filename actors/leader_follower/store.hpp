@@ -7,10 +7,10 @@
 /// (applied, log.last_index()]; the state is exact once applied >= complete (see
 /// runtime/storage/snapshot/snapshot_format.hpp).
 
-#include "actors/leader_follower/disk/epoch_history.hpp"
-#include "actors/leader_follower/disk/recovery_state.hpp"
+#include "actors/leader_follower/recovery/epoch_history.hpp"
+#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/replication/entry.hpp"
-#include "actors/leader_follower/requests/staleness_bound.hpp"
+#include "actors/leader_follower/reads/staleness_bound.hpp"
 #include "actors/leader_follower/requests/group_clock.hpp"
 #include "actors/leader_follower/requests/rejected_requests.hpp"
 #include "actors/leader_follower/requests/client_sessions.hpp"

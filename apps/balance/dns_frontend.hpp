@@ -1,7 +1,7 @@
 #pragma once
 /// balance as an app: DNS in front of any servers, checked by every node.
 
-#include "actors/app/app.hpp"
+#include "actors/node/app.hpp"
 
 namespace balance {
 

@@ -2,7 +2,7 @@
 /// What guard's command line can be told to do. Each returns the process's exit code, as the
 /// commands of other programs do.
 
-#include "actors/app/commands/commands.hpp"
+#include "apps/cli/commands/commands.hpp"
 #include "apps/guard/guard_config.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
 

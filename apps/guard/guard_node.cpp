@@ -1,9 +1,9 @@
 #include "apps/guard/guard_node.hpp"
 
 #include "actors/active_passive/roles.hpp"
-#include "actors/app/vip_setup.hpp"
-#include "actors/app/admin/admin_responses.hpp"
-#include "actors/app/commands/admin_client.hpp"
+#include "actors/node/vip_setup.hpp"
+#include "actors/node/admin/admin_responses.hpp"
+#include "actors/node/admin/admin_client.hpp"
 #include "actors/client/service_client.hpp"
 #include "apps/guard/hook_runner.hpp"
 #include "runtime/live/probes/live_prober.hpp"

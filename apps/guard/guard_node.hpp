@@ -4,7 +4,7 @@
 /// Owns the machinery under the actors; they run on the node's loop. Ends when asked, or when the
 /// node gives up.
 
-#include "actors/app/admin/admin_api.hpp"
+#include "actors/node/admin/admin_api.hpp"
 #include "apps/guard/guard_config.hpp"
 #include "runtime/live/addresses/live_vip_manager.hpp"
 #include "runtime/net/datagrams/datagram_network.hpp"

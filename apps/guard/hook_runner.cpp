@@ -2,7 +2,7 @@
 
 #include "actors/active_passive/roles.hpp"
 #include "actors/client/service_client.hpp"
-#include "runtime/health/checker.hpp"
+#include "actors/node/health/health_checker.hpp"
 #include "runtime/live/probes/live_command.hpp"
 #include "runtime/node/node_actor.hpp"
 

@@ -1,5 +1,5 @@
 // guard: keeps a virtual IP address on a living server of any kind.
-#include "actors/app/admin/admin_api.hpp"
+#include "actors/node/admin/admin_api.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"
 

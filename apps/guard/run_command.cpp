@@ -1,4 +1,4 @@
-#include "actors/app/commands/shutdown_coordinator.hpp"
+#include "apps/cli/commands/shutdown_coordinator.hpp"
 #include "apps/guard/commands.hpp"
 #include "apps/guard/guard_node.hpp"
 #include "runtime/config/command_line.hpp"

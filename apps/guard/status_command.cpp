@@ -1,5 +1,5 @@
-#include "actors/app/admin/json.hpp"
-#include "actors/app/commands/admin_client.hpp"
+#include "actors/node/admin/json.hpp"
+#include "actors/node/admin/admin_client.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"
 

@@ -2,7 +2,7 @@ understudy_schemas(TARGET kv_schemas FILES kv.capnp)
 
 # The service and the protocol: no actor, no socket.
 file(GLOB_RECURSE service_sources CONFIGURE_DEPENDS
-     commands/*.cpp frontend/local/*.cpp frontend/protocol/*.cpp resp/*.cpp scripts/*.cpp walks/*.cpp)
+     commands/*.cpp frontend/local/*.cpp frontend/protocol/*.cpp resp/*.cpp scripts/*.cpp scans/*.cpp)
 understudy_library(kv_service SOURCES ${service_sources} LINK kv_schemas understudy::runtime)
 
 # The Redis frontend: the broker and its sockets.

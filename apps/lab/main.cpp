@@ -1,5 +1,5 @@
 // The lab: experiments with clusters, and checkers of what clients saw.
-#include "actors/compare/command.hpp"
+#include "apps/lab/compare/command.hpp"
 #include "apps/lab/check_command.hpp"
 #include "apps/lab/notes_service.hpp"
 #include "apps/lab/simulate_command.hpp"

@@ -2,7 +2,7 @@
 /// What `lab compare` runs when its user has nothing of his own: notes, written and read, and a
 /// service that keeps nothing.
 
-#include "actors/compare/compare.hpp"
+#include "apps/lab/compare/compare.hpp"
 
 namespace lab {
 

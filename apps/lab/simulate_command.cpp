@@ -1,7 +1,7 @@
 #include "apps/lab/simulate_command.hpp"
 
-#include "actors/simulation/sweep.hpp"
-#include "actors/simulation/trace_page.hpp"
+#include "actors/testkit/sweep.hpp"
+#include "actors/testkit/trace_page.hpp"
 #include "apps/lab/seed_sweep.hpp"
 #include "apps/lab/simulate_config.hpp"
 #include "runtime/checkers/history/history_file.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 /// The patterns of replication, as the configuration, commands and the data directory know them:
-/// one row each. How a pattern's seat is started stands in actors/app/program.cpp.
+/// one row each. How a pattern's seat is started stands in actors/node/program.cpp.
 
 #include "runtime/service/acknowledgement.hpp"
 

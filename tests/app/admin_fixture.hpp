@@ -1,9 +1,9 @@
 #pragma once
 /// The admin interface before a seat that answers as the test says.
 
-#include "actors/app/admin/admin_actor.hpp"
-#include "actors/app/admin/admin_api.hpp"
-#include "actors/app/admin/gateway.hpp"
+#include "actors/node/admin/admin_actor.hpp"
+#include "actors/node/admin/admin_api.hpp"
+#include "actors/node/admin/gateway.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_random.hpp"
 #include "runtime/net/http/http_client.hpp"

@@ -1,5 +1,5 @@
 // Requests to services over HTTP: how they are executed, and what is refused.
-#include "actors/app/commands/admin_client.hpp"
+#include "actors/node/admin/admin_client.hpp"
 #include "tests/app/admin_fixture.hpp"
 
 namespace understudy::test {

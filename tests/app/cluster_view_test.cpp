@@ -1,5 +1,5 @@
 // What commands make of the nodes' answers.
-#include "actors/app/status/cluster_view.hpp"
+#include "actors/node/status/cluster_view.hpp"
 
 #include <capnp/message.h>
 #include <gmock/gmock.h>

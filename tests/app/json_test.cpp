@@ -1,4 +1,4 @@
-#include "actors/app/admin/json.hpp"
+#include "actors/node/admin/json.hpp"
 
 #include <capnp/message.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // What the launcher does to its children's output.
-#include "actors/app/launcher/child_process.hpp"
-#include "actors/app/launcher/terminal.hpp"
+#include "apps/cli/launcher/child_process.hpp"
+#include "apps/cli/launcher/terminal.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // When figures of processes and of the simulation count as the same, and what people read if not.
-#include "actors/compare/observations.hpp"
-#include "actors/compare/report/agreement.hpp"
+#include "apps/lab/compare/observations.hpp"
+#include "apps/lab/compare/report/agreement.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

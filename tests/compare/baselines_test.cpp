@@ -1,8 +1,8 @@
 // How answers of other systems are understood: what was certainly not executed, what may have been,
 // and which marks a record has.
-#include "actors/compare/real/leader_tracker.hpp"
-#include "actors/compare/real/peers/baselines.hpp"
-#include "actors/compare/real/peers/resp.hpp"
+#include "apps/lab/compare/real/leader_tracker.hpp"
+#include "apps/lab/compare/real/baselines/baselines.hpp"
+#include "apps/lab/compare/real/baselines/resp.hpp"
 
 #include <gtest/gtest.h>
 

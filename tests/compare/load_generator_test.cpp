@@ -1,5 +1,5 @@
 // When a client leaves the node that it asks: nodes that answer as a test says, and no cluster.
-#include "actors/compare/clients/load_generator.hpp"
+#include "apps/lab/compare/clients/load_generator.hpp"
 #include "runtime/simulation/random_stream.hpp"
 
 #include <gtest/gtest.h>

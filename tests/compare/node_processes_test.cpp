@@ -1,5 +1,5 @@
 // Nodes of a real comparison as processes: what is counted of them, and how they start again.
-#include "actors/compare/real/node_processes.hpp"
+#include "apps/lab/compare/real/node_processes.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // What a comparison counts: each figure from the least that makes it wrong.
-#include "actors/compare/results.hpp"
+#include "apps/lab/compare/results.hpp"
 
 #include <gtest/gtest.h>
 

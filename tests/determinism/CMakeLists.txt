@@ -2,16 +2,16 @@ set(cluster_sources cluster_hashes.cpp ../leader_follower/sim_cluster.cpp
     ../leader_follower/list_client.cpp ../leader_follower/list_history.cpp ../leader_follower/loss_reconciliation.cpp ../leader_follower/truncation_observer.cpp ../leader_follower/conf_change_driver.cpp)
 understudy_test(determinism_test LIBC_ALLOCATOR LABEL sim TIMEOUT 900
                 SOURCES determinism_test.cpp syscall_counter.cpp ${cluster_sources}
-                LINK understudy::simulation test_leader_follower_schemas)
+                LINK understudy::testkit test_leader_follower_schemas)
 understudy_executable(cluster_hashes SOURCES print_hashes.cpp ${cluster_sources}
-                      LINK understudy::simulation test_leader_follower_schemas)
+                      LINK understudy::testkit test_leader_follower_schemas)
 set_target_properties(cluster_hashes PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 # The same runs by code that is not optimised. Not a golden file of hashes, which every change of behaviour would make stale.
 # What a run executes is compiled anew, and comes before the same functions of the libraries, which have the rest.
 if(NOT UNDERSTUDY_SANITIZE AND NOT UNDERSTUDY_MUTANTS)
   set(executed)
-  foreach(folder actors/client actors/leader_follower actors/replica messages runtime/health runtime/storage/log runtime/storage/loss_journal runtime/node
+  foreach(folder actors/client actors/leader_follower actors/replica messages actors/node/health runtime/storage/log runtime/storage/loss_journal runtime/node
                  runtime/service runtime/simulation runtime/storage/state runtime/supervision)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${folder}/*.cpp)
     if(NOT sources)
@@ -20,7 +20,7 @@ if(NOT UNDERSTUDY_SANITIZE AND NOT UNDERSTUDY_MUTANTS)
     list(APPEND executed ${sources})
   endforeach()
   understudy_executable(cluster_hashes_unoptimised SOURCES print_hashes.cpp ${cluster_sources} ${executed}
-                        LINK understudy::simulation test_leader_follower_schemas)
+                        LINK understudy::testkit test_leader_follower_schemas)
   target_compile_options(cluster_hashes_unoptimised PRIVATE -O0 -g0 -UNDEBUG)
   target_link_options(cluster_hashes_unoptimised PRIVATE -Wl,-z,muldefs)
   set_target_properties(cluster_hashes_unoptimised PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

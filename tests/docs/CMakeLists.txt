@@ -1,7 +1,7 @@
 # The pages: their links, the settings and programs that they show, and what they tell their reader to type.
 understudy_schemas(TARGET docs_schemas FILES bank.capnp)
 understudy_test(docs_programs_test LABEL sim SOURCES pages_test.cpp bank_test.cpp
-                LINK understudy::simulation understudy::checkers docs_schemas)
+                LINK understudy::testkit understudy::checkers docs_schemas)
 
 add_test(NAME docs_links_test COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/links_test.sh ${PROJECT_SOURCE_DIR})
 add_test(NAME docs_settings_test

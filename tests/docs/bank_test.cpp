@@ -1,5 +1,5 @@
 // The bank of docs/services.md and docs/partitions.md: page_test.sh compares them with this file.
-#include "actors/simulation/gtest.hpp"
+#include "actors/testkit/gtest.hpp"
 #include "runtime/service/service.hpp"
 
 #include "tests/docs/bank.capnp.h"

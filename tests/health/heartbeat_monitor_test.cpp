@@ -1,4 +1,4 @@
-#include "runtime/health/heartbeat_monitor.hpp"
+#include "actors/node/health/heartbeat_monitor.hpp"
 #include "tests/health/manual_node.hpp"
 
 #include <caf/event_based_actor.hpp>

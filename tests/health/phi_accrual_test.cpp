@@ -1,4 +1,4 @@
-#include "runtime/health/phi_accrual.hpp"
+#include "actors/node/health/phi_accrual.hpp"
 
 #include <cmath>
 

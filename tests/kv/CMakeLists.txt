@@ -3,7 +3,7 @@ understudy_test(kv_test LABEL unit
           resp_writer_test.cpp scripts_test.cpp
   LINK understudy::kv_service)
 understudy_test(kv_scans_sim_test LABEL sim SOURCES scans_sim_test.cpp
-  LINK understudy::kv_service understudy::simulation)
+  LINK understudy::kv_service understudy::testkit)
 if(TARGET us_app)
   understudy_test(kv_gateway_test LABEL unit SOURCES fake_replica.cpp gateway_test.cpp
     LINK understudy::kv_service understudy::app)
@@ -21,4 +21,4 @@ understudy_test(kv_redis_frontend_test LABEL unit
 understudy_benchmark(kv_commands_bench SOURCES commands_bench.cpp
   LINK understudy::kv_service benchmark::benchmark)
 understudy_test(kv_expiry_sim_test LABEL sim SOURCES expiry_sim_test.cpp
-  LINK understudy::simulation understudy::kv_service)
+  LINK understudy::testkit understudy::kv_service)

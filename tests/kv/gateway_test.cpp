@@ -1,5 +1,5 @@
 // What clients of HTTP ask of kv: a command about all keys is many requests there too.
-#include "actors/app/admin/gateway.hpp"
+#include "actors/node/admin/gateway.hpp"
 #include "apps/kv/commands/command_context.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_random.hpp"

@@ -1,4 +1,4 @@
-#include "apps/kv/walks/glob.hpp"
+#include "apps/kv/scans/glob.hpp"
 
 #include <gtest/gtest.h>
 

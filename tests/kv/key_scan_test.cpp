@@ -1,6 +1,6 @@
 // KEYS and RANDOMKEY as an edge makes them of SCANs: what they list, and how little each SCAN does.
 #include "apps/kv/commands/routing.hpp"
-#include "apps/kv/walks/key_scan.hpp"
+#include "apps/kv/scans/key_scan.hpp"
 #include "tests/kv/in_process_kv.hpp"
 #include "tests/kv/reply_keys.hpp"
 

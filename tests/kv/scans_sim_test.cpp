@@ -1,8 +1,8 @@
 // Work on all keys is done in pieces. Nodes crash, disks fail and networks split between the
 // pieces.
-#include "actors/simulation/gtest.hpp"
+#include "actors/testkit/gtest.hpp"
 #include "apps/kv/commands/command_context.hpp"
-#include "apps/kv/walks/key_scan.hpp"
+#include "apps/kv/scans/key_scan.hpp"
 #include "tests/kv/reply_keys.hpp"
 
 #include <string>

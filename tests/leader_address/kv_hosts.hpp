@@ -2,7 +2,7 @@
 /// Probed hosts with a kv node each, whose address follows the leader: real processes, one
 /// configuration.
 
-#include "tests/vip/probed_hosts.hpp"
+#include "tests/active_passive/probed_hosts.hpp"
 
 #include <map>
 #include <string>

@@ -1,6 +1,6 @@
 // Members of a group come, go and are replaced, step by step. What happens to them at random is in
 // sweep_test.cpp.
-#include "actors/leader_follower/disk/recovery_state.hpp"
+#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"

@@ -1,6 +1,6 @@
 // A disk that goes back in time: a backup is put back, as files or as the whole disk, or another
 // replica's files are copied there. What a majority had acknowledged stays.
-#include "actors/leader_follower/disk/recovery_state.hpp"
+#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"

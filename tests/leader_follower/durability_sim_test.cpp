@@ -1,6 +1,6 @@
 // Entries synced at intervals (durability = "interval"): who may forget what, and what becomes of
 // it.
-#include "actors/leader_follower/disk/recovery_state.hpp"
+#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"

@@ -1,6 +1,6 @@
 // Opens the golden data directory (tests/data/formats/README.md) as a starting node does. These
 // tests fail when a file format changes.
-#include "actors/leader_follower/disk/truncation_journal.hpp"
+#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "runtime/live/live_disk.hpp"

@@ -1,5 +1,5 @@
 // What a replica says of its past comes back as it was stored, or not at all.
-#include "actors/leader_follower/disk/recovery_state.hpp"
+#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 
 #include <gtest/gtest.h>

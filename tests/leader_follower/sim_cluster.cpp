@@ -1,11 +1,11 @@
 #include "tests/leader_follower/sim_cluster.hpp"
 
-#include "actors/leader_follower/disk/recovery_state.hpp"
+#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 #include "actors/leader_follower/role_supervisor.hpp"
 #include "actors/replica/partition_files.hpp"
-#include "runtime/health/heartbeat_monitor.hpp"
+#include "actors/node/health/heartbeat_monitor.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/supervision/supervisor.hpp"
 #include "tests/leader_follower/append_service.hpp"

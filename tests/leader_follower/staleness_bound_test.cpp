@@ -1,4 +1,4 @@
-#include "actors/leader_follower/requests/staleness_bound.hpp"
+#include "actors/leader_follower/reads/staleness_bound.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // What of a tail is noted before it is given up, and what a snapshot tells of it.
-#include "actors/leader_follower/disk/truncation_journal.hpp"
+#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/replication/entry.hpp"
 #include "tests/support/manual_node.hpp"
 

@@ -1,5 +1,5 @@
 // Snapshots and lost disks: the rules, as golden tables. Thesis chapter 5.
-#include "actors/leader_follower/disk/recovery_state.hpp"
+#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 #include "actors/leader_follower/snapshots/snapshot_receiver.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"

@@ -1,6 +1,6 @@
 // Witnesses, in simulation: they vote, count, and have no records. What happens to them at random
 // is in sweep_test.cpp.
-#include "actors/leader_follower/disk/recovery_state.hpp"
+#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/open_store.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"

@@ -1,6 +1,6 @@
 // The tutorial's service, and kv, where nobody is elected.
 #include "tests/leaderless/cluster_fixture.hpp"
-#include "tests/simulated_cluster/simulated_kv.hpp"
+#include "tests/testkit/simulated_kv.hpp"
 
 #include "messages/leader_leader.capnp.h"
 #include "messages/link.capnp.h"

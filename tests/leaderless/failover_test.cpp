@@ -1,7 +1,7 @@
 // Any owner may go at any time. Its requests go on at the next one, and each is executed once.
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leaderless/cluster_fixture.hpp"
-#include "tests/simulated_cluster/simulated_kv.hpp"
+#include "tests/testkit/simulated_kv.hpp"
 
 namespace understudy {
 namespace {

@@ -1,6 +1,6 @@
 // A request reaches two owners one after another. The second must find what the first did with it.
 #include "tests/leaderless/cluster_fixture.hpp"
-#include "tests/simulated_cluster/simulated_kv.hpp"
+#include "tests/testkit/simulated_kv.hpp"
 
 namespace understudy {
 namespace {

@@ -1,7 +1,7 @@
 // Entries and questions go at once to as many owners as make a majority, and to the others a few
 // milliseconds later. So one of the first that is slow, or away, costs little, and only once.
 #include "tests/leaderless/cluster_fixture.hpp"
-#include "tests/simulated_cluster/simulated_kv.hpp"
+#include "tests/testkit/simulated_kv.hpp"
 
 namespace understudy {
 namespace {

@@ -1,7 +1,7 @@
 // Many seeds and all kinds of faults. After every event owners that have applied the same entries
 // are compared (cluster_checks).
 #include "tests/leaderless/cluster_fixture.hpp"
-#include "tests/simulated_cluster/simulated_kv.hpp"
+#include "tests/testkit/simulated_kv.hpp"
 
 namespace understudy {
 namespace {

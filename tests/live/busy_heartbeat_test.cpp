@@ -1,5 +1,5 @@
 // A node's pulse, over real sockets: each node here has a loop of its own.
-#include "runtime/health/heartbeat_monitor.hpp"
+#include "actors/node/health/heartbeat_monitor.hpp"
 #include "tests/live/live_cluster.hpp"
 
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // The heartbeat monitor over real links: what it is told of a process that ends.
-#include "runtime/health/heartbeat_monitor.hpp"
+#include "actors/node/health/heartbeat_monitor.hpp"
 #include "tests/live/live_cluster.hpp"
 
 #include <gtest/gtest.h>

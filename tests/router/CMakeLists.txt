@@ -4,7 +4,7 @@ understudy_test(router_test LABEL unit
                 LINK understudy::actors router_test_schemas)
 understudy_test(router_sim_test LABEL sim
                 SOURCES router_sim_test.cpp sweep_test.cpp routed_cluster.cpp
-                LINK understudy::actors understudy::simulation router_test_schemas)
+                LINK understudy::actors understudy::testkit router_test_schemas)
 understudy_executable(router_echo SOURCES echo_main.cpp LINK understudy::app router_test_schemas)
 set_target_properties(router_echo PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 understudy_test(router_cluster_test LABEL cluster

@@ -1,7 +1,7 @@
 #include "tests/router/live_load.hpp"
 
 #include "actors/router/router.hpp"
-#include "runtime/health/heartbeat_monitor.hpp"
+#include "actors/node/health/heartbeat_monitor.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "tests/router/echo_service.hpp"
 

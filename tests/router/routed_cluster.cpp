@@ -1,7 +1,7 @@
 #include "tests/router/routed_cluster.hpp"
 
 #include "actors/stateless/worker.hpp"
-#include "runtime/health/heartbeat_monitor.hpp"
+#include "actors/node/health/heartbeat_monitor.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <algorithm>

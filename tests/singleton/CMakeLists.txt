@@ -4,7 +4,7 @@ understudy_test(singleton_test LABEL unit
                 LINK understudy::actors)
 understudy_test(singleton_sim_test LABEL sim
                 SOURCES singleton_sim_test.cpp request_sim_test.cpp app_sim_test.cpp sweep_test.cpp ticket_cluster.cpp
-                LINK understudy::simulation singleton_test_schemas)
+                LINK understudy::testkit singleton_test_schemas)
 understudy_executable(singleton_desk SOURCES desk_main.cpp LINK understudy::app singleton_test_schemas)
 set_target_properties(singleton_desk PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 understudy_test(singleton_cluster_test LABEL cluster

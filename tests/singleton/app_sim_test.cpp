@@ -1,6 +1,6 @@
 // A singleton as part of an app in a user's simulated cluster, as docs/singleton.md has it.
-#include "actors/simulation/gtest.hpp"
-#include "actors/simulation/simulated_cluster.hpp"
+#include "actors/testkit/gtest.hpp"
+#include "actors/testkit/simulated_cluster.hpp"
 #include "tests/singleton/desk_service.hpp"
 
 #include <gtest/gtest.h>

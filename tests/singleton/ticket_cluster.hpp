@@ -2,7 +2,7 @@
 /// A simulated cluster whose singleton is a ticket desk, with a log of every instance and of every
 /// request that one executed, and clients on every node.
 
-#include "actors/simulation/simulated_client.hpp"
+#include "actors/testkit/simulated_client.hpp"
 #include "actors/singleton/singleton.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/simulation.hpp"

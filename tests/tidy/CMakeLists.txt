@@ -7,7 +7,7 @@ understudy_test(tidy_test LABEL unit
 # The compiler's flags come from a target that uses every library. Memory that GCC never frees is a measure of its work.
 if(NOT UNDERSTUDY_SANITIZE)
   set(header_libraries understudy::runtime)
-  foreach(library live simulator checkers actors app simulation kv_service kv_frontend)
+  foreach(library live simulator checkers actors node app testkit kv_service kv_frontend)
     if(TARGET understudy::${library})
       list(APPEND header_libraries understudy::${library})
     endif()

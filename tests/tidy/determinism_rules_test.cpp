@@ -11,7 +11,7 @@ namespace understudy::tidy {
 namespace {
 
 /// Programs of real machines: command line, processes, HTTP.
-constexpr std::array<std::string_view, 4> outside{"runtime/live/", "actors/app/",
+constexpr std::array<std::string_view, 4> outside{"runtime/live/", "actors/node/",
                                                   "actors/compare/real/", "apps/"};
 
 bool simulated(const source_file& file) {

@@ -11,9 +11,9 @@ namespace {
 
 constexpr std::array<std::string_view, 5> layers{"messages", "runtime", "actors", "apps", "tests"};
 /// Folders of actors/ that serve every pattern. Each other one holds a pattern.
-constexpr std::array<std::string_view, 6> shared_actors{"actors/app",     "actors/client",
-                                                        "actors/compare", "actors/multi_writer",
-                                                        "actors/replica", "actors/simulation"};
+constexpr std::array<std::string_view, 6> shared_actors{"actors/node",     "actors/client",
+                                                        "apps/lab/compare", "actors/multi_writer",
+                                                        "actors/replica", "actors/testkit"};
 
 /// The first `parts` folders of a path.
 std::string_view folder_of(std::string_view path, int parts) {
@@ -81,8 +81,8 @@ TEST(Includes, OfActorsStopAtThePorts) {
   expect_includes(
       "actors/",
       [](auto& file, std::string_view include) {
-        return file.in("actors/app/") || file.in("actors/simulation/") ||
-               file.in("actors/compare/") || !in_family(include);
+        return file.in("actors/node/") || file.in("actors/testkit/") ||
+               file.in("apps/lab/compare/") || !in_family(include);
       },
       "actors know runtime/ports, not what is behind them");
 }
@@ -110,9 +110,9 @@ TEST(Includes, OfPatternsDoNotReachForTheProgram) {
   expect_includes(
       "actors/",
       [](auto& file, std::string_view include) {
-        return !is_pattern(file.path) || !include.starts_with("actors/app/");
+        return !is_pattern(file.path) || !include.starts_with("actors/node/");
       },
-      "actors/app starts patterns, not the other way");
+      "actors/node starts patterns, not the other way");
 }
 
 }  // namespace

@@ -1,7 +1,7 @@
 #include "actors/leader_follower/membership/bootstrap.hpp"
 
 #include "actors/leader_follower/election/vote_messages.hpp"
-#include "actors/leader_follower/requests/follower_reads.hpp"
+#include "actors/leader_follower/reads/follower_reads.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/coverage.hpp"
 

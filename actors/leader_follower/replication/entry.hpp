@@ -2,7 +2,7 @@
 /// A log entry's content: what one batch of requests changed, and their outcomes. Encoded
 /// once by the leader; the same bytes go over the wire, into every log, and are applied.
 
-#include "actors/leader_follower/disk/rollback_detector.hpp"
+#include "actors/leader_follower/recovery/rollback_detector.hpp"
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "messages/frame.hpp"
 #include "runtime/storage/log/change_log.hpp"

@@ -1,6 +1,6 @@
 #include "actors/leader_follower/replication/log_appender.hpp"
 
-#include "actors/leader_follower/disk/truncation_journal.hpp"
+#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/replication/log_matching.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"

@@ -1,6 +1,6 @@
 #include "actors/leader_follower/replication/replicator.hpp"
 
-#include "actors/leader_follower/disk/rollback_detector.hpp"
+#include "actors/leader_follower/recovery/rollback_detector.hpp"
 #include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 /// What a replica's snapshots hold beside the records, as bytes. Pure.
 
-#include "actors/leader_follower/disk/epoch_history.hpp"
+#include "actors/leader_follower/recovery/epoch_history.hpp"
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "actors/leader_follower/requests/client_sessions.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"

@@ -9,7 +9,7 @@
 /// Errors: corrupted, invalid_config, newer_format: nothing that is there gives back what the log
 /// no longer has; what the disk reports.
 
-#include "actors/leader_follower/disk/epoch_history.hpp"
+#include "actors/leader_follower/recovery/epoch_history.hpp"
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "actors/leader_follower/requests/client_sessions.hpp"
 #include "runtime/storage/log/change_log.hpp"

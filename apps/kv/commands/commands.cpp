@@ -3,8 +3,8 @@
 #include "apps/kv/commands/command_functions.hpp"
 #include "apps/kv/commands/numbers.hpp"
 #include "apps/kv/commands/routing.hpp"
-#include "apps/kv/walks/expiry_sweep.hpp"
-#include "apps/kv/walks/key_scan.hpp"
+#include "apps/kv/scans/expiry_sweep.hpp"
+#include "apps/kv/scans/key_scan.hpp"
 
 #include <algorithm>
 #include <array>

@@ -4,7 +4,7 @@
 // some thousand at most, since the leader serves nobody else meanwhile.
 #include "apps/kv/commands/command_functions.hpp"
 #include "apps/kv/commands/numbers.hpp"
-#include "apps/kv/walks/glob.hpp"
+#include "apps/kv/scans/glob.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <vector>

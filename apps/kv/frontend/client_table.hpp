@@ -7,7 +7,7 @@
 
 #include "apps/kv/frontend/client_socket.hpp"
 #include "apps/kv/frontend/protocol/connection.hpp"
-#include "apps/kv/walks/key_scan.hpp"
+#include "apps/kv/scans/key_scan.hpp"
 
 #include <cstdint>
 #include <functional>

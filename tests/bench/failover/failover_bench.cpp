@@ -7,7 +7,7 @@
 //   stop:   SIGTERM, a planned hand-over
 // Needs root, and keepalived for its rows. Removes what it makes.
 #include "tests/bench/failover/keepalived_hosts.hpp"
-#include "tests/vip/guard_hosts.hpp"
+#include "tests/active_passive/guard_hosts.hpp"
 
 #include <algorithm>
 #include <cstdio>

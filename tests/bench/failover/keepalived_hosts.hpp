@@ -1,7 +1,7 @@
 #pragma once
 /// Probed hosts with keepalived on each, as guard_hosts has guard: what guard is measured beside.
 
-#include "tests/vip/probed_hosts.hpp"
+#include "tests/active_passive/probed_hosts.hpp"
 
 #include <map>
 #include <string>

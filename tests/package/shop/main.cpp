@@ -1,4 +1,4 @@
-#include "actors/app/app.hpp"
+#include "actors/node/app.hpp"
 #include "shop_service.hpp"
 
 int main(int argc, char** argv) {

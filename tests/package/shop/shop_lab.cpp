@@ -1,4 +1,4 @@
-#include "actors/compare/compare.hpp"
+#include "apps/lab/compare/compare.hpp"
 #include "shop_service.hpp"
 
 int main(int argc, char** argv) {

@@ -1,4 +1,4 @@
-#include "actors/compare/experiment_file.hpp"
+#include "apps/lab/compare/experiment_file.hpp"
 #include "shop_service.hpp"
 
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 // INFO and CONFIG: report on this node's frontend. The node's HTTP API reports on the cluster.
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/frontend/local/local_call.hpp"
-#include "apps/kv/walks/glob.hpp"
+#include "apps/kv/scans/glob.hpp"
 
 #include <algorithm>
 #include <utility>

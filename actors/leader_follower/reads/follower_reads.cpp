@@ -1,0 +1,272 @@
+#include "actors/leader_follower/reads/follower_reads.hpp"
+
+#include "runtime/mutants.hpp"
+#include "runtime/coverage.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::size_t batches_max = 4096;
+
+/// Records for a request that may only read: what it writes is dropped, and noted.
+template <class Base>
+class read_view final : public request_view_base {
+ public:
+  read_view(const Base& base, std::int64_t now_ms, const partition_id& partition)
+      : request_view_base(now_ms, partition), base_(base) {}
+
+  record_bytes get(std::string_view key) override { return base_.get(key); }
+  void put(std::string_view, std::string) override { wrote_ = true; }
+  void erase(std::string_view) override { wrote_ = true; }
+  void clear() override { wrote_ = true; }
+  std::uint64_t size() override { return base_.size(); }
+  bool empty() override { return base_.empty(); }
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) override {
+    return base_.scan(from, budget, visit);
+  }
+
+  bool is_pure_read() const { return is_read_only() && !wrote_; }
+
+ private:
+  const Base& base_;
+  bool wrote_ = false;
+};
+
+/// As a batch asks for that the leader need not answer.
+read_policy policy_of(message::SubmitBatch::Reader batch) {
+  constexpr std::uint64_t micros_max = 3'600'000'000;
+  if (batch.getReads() == message::ReadMode::LOCAL)
+    return {.mode = read_policy::kind::local, .min_index = {batch.getMinIndex()}};
+  // What a newer program may ask for is at least as strict as no age at all.
+  const bool is_bounded = batch.getReads() == message::ReadMode::BOUNDED;
+  const std::uint64_t micros = is_bounded ? std::min(batch.getStalenessMicros(), micros_max) : 0;
+  return {.mode = read_policy::kind::bounded,
+          .staleness = std::chrono::microseconds{micros},
+          .min_index = {batch.getMinIndex()}};
+}
+
+request_reply rejected_read(request_sequence sequence, message::Reason reason, std::string text) {
+  return {sequence, message::Outcome::REJECTED, reason, std::move(text), {}};
+}
+
+request_reply rejected_read(request_sequence sequence, rejection cause) {
+  return rejected_read(sequence, cause.reason, std::move(cause.text));
+}
+
+template <class Base>
+request_reply execute_read(role_base* self, const Base& base, message::Request::Reader request,
+                       std::int64_t now_ms) {
+  const request_sequence sequence{request.getSequence()};
+  const auto& group = self->group();
+  read_view<Base> view{base, now_ms, group.partition};
+  auto outcome = understudy::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
+                           group.limits.request_changes_bytes());
+  if (outcome.error) return rejected_read(sequence, std::move(*outcome.error));
+  if (!view.is_pure_read()) return rejected_read(sequence, message::Reason::NOT_READ_ONLY, not_a_read_text);
+  return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(outcome.reply)};
+}
+
+template <class Base>
+std::vector<frame> execute_all(role_base* self, const Base& base,
+                               message::SubmitBatch::Reader batch, const sender& from,
+                               const reply_batch_header& header, std::int64_t now_ms) {
+  std::vector<request_reply> replies;
+  replies.reserve(batch.getRequests().size());
+  const auto bytes_max = 2 * self->group().limits.frame_bytes;
+  std::size_t bytes = 0;
+  for (auto request : batch.getRequests()) {
+    replies.push_back(bytes < bytes_max ? execute_read(self, base, request, now_ms)
+                                   : rejected_read({request.getSequence()}, message::Reason::OVERLOADED,
+                                             replies_too_large_text));
+    bytes += replies.back().body.size();
+  }
+  return encode_replies({self->node().id, self->group().replica}, from, self->epoch(), header, replies,
+                        self->group().limits.entry_bytes);
+}
+
+/// What the state has; none while it is not exact.
+log_index consistent_applied_index(role_base* self) {
+  const auto& store = self->store();
+  return store.applied >= store.consistent_index ? store.applied : log_index{};
+}
+
+/// A replica that lost its disk has nothing to show until it knows how new that is.
+bool is_ready(role_base* self, const pending_reads::pending_read& read) {
+  const auto& store = self->store();
+  const auto applied = consistent_applied_index(self);
+  const auto as_of = store.staleness.as_of();
+  const bool consistent = applied >= store.consistent_index && (store.recovery.counts_for_quorum() || as_of);
+  return consistent && understudy::can_serve_read(read.policy, read.arrived_at, applied, as_of);
+}
+
+void send_frames(role_base* self, const sender& to, const std::vector<frame>& frames) {
+  for (const auto& msg : frames) (void)self->node().send(to.node, msg);
+}
+
+/// A replica's own count may be ahead by what clocks run apart. One that may not miss anything sees
+/// what time it was at the leader.
+std::int64_t read_time_ms(role_base* self, const pending_reads::pending_read& read) {
+  const bool linearizable =
+      read.policy.mode == read_policy::kind::bounded && read.policy.staleness == duration{0};
+  const auto leader_time_ms = linearizable ? self->store().staleness.time_ms() : 0;
+  return leader_time_ms != 0 ? leader_time_ms : self->group_time_ms();
+}
+
+void serve_read(role_base* self, const pending_reads::pending_read& read) {
+  opened_frame opened{read.batch};
+  const auto as_of = self->store().staleness.as_of();
+  const auto age = as_of ? std::optional{read.arrived_at - *as_of} : std::nullopt;
+  auto batch = opened.body<message::SubmitBatch>();
+  send_frames(self, read.from, follower_reads::execute_reads(self, batch, read.from, age, read_time_ms(self, read)));
+}
+
+/// What it has waited for in vain.
+std::string timeout_reason(role_base* self, const pending_reads::pending_read& read) {
+  const auto applied = consistent_applied_index(self);
+  if (applied < read.policy.min_index)
+    return "this node has entries up to " + to_string(applied) + ", and the request is to see entry " +
+           to_string(read.policy.min_index) + " (after): is that the Understudy-Index of an answer of " +
+           self->group().name + "?";
+  return "no leader has told this node in time how old its records are; with reads=local it "
+         "answers however old they are";
+}
+
+void expire(role_base* self, pending_reads& reads) {
+  const auto reject_if_expired = [&](const pending_reads::pending_read& read) {
+    if (self->now() < read.deadline) return false;
+    coverage_mark(coverage_point::stale_read_expired);
+    follower_reads::reject(self, read.batch, read.from, message::Reason::NO_LEADER,
+                    timeout_reason(self, read));
+    return true;
+  };
+  std::erase_if(reads.batches, reject_if_expired);
+}
+
+/// One question for all that wait, unless what is known or asked already will do.
+void maybe_request_read_index(role_base* self, pending_reads& reads) {
+  const duration timeout = 2 * self->node().timing.leader_heartbeat;
+  if (reads.read_index_nonce != 0 && self->now() - reads.read_index_sent_at > timeout) reads.read_index_nonce = 0;
+  const auto leader = self->leader();
+  if (leader.is_none() || leader == self->node().id || reads.read_index_nonce != 0) return;
+  const auto newest = self->store().staleness.latest_sample_time();
+  const bool needed = std::ranges::any_of(reads.batches, [&](const auto& read) {
+    const auto required = required_as_of(read.policy, read.arrived_at);
+    return required && (!newest || *newest < *required);
+  });
+  if (!needed) return;
+  reads.read_index_nonce = self->node().ports.random->next() | 1;
+  reads.read_index_sent_at = self->now();
+  self->send_to<message::ReadIndex>(
+      leader, [&](message::ReadIndex::Builder request) { request.setNonce(reads.read_index_nonce); });
+}
+
+void arm_timer(role_base* self, pending_reads& reads) {
+  if (reads.batches.empty() || std::exchange(reads.timer_armed, true)) return;
+  self->after(self->node().timing.leader_heartbeat, [self, &reads] {
+    reads.timer_armed = false;
+    if (self->is_ending()) return;
+    expire(self, reads);
+    follower_reads::serve_ready(self, reads);
+    arm_timer(self, reads);
+  });
+}
+
+}  // namespace
+
+void redirect(role_base& self, const frame& msg, const sender& from, node_id leader) {
+  if (msg.type() != capnp::typeId<message::SubmitBatch>()) return;
+  opened_frame opened{msg};
+  auto batch = opened.body<message::SubmitBatch>();
+  auto requests = batch.getRequests();
+  (void)self.send_frame<message::ReplyBatch>(
+      from.reply_address(), self.epoch(),
+      [&](message::ReplyBatch::Builder body) {
+        body.setSession(batch.getSession());
+        auto replies = body.initReplies(requests.size());
+        for (unsigned i = 0; i < requests.size(); ++i) {
+          replies[i].setSequence(requests[i].getSequence());
+          replies[i].setOutcome(message::Outcome::REDIRECTED);
+          replies[i].setReason(message::Reason::NO_LEADER);
+          replies[i].setLeader(leader.value);
+        }
+      },
+      requests.size() * 8 + 16);
+}
+
+void pending_reads::drain(std::vector<frame>& out) {
+  for (auto& read : batches) out.push_back(std::move(read.batch));
+  batches.clear();
+}
+
+namespace follower_reads {
+
+void reject(role_base* self, const frame& batch, const sender& from, message::Reason reason,
+            const std::string& text) {
+  opened_frame opened{batch};
+  const auto submitted = opened.body<message::SubmitBatch>();
+  std::vector<request_reply> replies;
+  for (auto request : submitted.getRequests())
+    replies.push_back(rejected_read({request.getSequence()}, reason, text));
+  send_frames(self, from,
+       encode_replies({self->node().id, self->group().replica}, from, self->epoch(),
+                      {{submitted.getSession()}, {}, {}}, replies, self->group().limits.entry_bytes));
+}
+
+bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const sender& from) {
+  opened_frame opened{f};
+  auto batch = opened.body<message::SubmitBatch>();
+  if (from.node != self->node().id || batch.getReads() == message::ReadMode::LEADER) return false;
+  const auto now = self->now();
+  pending_reads::pending_read read{f, from, policy_of(batch), now,
+                              now + std::chrono::milliseconds{batch.getTimeoutMillis()}};
+  if (reads.batches.size() >= batches_max) {
+    reject(self, f, from, message::Reason::OVERLOADED,
+           "too many reads wait for this replica to catch up, try again");
+    return true;
+  }
+  reads.batches.push_back(std::move(read));
+  serve_ready(self, reads);
+  if (!reads.batches.empty()) coverage_mark(coverage_point::stale_read_waited);
+  arm_timer(self, reads);
+  return true;
+}
+
+void serve_ready(role_base* self, pending_reads& reads) {
+  if (reads.batches.empty()) return;
+  self->store().staleness.on_applied(consistent_applied_index(self));
+  std::erase_if(reads.batches, [&](const pending_reads::pending_read& read) {
+    if (!is_ready(self, read)) return false;
+    serve_read(self, read);
+    return true;
+  });
+  if (reads.batches.empty()) return;
+  maybe_request_read_index(self, reads);
+}
+
+void handle_read_index_reply(role_base* self, pending_reads& reads, message::ReadIndexReply::Reader reply) {
+  if (reply.getNonce() != reads.read_index_nonce || reads.read_index_nonce == 0) return;
+  reads.read_index_nonce = 0;
+  self->store().staleness.add({reads.read_index_sent_at, {reply.getIndex()}, reply.getTimeMillis()},
+                            consistent_applied_index(self));
+  serve_ready(self, reads);
+}
+
+std::vector<frame> execute_reads(role_base* self, message::SubmitBatch::Reader batch, const sender& from,
+                          std::optional<duration> age, std::int64_t now_ms) {
+  const auto applied = mutant(bug::stale_index_dropped) ? log_index{} : self->store().applied;
+  return execute_all(self, *self->store().state, batch, from, {{batch.getSession()}, applied, age},
+                     now_ms);
+}
+
+std::vector<frame> execute_reads(role_base* self, const uncommitted_state& uncommitted,
+                          message::SubmitBatch::Reader batch, const sender& from, log_index index) {
+  return execute_all(self, uncommitted, batch, from, {{batch.getSession()}, index, duration{0}},
+                     self->group_time_ms());
+}
+
+}  // namespace reading
+}  // namespace understudy

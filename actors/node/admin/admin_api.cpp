@@ -1,0 +1,377 @@
+#include "actors/node/admin/admin_api.hpp"
+
+#include "actors/active_passive/roles.hpp"
+#include "actors/node/admin/admin_actor.hpp"
+#include "actors/node/admin/admin_responses.hpp"
+#include "actors/node/admin/gateway.hpp"
+#include "actors/node/admin/json.hpp"
+#include "actors/node/admin/json_diagnostics.hpp"
+#include "actors/node/admin/admin_client.hpp"
+#include "actors/node/status/group_requests.hpp"
+#include "actors/node/status/partition_status.hpp"
+#include "actors/singleton/keys.hpp"
+
+#include <capnp/dynamic.h>
+#include <xxhash.h>
+
+#include <algorithm>
+#include <charconv>
+
+#include "actors/node/cluster_status.capnp.h"
+#include "messages/status.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr std::string_view services_path = "/api/v1/services/";
+constexpr std::string_view singletons_path = "/api/v1/singletons/";
+constexpr std::string_view leaders_path = "/api/v1/leaders/";
+constexpr milliseconds status_timeout{2000};
+
+std::optional<std::uint64_t> parse_uint64(std::string_view text) {
+  std::uint64_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  return error == std::errc{} && end == text.data() + text.size() ? std::optional{number}
+                                                                  : std::nullopt;
+}
+
+/// What is wrong with the names of a query; empty: nothing. A parameter that is misspelt or
+/// repeated would else be left out in silence, and with it what it was to promise.
+std::string validate_query(const http_request& request,
+                        std::initializer_list<std::string_view> allowed) {
+  const auto& query = request.query;
+  for (const auto& [name, value] : query) {
+    if (std::ranges::find(allowed, name) == allowed.end()) {
+      std::string names;
+      for (const auto each : allowed) names.append(names.empty() ? "" : ", ").append(each);
+      return name + ": there is no such parameter here; " +
+             (names.empty() ? "this path takes none" : "there are " + names);
+    }
+    if (query.count(name) > 1) return name + ": is given twice";
+  }
+  return {};
+}
+
+/// When the request is answered, and by whom: `acknowledge`, `reads`, `after`; under which name it
+/// is executed once; and what the records must be that it changes.
+result<submit_options> parse_submit_options(const http_request& request) {
+  const auto& query = request.query;
+  submit_options options;
+  if (const auto header = request.headers.find("Idempotency-Key"); header != request.headers.end()) {
+    const auto& key = header->second;
+    if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: it is empty"};
+    options.idempotency_key = std::max<std::uint64_t>(XXH3_64bits(key.data(), key.size()), 1);
+  }
+  if (const auto parameter = query.find("acknowledge"); parameter != query.end()) {
+    options.acknowledge = parse_acknowledgement(parameter->second);
+    if (!options.acknowledge)
+      return failure{errc::invalid_input, "acknowledge: async, quorum or all"};
+  }
+  if (const auto parameter = query.find("reads"); parameter != query.end()) {
+    const auto policy = parse_read_policy(parameter->second);
+    if (!policy)
+      return failure{
+          errc::invalid_input,
+          "reads: linearizable, quorum, all, local, or how old an answer may be, as 50ms "
+          "or 2s"};
+    options.reads = *policy;
+    options.read_only = true;
+  }
+  if (const auto parameter = query.find("after"); parameter != query.end())
+    if (!apply_read_token(parameter->second, options.reads))
+      return failure{errc::invalid_input, "after: the Understudy-Index of an earlier answer"};
+  if (const auto header = request.headers.find(if_match_header);
+      header != request.headers.end()) {
+    const auto digest = parse_uint64(header->second);
+    if (!digest)
+      return failure{errc::invalid_input, if_match_header + std::string{": a digest"}};
+    options.if_match = *digest;
+  }
+  return options;
+}
+
+/// What the client may hand on, and how old the answer is.
+http_headers headers_of(const call_outcome& outcome) {
+  http_headers headers;
+  if (auto token = format_read_token(outcome.index, outcome.session_token); !token.empty())
+    headers.emplace("Understudy-Index", std::move(token));
+  if (outcome.age)
+    headers.emplace("Understudy-Age-Ms",
+                    std::to_string(std::chrono::ceil<milliseconds>(*outcome.age).count()));
+  if (outcome.etag != 0)
+    headers.emplace(etag_header, std::to_string(outcome.etag));
+  return headers;
+}
+
+http_response response_of(const call_outcome& outcome, capnp::StructSchema reply) {
+  switch (outcome.kind) {
+    case outcome_kind::rejected: return rejected_response(outcome.reason, outcome.text);
+    case outcome_kind::unknown: return unknown_response(outcome.text);
+    case outcome_kind::done: break;
+  }
+  capnp::FlatArrayMessageReader reader{as_words(outcome.reply)};
+  return {.body = to_json(reader.getRoot<capnp::DynamicStruct>(reply)),
+          .headers = headers_of(outcome)};
+}
+
+/// A full disk refuses writes only. Were it a reason not to be ready, balancers would take all
+/// nodes out, and their reads too.
+std::string ready_body(const std::string& full_services) {
+  const auto warning = full_services.empty() ? "" : ",\"warning\":" + to_json("disk full: " + full_services);
+  return "{\"status\":\"ready\"" + warning + "}";
+}
+
+}  // namespace
+
+std::string_view version() {
+  return UNDERSTUDY_VERSION;
+}
+
+admin_api::admin_api(node_ptr node, std::vector<service> services,
+                     std::vector<service_config> service_configs, status_extension extension)
+    : node_(std::move(node)),
+      services_(std::move(services)),
+      service_configs_(std::move(service_configs)),
+      extension_(std::move(extension)) {
+  for (const auto& each : services_) reported_.push_back({each.name(), partitions_of(each.name())});
+}
+
+void admin_api::handle(http_request request, const http_reply& reply) const {
+  if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.send(*rejection);
+  if (request.method == "GET" && request.path == "/healthz") return handle_health(reply);
+  reply.run_on_worker([this, request = std::move(request), reply] {
+    return request.method == "GET" ? handle_get(request, reply) : handle_post(request, reply);
+  });
+}
+
+void admin_api::handle_get(const http_request& request, const http_reply& reply) const {
+  const auto& path = request.path;
+  if (path == "/api/v1/status") {
+    const auto parameter = request.query.find("partitions");
+    const bool per_partition = parameter != request.query.end() && parameter->second == "true";
+    if (const auto error = validate_query(request, {"partitions"}); !error.empty())
+      return reply.send(error_response(400, error));
+    return with_node_view(reply, [this, reply, per_partition](const node_view& view) {
+      reply.send({200, node_status_json(*node_, view, reported_, per_partition, extension_)});
+    });
+  }
+  if (path == "/readyz")
+    return with_node_view(reply, [this, reply](const node_view& view) {
+      const auto reason = node_unready_reason(view, reported_);
+      reply.send(reason.empty() ? http_response{200, ready_body(services_with_full_disk(view))}
+                             : error_response(503, reason));
+    });
+  if (path == "/metrics")
+    return reply.send({200, node_->metrics->text(), "text/plain; version=0.0.4; charset=utf-8"});
+  if (path == "/")
+    return reply.send({200, std::string{dashboard_page}, "text/html; charset=utf-8"});
+  if (path.starts_with(services_path))
+    return reply.send(error_response(405, "send requests with POST and a JSON body"));
+  reply.send(error_response(404, "no such path"));
+}
+
+void admin_api::handle_post(const http_request& request, const http_reply& reply) const {
+  const std::string_view path = request.path;
+  if (path.starts_with(services_path))
+    return handle_call(path.substr(services_path.size()), request, reply);
+  if (path.starts_with(singletons_path))
+    return reply.send(handle_singleton_handover(path.substr(singletons_path.size())));
+  if (path.starts_with(leaders_path))
+    return handle_leader_transfer(std::string{path.substr(leaders_path.size())}, request, reply);
+  reply.send(error_response(404, "no such path"));
+}
+
+void admin_api::handle_health(const http_reply& reply) const {
+  // At one long piece of work it lives, and a restart would cost more than waiting.
+  const bool is_busy =
+      node_->ports.clock->now() - node_->ports.busy_heartbeat->last_busy_at(node_->id) < event_loop_grace;
+  reply.set_fallback(event_loop_grace,
+                  is_busy ? http_response{200, "{\"status\":\"at work\"}"}
+                        : error_response(503, "the node's loop did not answer within 1 s"));
+  if (auto admin = node_->registry->find(admin_key()))
+    understudy::post(admin, task{[reply] { reply.send({200, "{\"status\":\"ok\"}"}); }});
+}
+
+void admin_api::with_node_view(const http_reply& reply,
+                          std::function<void(const node_view&)> callback) const {
+  reply.set_fallback(status_timeout, error_response(503, "the node does not answer"));
+  if (auto admin = node_->registry->find(admin_key()))
+    understudy::post(admin, node_view_query{[reply, callback = std::move(callback)](const view_ptr& view) {
+               reply.run_on_worker([view, callback] { callback(*view); });
+             }});
+}
+
+const service* admin_api::find_service(std::string_view name) const {
+  const auto it = std::ranges::find(services_, name, &service::name);
+  return it == services_.end() ? nullptr : &*it;
+}
+
+const service_config* admin_api::find_config(std::string_view service) const {
+  const auto it = std::ranges::find(service_configs_, service, &service_config::name);
+  return it == service_configs_.end() ? nullptr : &*it;
+}
+
+bool admin_api::is_replicated(std::string_view service) const {
+  const auto* settings = find_config(service);
+  return settings != nullptr && settings->replication != replication_pattern::none;
+}
+
+std::uint32_t admin_api::partitions_of(std::string_view service) const {
+  const auto* settings = find_config(service);
+  return settings == nullptr ? 1 : settings->partitions;
+}
+
+result<std::optional<std::uint32_t>> admin_api::parse_partition(const std::string& service,
+                                                                const http_request& request) const {
+  const auto parameter = request.query.find("partition");
+  if (parameter == request.query.end()) return std::optional<std::uint32_t>{};
+  const auto selected = parse_uint64(parameter->second);
+  if (!selected || *selected >= partitions_of(service))
+    return failure{errc::invalid_input, "partition: " + service + " has 0 to " +
+                                            std::to_string(partitions_of(service) - 1)};
+  return std::optional{static_cast<std::uint32_t>(*selected)};
+}
+
+void admin_api::handle_call(std::string_view target, const http_request& request,
+                     const http_reply& reply) const {
+  const auto reject = [&](int status, const std::string& reason) {
+    reply.send(error_response(status, reason));
+  };
+  auto slash = target.find('/');
+  if (slash == std::string_view::npos)
+    return reject(404, "the path of a request is " + std::string{services_path} + "SERVICE/TYPE");
+  auto name = std::string{target.substr(0, slash)};
+  auto type_name = target.substr(slash + 1);
+  const auto* target_service = find_service(name);
+  if (target_service == nullptr) return reject(404, "there is no service " + name);
+  if (type_name == "members") return handle_members_change(name, request, reply);
+  const auto* type = target_service->find(type_name);
+  if (type == nullptr)
+    return reject(404, "service " + name + " has no request " + std::string{type_name});
+  if (const auto error = validate_query(request, {"acknowledge", "reads", "after"}); !error.empty())
+    return reject(400, error);
+  const auto options = parse_submit_options(request);
+  if (!options) return reject(400, options.error().text);
+  if (*options != submit_options{} && !is_replicated(name))
+    return reject(400, name + " is not replicated: leave out acknowledge, reads, after and " +
+                           "Idempotency-Key");
+  using reads = read_policy::kind;
+  const auto* settings = find_config(name);
+  const bool needs_other_replicas =
+      (*options).reads.mode == reads::linearizable || (*options).reads.mode == reads::all;
+  if (request.query.contains("reads") && needs_other_replicas && settings != nullptr &&
+      settings->replication == replication_pattern::leader_leader)
+    return reject(400,
+                  "reads: every node leads " + name +
+                      ", so none can tell whether another has taken a newer write; leave it out");
+  execute(name, *type, request.body, *options, reply);
+}
+
+void admin_api::execute(const std::string& name, const service::request_type& type,
+                        std::string_view body, const submit_options& options,
+                        const http_reply& reply) const {
+  auto request = std::make_shared<capnp::MallocMessageBuilder>();
+  auto parsed = from_json(body, request->initRoot<capnp::DynamicStruct>(type.request));
+  if (!parsed) return reply.send(error_response(400, parsed.error().text));
+  const auto missing = find_missing_key_field(body, type, request->getRoot<capnp::AnyPointer>().asReader());
+  if (!missing.empty()) return reply.send(error_response(400, missing));
+  auto gateway = node_->registry->find(gateway_key(name));
+  if (!gateway) return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
+  reply.set_fallback(
+      node_->timing.request_timeout + event_loop_grace,
+      options.read_only
+          ? rejected_response(message::Reason::TIMED_OUT,
+                              "the node ended or was silent: send it again")
+          : unknown_response("the node ended or was silent; it may or may not have happened"));
+  auto on_outcome = [reply, schema = type.reply](call_outcome outcome) {
+    reply.run_on_worker(
+        [reply, schema, outcome = std::move(outcome)] { reply.send(response_of(outcome, schema)); });
+  };
+  const auto* settings = find_config(name);
+  const bool has_explicit_reads = settings == nullptr || options.read_only || options.idempotency_key != 0;
+  understudy::post(gateway, execute_request{type.id, std::move(request), std::move(on_outcome), options,
+                                    has_explicit_reads ? read_policy{} : settings->reads});
+}
+
+void admin_api::handle_members_change(const std::string& name, const http_request& request,
+                               const http_reply& reply) const {
+  const auto reject = [&](int status, const std::string& reason) {
+    reply.send(error_response(status, reason));
+  };
+  if (const auto error = validate_query(request, {"partition"}); !error.empty())
+    return reject(400, error);
+  capnp::MallocMessageBuilder arena;
+  auto built = arena.initRoot<message::ConfChangeRequest>();
+  if (auto parsed = from_json(request.body, built); !parsed) return reject(400, parsed.error().text);
+  auto change_body = built.asReader();
+  if (change_body.getNode().size() == 0) return reject(400, "node: which one?");
+  const std::string address = change_body.getAddress();
+  if (!address.empty())
+    if (auto endpoint = parse_endpoint(address); !endpoint)
+      return reject(400, "address: " + endpoint.error().text);
+  const auto selected = parse_partition(name, request);
+  if (!selected) return reject(400, selected.error().text);
+  if (!is_replicated(name)) return reject(409, name + " is not replicated: it has no members");
+  std::vector<partition_id> groups;
+  for (std::uint32_t i = 0; i < partitions_of(name); ++i)
+    if (!*selected || **selected == i) groups.push_back({i, partitions_of(name)});
+  const members_client::change_request change{
+      name, {}, change_body.getAction(), change_body.getNode(), address, change_body.getWitness()};
+  change_group_members(*node_, change, groups, reply);
+}
+
+http_response admin_api::handle_singleton_handover(std::string_view target) const {
+  const auto slash = target.find('/');
+  const auto name = target.substr(0, slash);
+  if (slash == std::string_view::npos || target.substr(slash + 1) != "handover")
+    return error_response(404, "the path is " + std::string{singletons_path} + "NAME/handover");
+  if (!node_->registry->find(singletons::manager_key(name)))
+    return error_response(404, "there is no singleton " + std::string{name});
+  if (!node_->registry->find(singletons::instance_key(name)))
+    return error_response(409, std::string{name} + " does not live on this node");
+  auto group_supervisor = node_->registry->find(replica_key(name));
+  if (!group_supervisor) return error_response(503, "the node is not serving");
+  understudy::post(group_supervisor, active_passive::handover_command{});
+  return {202, "{\"status\":\"asked\"}"};
+}
+
+void admin_api::handle_leader_transfer(const std::string& service, const http_request& request,
+                     const http_reply& reply) const {
+  if (find_service(service) == nullptr)
+    return reply.send(error_response(404, "there is no service " + service));
+  if (const auto error = validate_query(request, {"partition"}); !error.empty())
+    return reply.send(error_response(400, error));
+  capnp::MallocMessageBuilder arena;
+  auto transfer = arena.initRoot<message::LeaderTransferRequest>();
+  if (auto parsed = from_json(request.body, transfer); !parsed)
+    return reply.send(error_response(400, parsed.error().text));
+  const auto selected = parse_partition(service, request);
+  if (!selected) return reply.send(error_response(400, selected.error().text));
+  const std::string name{transfer.getNode().cStr()};
+  with_node_view(reply, [this, service, target = peer{node_id_of(name), name}, selected = *selected,
+                    reply](const node_view& view) { handle_leader_transfer(service, target, selected, view, reply); });
+}
+
+void admin_api::handle_leader_transfer(const std::string& service, const peer& target,
+                     std::optional<std::uint32_t> partition, const node_view& view,
+                     const http_reply& reply) const {
+  // The groups know who belongs to them; the configuration says only where it began.
+  if (!node_->has_node(target.id) && !has_member(view, service, target.name))
+    return reply.send(error_response(
+        400, "there is no node " + target.name + ", and no member of " + service + " has that name"));
+  const auto count = partitions_of(service);
+  if (partition) return transfer_group_leaders(*node_, service, target, {{*partition, count}}, reply);
+  if (count == 1) return transfer_group_leaders(*node_, service, target, {{}}, reply);
+  std::vector<partition_id> led;
+  if (const auto it = view.services.find(service); it != view.services.end())
+    for (const auto i : partitions_led_by(it->second, node_->name)) led.push_back({i, count});
+  if (led.empty())
+    return reply.send(
+        failure_response(409, "rejected", "refused", node_->name + " leads no partition of " + service));
+  transfer_group_leaders(*node_, service, target, led, reply);
+}
+
+}  // namespace understudy

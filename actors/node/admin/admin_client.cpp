@@ -1,0 +1,81 @@
+#include "actors/node/admin/admin_client.hpp"
+
+#include "actors/node/admin/admin_responses.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "runtime/net/http/http_client.hpp"
+
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+constexpr const char* target_node_header = "Understudy-To";
+constexpr int http_misdirected_request = 421;
+
+/// A node that listens at every address of its machine is reached where its links are.
+endpoint admin_endpoint(const node_config& node) {
+  const bool is_wildcard = node.admin.host == "0.0.0.0" || node.admin.host == "::";
+  return {is_wildcard ? node.address.host : node.admin.host, node.admin.port};
+}
+
+/// It starts or stops: the request was certainly not executed.
+bool is_not_serving(const http_response& response) {
+  return response.status == 503 && response.body.find("\"reason\":\"stopping\"") != std::string::npos;
+}
+
+}  // namespace
+
+std::optional<http_response> reject_if_misdirected(const node_context& node,
+                                             const http_request& request) {
+  const auto target = request.headers.find(target_node_header);
+  if (target == request.headers.end() || target->second == node.cluster + "/" + node.name)
+    return std::nullopt;
+  return error_response(http_misdirected_request, "this is node " + node.name + " of cluster " + node.cluster);
+}
+
+std::vector<const node_config*> admin_nodes(const cluster_config& config,
+                                              const std::string& only_node) {
+  std::vector<const node_config*> nodes;
+  for (const auto& node : config.nodes)
+    if (node.admin.port != 0 && (only_node.empty() || only_node == node.name)) nodes.push_back(&node);
+  return nodes;
+}
+
+result<http_response> call_node(const cluster_config& config, const node_config& node,
+                                http_request request, std::chrono::milliseconds timeout) {
+  const auto address = admin_endpoint(node);
+  request.headers.insert_or_assign(target_node_header, config.name + "/" + node.name);
+  auto response = http_call(address, request, timeout);
+  if (response && response->status == http_misdirected_request)
+    return failure{errc::unreachable,
+                   "another node answers at " + to_string(address) + ": " + response->body};
+  // A node answers in JSON, whatever it answers.
+  if (response && !response->content_type.starts_with("application/json"))
+    return failure{errc::unreachable, "another program answers at " + to_string(address)};
+  return response;
+}
+
+result<http_response> call_first_reachable(const cluster_config& config,
+                                 const std::vector<const node_config*>& nodes,
+                                 const http_request& request, std::chrono::milliseconds timeout) {
+  result<http_response> response = failure{errc::unreachable, "no node has an admin address"};
+  for (const auto* node : nodes) {
+    response = call_node(config, *node, request, timeout);
+    const bool reached = response || response.error().code != errc::unreachable;
+    if (reached && !(response && is_not_serving(*response))) return response;
+  }
+  return response;
+}
+
+int print_response(const http_response& response) {
+  std::fprintf(response.status == 200 ? stdout : stderr, "%s\n", response.body.c_str());
+  if (response.status == 200) return exit_ok;
+  return response.status == 400 || response.status == 404 ? exit_usage : exit_failed;
+}
+
+std::chrono::milliseconds call_timeout(const cluster_config& config) {
+  return config.timing.request_timeout + std::chrono::milliseconds{2000};
+}
+
+}  // namespace understudy

@@ -1,0 +1,45 @@
+#include "actors/node/admin/admin_responses.hpp"
+
+#include "actors/node/admin/json.hpp"
+
+namespace understudy {
+
+namespace {
+
+std::string name_of(message::Reason reason) {
+  auto enumerants = capnp::Schema::from<message::Reason>().getEnumerants();
+  auto index = static_cast<unsigned>(reason);
+  return index < enumerants.size() ? enumerants[index].getProto().getName().cStr() : std::to_string(index);
+}
+
+int http_status_of(message::Reason reason) {
+  switch (reason) {
+    case message::Reason::FAILED: return 422;
+    case message::Reason::MALFORMED:
+    case message::Reason::NOT_READ_ONLY: return 400;
+    case message::Reason::PRECONDITION_FAILED: return 409;
+    default: return 503;
+  }
+}
+
+}  // namespace
+
+http_response error_response(int status, std::string_view text) {
+  return {status, "{\"error\":" + to_json(text) + "}"};
+}
+
+http_response failure_response(int status, const char* outcome, const std::string& reason,
+                       std::string_view text) {
+  return {status, "{\"outcome\":" + to_json(outcome) + ",\"reason\":" + to_json(reason) +
+                      ",\"text\":" + to_json(text) + "}"};
+}
+
+http_response rejected_response(message::Reason reason, std::string_view text) {
+  return failure_response(http_status_of(reason), "rejected", name_of(reason), text);
+}
+
+http_response unknown_response(std::string_view text) {
+  return failure_response(504, "unknown", "timedOut", text);
+}
+
+}  // namespace understudy

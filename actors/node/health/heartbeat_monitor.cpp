@@ -1,0 +1,301 @@
+#include "actors/node/health/heartbeat_monitor.hpp"
+
+#include "actors/node/health/clock_skew_monitor.hpp"
+#include "runtime/cluster/node_discovered.hpp"
+#include "actors/node/health/phi_accrual.hpp"
+#include "runtime/node/node_actor.hpp"
+
+#include <algorithm>
+
+#include "messages/link.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+/// Those who watch early are told when a silence is so unusual, and longer than a busy machine's
+/// scheduler may take.
+constexpr double early_phi = 3;
+constexpr milliseconds early_silence_min{100};
+
+struct monitored_node {
+  monitored_node(peer other, phi_accrual::options options) : identity(std::move(other)), detector(options) {}
+
+  peer identity;
+  phi_accrual detector;
+  node_state state = node_state::unknown;
+  std::uint64_t version = 0;
+  std::string reason;
+  std::uint64_t incarnation = 0;  ///< 0: never heard
+  std::uint64_t ended_incarnation = 0;         ///< the incarnation that ended
+  time_point ignore_ended_until;          ///< so long its beats are taken for late ones
+  std::optional<time_point> last_contact;
+  bool suspected_early = false;  ///< alive, but suspected by those who watch early
+  metrics::gauge alive_gauge;
+};
+
+struct status_watcher {
+  caf::actor actor;
+  bool early;
+};
+
+class heartbeat_monitor final : public node_actor {
+ public:
+  heartbeat_monitor(caf::actor_config& config, node_ptr context, std::shared_ptr<node_status_table> table);
+
+ protected:
+  caf::behavior make_behavior() override;
+
+ private:
+  void add(const peer& other);
+  void tick();
+  void check_clocks(time_point time);
+  void send_heartbeats();
+  void discount_local_pause(time_point now);
+  void check_liveness(monitored_node& target, time_point now);
+  void on_heartbeat(monitored_node& target, std::uint64_t incarnation);
+  void on_leave(node_id from, std::uint64_t incarnation);
+  void end_incarnation(monitored_node& target, time_point time);
+  void set_state(monitored_node& target, node_state state, std::string reason, bool process_ended = false);
+  void on_link_down(const link_down& down);
+  void notify_early(const monitored_node& target, node_state state, const char* reason,
+                  bool process_ended = false);
+  void publish(const monitored_node& target);
+  void add_watcher(const watch_nodes& watch);
+  void send_leave();
+  monitored_node* find(node_id id);
+
+  std::shared_ptr<node_status_table> table_;
+  phi_accrual::options detector_options_;
+  std::vector<monitored_node> nodes_;
+  std::vector<status_watcher> watchers_;
+  std::uint64_t last_version_ = 0;
+  std::uint64_t sequence_ = 0;
+  time_point tick_due_;
+  time_point on_schedule_since_;  ///< this node's own ticks come on time
+  time_point grace_until_;
+  metrics::counter local_pauses_;
+  clock_skew_monitor skew_monitor_;
+  time_point clock_check_due_;
+};
+
+heartbeat_monitor::heartbeat_monitor(caf::actor_config& config, node_ptr context,
+                                     std::shared_ptr<node_status_table> table)
+    : node_actor(config, std::move(context)), table_(std::move(table)), skew_monitor_(node()) {
+  const auto& timing = node().timing;
+  // At the profiles' ratios phi 8 then is about 9 intervals of silence.
+  detector_options_ = {timing.heartbeat, timing.heartbeat * 3 / 2};
+  for (const auto& other : node().nodes) add(other);
+  local_pauses_ = node().metrics->make_counter("understudy_heartbeat_doubts_total",
+                                         "Times this node was itself not scheduled");
+  register_as(monitor_key());
+}
+
+void heartbeat_monitor::add(const peer& other) {
+  if (other.id == node().id || find(other.id) != nullptr) return;
+  nodes_.emplace_back(other, detector_options_);
+  nodes_.back().alive_gauge = node().metrics->make_gauge(
+      "understudy_member_alive", "1 while its heartbeats come", {{"member", other.name}});
+  publish(nodes_.back());
+}
+
+caf::behavior heartbeat_monitor::make_behavior() {
+  set_down_handler([this](const caf::down_msg& down) {
+    std::erase_if(watchers_,
+                  [&](const status_watcher& w) { return w.actor.address() == down.source; });
+  });
+  set_exit_handler([this](const caf::exit_msg& exit) {
+    if (!exit.reason) return;
+    if (exit.reason == caf::exit_reason::user_shutdown) send_leave();
+    quit(exit.reason);
+  });
+  tick_due_ = grace_until_ = on_schedule_since_ = now();
+  tick();
+  dispatch_table table{{
+      on<message::Heartbeat>([this](message::Heartbeat::Reader heartbeat, const understudy::sender& from) {
+        auto* other = find(from.node);
+        if (other == nullptr) return;
+        on_heartbeat(*other, heartbeat.getIncarnation());
+        node().clocks->record(from.node, heartbeat.getWallMillis(), now());
+      }),
+      on<message::Leave>([this](message::Leave::Reader leave, const understudy::sender& from) {
+        on_leave(from.node, leave.getIncarnation());
+      }),
+  }};
+  return serve(std::move(table), {[this](const watch_nodes& watch) { add_watcher(watch); },
+                                  [this](const link_down& down) { on_link_down(down); },
+                                  [this](const link_up&) { send_heartbeats(); },
+                                  [this](const node_discovered& discovered) {
+                                    add({discovered.node, discovered.name});
+                                  }});
+}
+
+void heartbeat_monitor::tick() {
+  const auto time = now();
+  node().ports.busy_heartbeat->on_loop_iteration();
+  const auto delay = time - tick_due_;
+  if (delay > node().timing.heartbeat_timeout / 4) discount_local_pause(time);
+  if (delay > node().timing.heartbeat / 2) on_schedule_since_ = time;
+  send_heartbeats();
+  if (time >= grace_until_)
+    for (auto& target : nodes_) check_liveness(target, time);
+  if (time >= clock_check_due_) check_clocks(time);
+  tick_due_ = time + node().timing.heartbeat;
+  after(node().timing.heartbeat, [this] { tick(); });
+}
+
+void heartbeat_monitor::check_clocks(time_point time) {
+  clock_check_due_ = time + clock_skew_monitor::interval;
+  skew_monitor_.check({node().id, node().name});
+  for (const auto& target : nodes_) skew_monitor_.check(target.identity);
+}
+
+void heartbeat_monitor::send_heartbeats() {
+  auto heartbeat = make_frame<message::Heartbeat>({0, {node().id, key()}, key(), {}},
+                                             [this](message::Heartbeat::Builder builder) {
+                                               builder.setSequence(++sequence_);
+                                               builder.setIncarnation(node().incarnation);
+                                               builder.setWallMillis(node().ports.clock->wall_ms());
+                                             });
+  for (const auto& target : nodes_) (void)node().send(target.identity.id, heartbeat);
+}
+
+// This node was stopped or starved. What it did not hear in that time says nothing.
+void heartbeat_monitor::discount_local_pause(time_point time) {
+  local_pauses_.add();
+  grace_until_ = time + node().timing.heartbeat_timeout;
+  for (auto& target : nodes_) target.detector.skip_interval(time);
+  auto delay = std::chrono::duration_cast<milliseconds>(time - tick_due_);
+  node().ports.log->write(severity::warning, "heartbeat_late", {{"late_ms", delay.count()}});
+}
+
+void heartbeat_monitor::check_liveness(monitored_node& target, time_point time) {
+  // Before the next beat is due nothing can be unusual.
+  if (target.state != node_state::alive || target.detector.silence(time) < node().timing.heartbeat) return;
+  // Who is at work cannot beat: that is no silence.
+  const auto last_busy = node().ports.busy_heartbeat->last_busy_at(target.identity.id);
+  if (time - last_busy < target.detector.silence(time)) target.detector.skip_interval(last_busy);
+  const auto silence = target.detector.silence(time);
+  const auto phi = target.detector.phi(time);
+  if (silence < node().timing.heartbeat_timeout && phi < node().timing.phi_threshold) {
+    // Where machines are busy, others are scheduled as late as this node.
+    const bool unusual = silence >= early_silence_min && phi >= early_phi;
+    if (unusual && on_schedule_since_ <= time - silence && !std::exchange(target.suspected_early, true))
+      notify_early(target, node_state::unknown, "misses its heartbeats");
+    return;
+  }
+  auto elapsed = target.last_contact ? time - *target.last_contact : silence;
+  auto ms = std::chrono::duration_cast<milliseconds>(elapsed).count();
+  set_state(target, node_state::suspected, "was not heard for " + std::to_string(ms) + " ms");
+}
+
+void heartbeat_monitor::on_heartbeat(monitored_node& target, std::uint64_t incarnation) {
+  const auto time = now();
+  if (incarnation == 0) return;
+  if (incarnation == target.ended_incarnation && time < target.ignore_ended_until) return;
+  const bool restarted = target.incarnation != 0 && target.incarnation != incarnation;
+  if (restarted) end_incarnation(target, time);
+  if (restarted || target.state != node_state::alive) {
+    target.detector.reset(time);
+    node().ports.busy_heartbeat->set_incarnation(target.identity.id, incarnation);
+  }
+  target.incarnation = incarnation;
+  target.detector.record_heartbeat(time);
+  target.last_contact = time;
+  if (table_) table_->record_contact(target.identity.id, time);
+  const bool suspected_early = std::exchange(target.suspected_early, false);
+  if (restarted)
+    set_state(target, node_state::alive, "was restarted", true);
+  else if (target.state == node_state::unknown)
+    set_state(target, node_state::alive, "is heard");
+  else if (target.state == node_state::suspected)
+    set_state(target, node_state::alive, "is heard again");
+  else if (suspected_early)
+    notify_early(target, node_state::alive, "is heard again");
+}
+
+void heartbeat_monitor::on_leave(node_id from, std::uint64_t incarnation) {
+  auto* target = find(from);
+  if (target == nullptr || incarnation == 0 || target->incarnation != incarnation) return;
+  end_incarnation(*target, now());
+  if (target->state == node_state::alive) set_state(*target, node_state::suspected, "said goodbye");
+}
+
+// Beats of the ended incarnation may still be under way, but not for ever: should it live
+// after all, it is heard again.
+void heartbeat_monitor::end_incarnation(monitored_node& target, time_point time) {
+  target.ended_incarnation = target.incarnation;
+  target.ignore_ended_until = time + node().timing.heartbeat_timeout;
+  node().ports.busy_heartbeat->set_incarnation(target.identity.id, 0);
+}
+
+void heartbeat_monitor::set_state(monitored_node& target, node_state state, std::string reason,
+                               bool process_ended) {
+  target.state = state;
+  target.suspected_early = false;
+  target.reason = std::move(reason);
+  target.version = ++last_version_;
+  target.alive_gauge.set(state == node_state::alive ? 1 : 0);
+  publish(target);
+  node().ports.log->write(severity::event,
+                          target.identity.name + " " + target.reason + " (seen from " + node().name + ")");
+  for (const auto& each : watchers_)
+    post(each.actor, node_status_changed{target.identity.id, target.state, target.version, target.reason, process_ended});
+}
+
+/// The kernel closes a dead process's connections first. Its port may refuse others only after a
+/// second, when the disk is busy.
+void heartbeat_monitor::on_link_down(const link_down& down) {
+  auto* target = find(down.node);
+  if (target == nullptr || target->state != node_state::alive) return;
+  if (down.refused)
+    set_state(*target, node_state::suspected, "is gone (its port refuses connections)", true);
+  else if (!std::exchange(target->suspected_early, true))
+    notify_early(*target, node_state::unknown, "has closed its connection", true);
+}
+
+void heartbeat_monitor::notify_early(const monitored_node& target, node_state state, const char* reason,
+                                   bool process_ended) {
+  node().ports.log->write(severity::info, "member_told_early",
+                          {{"member", target.identity.name}, {"state", to_string(state)}, {"why", reason}});
+  for (const auto& each : watchers_)
+    if (each.early) post(each.actor, node_status_changed{target.identity.id, state, target.version, reason, process_ended});
+}
+
+void heartbeat_monitor::publish(const monitored_node& target) {
+  if (table_) table_->put({target.identity.id, target.identity.name, target.state, target.version, target.reason, target.last_contact});
+}
+
+void heartbeat_monitor::add_watcher(const watch_nodes& watch) {
+  const auto& watcher = watch.watcher;
+  if (!watcher) return;
+  if (std::ranges::find(watchers_, watcher, &status_watcher::actor) == watchers_.end()) {
+    watchers_.push_back({watcher, watch.early});
+    monitor(watcher);
+  }
+  for (const auto& target : nodes_) post(watcher, node_status_changed{target.identity.id, target.state, target.version, target.reason});
+}
+
+void heartbeat_monitor::send_leave() {
+  for (const auto& target : nodes_)
+    (void)send_frame<message::Leave>(
+        {target.identity.id, key()}, {},
+        [this](message::Leave::Builder leave) { leave.setIncarnation(node().incarnation); });
+}
+
+monitored_node* heartbeat_monitor::find(node_id id) {
+  for (auto& target : nodes_)
+    if (target.identity.id == id) return &target;
+  return nullptr;
+}
+
+}  // namespace
+
+caf::actor spawn_heartbeat_monitor(caf::actor_system& system, node_ptr node,
+                                   std::shared_ptr<node_status_table> table) {
+  return system.spawn<heartbeat_monitor>(std::move(node), std::move(table));
+}
+
+}  // namespace understudy

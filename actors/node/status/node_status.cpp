@@ -1,0 +1,128 @@
+#include "actors/node/status/node_status.hpp"
+
+#include "actors/node/admin/admin_api.hpp"
+#include "actors/node/admin/json.hpp"
+#include "actors/node/status/partition_status.hpp"
+
+#include <capnp/message.h>
+
+#include <algorithm>
+#include <chrono>
+
+namespace understudy {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, const peer& subject,
+               const node_context& context) {
+  const bool self = subject.id == context.id;
+  out.setName(subject.name);
+  out.setState(self ? "alive" : "unknown");
+  out.setLastContactMillis(self ? 0 : -1);
+  if (const auto reason = context.identity->foreign_reason(subject.id, view.now); !reason.empty())
+    out.setForeign(reason);
+  for (const auto& peer_status : view.peers) {
+    if (peer_status.node != subject.id) continue;
+    out.setState(to_string(peer_status.state));
+    if (!peer_status.last_contact) continue;
+    auto age = std::chrono::duration_cast<milliseconds>(view.now - *peer_status.last_contact);
+    out.setLastContactMillis(age.count());
+  }
+}
+
+void fill_services(message::NodeStatus::Builder out, const node_view& view,
+                   const std::vector<reported_service>& services, const std::string& node, bool per_partition) {
+  auto list = out.initServices(static_cast<unsigned>(services.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    const auto& service = services[i];
+    const auto it = view.services.find(service.name);
+    const auto statuses = it == view.services.end() ? service_view{} : it->second;
+    if (service.partitions > 1) {
+      fill_partitioned(list[i], service, statuses, node, per_partition);
+      continue;
+    }
+    if (statuses.empty()) {
+      list[i].setName(service.name);
+      list[i].setRole("unknown");
+    } else {
+      opened_frame opened{statuses.begin()->second};
+      list.setWithCaveats(i, opened.body<message::ServiceStatus>());
+    }
+    fill_defaults(list[i]);
+  }
+}
+
+// Why this node's replicas of a service cannot answer now; empty when they can.
+std::string service_unready_reason(const node_view& view, const std::string& service,
+                            std::uint32_t partitions) {
+  const auto it = view.services.find(service);
+  for (std::uint32_t i = 0; i < partitions; ++i) {
+    const auto name = group_name(service, {i, partitions});
+    if (it == view.services.end() || !it->second.contains(i))
+      return name + ": its seat does not answer";
+    opened_frame opened{it->second.at(i)};
+    if (auto reason = replica_unready_reason(name, opened.body<message::ServiceStatus>()); !reason.empty()) return reason;
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string node_status_json(const node_context& node, const node_view& view,
+                      const std::vector<reported_service>& services, bool per_partition,
+                      const status_extension& extension) {
+  capnp::MallocMessageBuilder arena;
+  auto status = arena.initRoot<message::NodeStatus>();
+  status.setNode(node.name);
+  status.setCluster(node.cluster);
+  status.setVersion(std::string{version()});
+  if (const auto id = node.identity->id(); !id.is_none()) status.setClusterId(format_cluster_id(id));
+  status.setUptimeMillis(
+      static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(view.uptime).count()));
+  auto peers = node.nodes;
+  for (const auto& peer_status : view.peers)
+    if (!node.has_node(peer_status.node)) peers.push_back({peer_status.node, peer_status.name});
+  auto nodes = status.initNodes(static_cast<unsigned>(peers.size()));
+  for (unsigned i = 0; i < nodes.size(); ++i) {
+    fill_peer(nodes[i], view, peers[i], node);
+    nodes[i].setClockOffsetMillis(node.clock_offset_ms(peers[i].id));
+  }
+  fill_services(status, view, services, node.name, per_partition);
+  if (extension) extension(node, status);
+  return to_json(status.asReader());
+}
+
+std::string node_unready_reason(const node_view& view, const std::vector<reported_service>& services) {
+  for (const auto& service : services)
+    if (auto reason = service_unready_reason(view, service.name, service.partitions); !reason.empty())
+      return reason;
+  return {};
+}
+
+std::string services_with_full_disk(const node_view& view) {
+  std::string names;
+  for (const auto& [service, statuses] : view.services) {
+    const bool full = std::ranges::any_of(statuses, [](const auto& each) {
+      opened_frame opened{each.second};
+      const auto status = opened.body<message::ServiceStatus>();
+      return status.getDiskFull() || status.getPeerDisksFull();
+    });
+    if (full) names += (names.empty() ? "" : ", ") + service;
+  }
+  return names;
+}
+
+bool has_member(const node_view& view, const std::string& service, std::string_view name) {
+  const auto it = view.services.find(service);
+  if (it == view.services.end()) return false;
+  for (const auto& [partition, status_frame] : it->second) {
+    opened_frame opened{status_frame};
+    for (auto group_member : opened.body<message::ServiceStatus>().getMembers())
+      if (group_member.getName().cStr() == name) return true;
+  }
+  return false;
+}
+
+}  // namespace understudy

@@ -1,0 +1,135 @@
+#include "actors/node/status/partition_status.hpp"
+
+#include <algorithm>
+#include <array>
+#include <map>
+
+namespace understudy {
+
+namespace {
+
+using service_status = message::ServiceStatus;
+
+/// Of a follower, over the partitions that are led here.
+struct follower_summary {
+  std::uint64_t match = 0;
+  std::uint64_t lag_entries = 0;
+  std::uint64_t lag_ms = 0;
+  std::uint32_t snapshot_percent = 0;
+  bool in_sync = true;
+  bool recovering = false;
+
+  void add_to_summary(service_status::Replica::Reader status) {
+    match += status.getMatchIndex();
+    lag_entries += status.getLagEntries();
+    lag_ms = std::max(lag_ms, status.getLagMillis());
+    snapshot_percent = std::max(snapshot_percent, status.getSnapshotPercent());
+    in_sync = in_sync && status.getInSync();
+    recovering = recovering || status.getRecovering();
+  }
+};
+
+void add_to_summary(service_status::Builder summary, service_status::Reader status, const std::string& node) {
+  summary.setEpoch(std::max(summary.getEpoch(), status.getEpoch()));
+  summary.setCommitIndex(summary.getCommitIndex() + status.getCommitIndex());
+  summary.setAppliedIndex(summary.getAppliedIndex() + status.getAppliedIndex());
+  summary.setLastIndex(summary.getLastIndex() + status.getLastIndex());
+  summary.setRecords(summary.getRecords() + status.getRecords());
+  summary.setLogBytes(summary.getLogBytes() + status.getLogBytes());
+  summary.setLostWrites(summary.getLostWrites() + status.getLostWrites());
+  summary.setLostWritesUnacknowledged(summary.getLostWritesUnacknowledged() + status.getLostWritesUnacknowledged());
+  summary.setLostWritesDropped(summary.getLostWritesDropped() + status.getLostWritesDropped());
+  summary.setMembersCommitted(summary.getMembersCommitted() && status.getMembersCommitted());
+  summary.setDiskFull(summary.getDiskFull() || status.getDiskFull());
+  summary.setPeerDisksFull(summary.getPeerDisksFull() || status.getPeerDisksFull());
+  if (is_led_by(status, node)) summary.setLeaderPartitions(summary.getLeaderPartitions() + 1);
+  if (status.getLeader().size() > 0) summary.setLeaderlessPartitions(summary.getLeaderlessPartitions() - 1);
+  if (!summary.hasReason() && status.getReason().size() > 0) summary.setReason(status.getReason());
+}
+
+void copy_common_fields(service_status::Builder summary, service_status::Reader status) {
+  summary.setAcknowledge(status.getAcknowledge());
+  summary.setDurability(status.getDurability());
+  summary.setSyncIntervalMillis(status.getSyncIntervalMillis());
+  summary.setMembers(status.getMembers());
+}
+
+void fill_followers(service_status::Builder out,
+                    const std::map<std::string, follower_summary>& followers) {
+  auto list = out.initReplicas(static_cast<unsigned>(followers.size()));
+  unsigned index = 0;
+  for (const auto& [node, summary] : followers) {
+    auto entry = list[index++];
+    entry.setNode(node);
+    entry.setMatchIndex(summary.match);
+    entry.setLagEntries(summary.lag_entries);
+    entry.setLagMillis(summary.lag_ms);
+    entry.setSnapshotPercent(summary.snapshot_percent);
+    entry.setInSync(summary.in_sync);
+    entry.setRecovering(summary.recovering);
+  }
+}
+
+}  // namespace
+
+bool is_led_by(service_status::Reader status, const std::string& node) {
+  return !node.empty() && status.getLeader() == node;
+}
+
+void fill_partitioned(service_status::Builder out, const reported_service& service,
+                      const service_view& view, const std::string& node, bool per_partition) {
+  out.setName(service.name);
+  out.setRole("partitioned");
+  out.setPartitions(service.partitions);
+  out.setLeaderlessPartitions(service.partitions);
+  out.setMembersCommitted(true);
+  std::map<std::string, follower_summary> followers;
+  auto list = per_partition ? out.initPerPartition(static_cast<unsigned>(view.size()))
+                  : capnp::List<service_status>::Builder{};
+  unsigned index = 0;
+  for (const auto& [partition, status_frame] : view) {
+    opened_frame opened{status_frame};
+    auto status = opened.body<service_status>();
+    if (index == 0) copy_common_fields(out, status);
+    add_to_summary(out, status, node);
+    for (auto follower : status.getReplicas()) followers[follower.getNode()].add_to_summary(follower);
+    if (per_partition) {
+      list.setWithCaveats(index, status);
+      fill_defaults(list[index]);
+    }
+    ++index;
+  }
+  fill_followers(out, followers);
+  fill_defaults(out);
+}
+
+void fill_defaults(service_status::Builder out) {
+  if (!out.hasLeader()) out.setLeader("");
+  if (!out.hasReplicas()) out.initReplicas(0);
+  if (!out.hasMembers()) out.initMembers(0);
+}
+
+std::string replica_unready_reason(const std::string& name, service_status::Reader status) {
+  const std::string role = status.getRole();
+  const std::string reason = status.getReason();
+  const bool has_leader = status.getLeader().size() > 0;
+  if (role == "active" || role == "passive") return {};  // it answers, or stands by, by itself
+  if (role == "removed" || role == "refusing" || (!has_leader && !reason.empty())) return name + ": " + reason;
+  constexpr std::array<std::string_view, 7> serving_roles{"leader", "follower", "witness",  "executing",
+                                                    "owner",  "no owner", "candidate"};
+  const bool is_candidate = role == "candidate";  // while somebody else is known to lead
+  if (std::ranges::find(serving_roles, role) == serving_roles.end() || (has_leader && is_candidate))
+    return name + ": this replica is " + role;
+  return has_leader ? std::string{} : name + ": no leader is known";
+}
+
+std::vector<std::uint32_t> partitions_led_by(const service_view& view, const std::string& node) {
+  std::vector<std::uint32_t> led;
+  for (const auto& [partition, status_frame] : view) {
+    opened_frame opened{status_frame};
+    if (is_led_by(opened.body<service_status>(), node)) led.push_back(partition);
+  }
+  return led;
+}
+
+}  // namespace understudy

@@ -1,0 +1,31 @@
+#include "actors/node/vip_setup.hpp"
+
+#include <utility>
+#include <vector>
+
+namespace understudy {
+
+result<std::shared_ptr<live_vip_manager>> open_vip_manager(const node_context& node,
+                                                               vip_options setup) {
+  const auto interface = setup.interface;
+  std::vector<ip_prefix> leftovers;
+  auto opened = live_vip_manager::open(std::move(setup), leftovers);
+  if (!opened) return opened.error();
+  for (const auto& address : leftovers)
+    node.ports.log->write(severity::event, "removed " + to_string(address) + " from " + interface +
+                                               ", which a former process had left");
+  return opened;
+}
+
+status validate_single_host(const cluster_config& config) {
+  if (config.nodes.size() < 2) return done{};
+  for (const auto& service : config.services)
+    if (service.addresses)
+      return failure{errc::invalid_config,
+                     config.file + ": the addresses of " + service.name +
+                         " follow its leader from machine to machine: run each node on its own, "
+                         "with run --node NAME"};
+  return done{};
+}
+
+}  // namespace understudy

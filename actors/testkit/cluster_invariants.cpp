@@ -1,0 +1,146 @@
+#include "actors/testkit/cluster_invariants.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+/// Of so many applied entries every set is looked at, of twice as many every second one, ...
+constexpr std::uint64_t full_check_entries = 200;
+
+/// A running node is checked more often than this. A longer pause means that it was not scheduled.
+constexpr duration check_interval_max = std::chrono::milliseconds{50};
+
+}  // namespace
+
+std::optional<std::string> cluster_invariants::check_replica(const std::string& node, std::uint64_t start_count,
+                                                const inspectable& replica, duration time) {
+  const auto view = replica.view();
+  auto& group = group_of(view.service);
+  auto& previous = replica_at(group, node);
+  if (view.entries_digest != 0) return check_convergence(group, previous, view, replica);
+  if (previous.start_count != start_count || previous.opened_at != view.opened_at)
+    previous = {node, start_count, view.opened_at, view.epoch, view.commit_index, 0, time, {}};
+  if (view.epoch < previous.epoch)
+    return "its epoch went back from " + std::to_string(previous.epoch.value) + " to " +
+           std::to_string(view.epoch.value);
+  if (view.commit_index < previous.commit)
+    return "its commit went back from " + std::to_string(previous.commit.value) + " to " +
+           std::to_string(view.commit_index.value);
+  previous.epoch = view.epoch;
+  const auto voters = view.members.first(view.voters);
+  if (!std::ranges::equal(previous.voters, voters)) previous.voters.assign(voters.begin(), voters.end());
+  if (view.role == "leader")
+    if (auto violation = check_leader(group, node, view)) return violation;
+  if (auto violation = check_stale_leader(group, previous, view, time)) return violation;
+  return view.commit_index > previous.commit ? check_entries(group, previous, replica, view.commit_index)
+                                    : std::nullopt;
+}
+
+std::optional<std::string> cluster_invariants::check_convergence(group_state& group, replica_state& previous,
+                                                       const replica_view& view,
+                                                       const inspectable& replica) {
+  if (std::exchange(previous.entries, view.entries_digest) == view.entries_digest) return std::nullopt;
+  // A digest reads all records. The same sets are looked at on every replica.
+  const auto sample_period = view.applied_index.value / full_check_entries + 1;
+  if ((view.entries_digest >> 1) % sample_period != 0) return std::nullopt;
+  const auto digest = replica.state_digest();
+  if (group.state_digests.emplace(view.entries_digest, digest).first->second == digest) return std::nullopt;
+  return "it holds other records than another replica did after the same entries";
+}
+
+std::optional<std::string> cluster_invariants::check_leader(group_state& group, const std::string& node,
+                                                        const replica_view& view) {
+  const auto known = group.leaders.find(view.epoch);
+  if (known == group.leaders.end()) {
+    if (view.elected_after_loss) discard_lost_entries(group);
+    group.leaders.emplace(view.epoch, node);
+  }
+  if (known == group.leaders.end() || known->second == node) return std::nullopt;
+  return "epoch " + std::to_string(view.epoch.value) + " has two leaders, this one and " +
+         known->second;
+}
+
+std::optional<std::string> cluster_invariants::check_stale_leader(const group_state& group,
+                                                          replica_state& previous,
+                                                          const replica_view& view,
+                                                          duration time) const {
+  const auto elapsed = std::min(time - std::exchange(previous.checked_at, time), check_interval_max);
+  const bool is_stale = view.role == "leader" && view.epoch < group.leaders.rbegin()->first;
+  previous.stale_leader_time = is_stale ? previous.stale_leader_time + elapsed : duration{0};
+  if (previous.stale_leader_time <= stale_leader_max_) return std::nullopt;
+  return "it leads epoch " + std::to_string(view.epoch.value) + " still, while " +
+         group.leaders.rbegin()->second + " leads epoch " +
+         std::to_string(group.leaders.rbegin()->first.value);
+}
+
+/// All voted, each after its last start: what was committed then, the leader has.
+void cluster_invariants::discard_lost_entries(group_state& group) {
+  log_index surviving_commit;
+  for (const auto& replica : group.replicas) surviving_commit = std::max(surviving_commit, replica.commit);
+  if (group.entry_digests.size() > surviving_commit.value) group.entry_digests.resize(surviving_commit.value);
+}
+
+std::optional<std::string> cluster_invariants::check_entries(group_state& group, replica_state& previous,
+                                                         const inspectable& replica,
+                                                         log_index commit) {
+  if (group.entry_digests.size() < commit.value) group.entry_digests.resize(commit.value, 0);
+  while (previous.commit < commit) {
+    previous.commit = previous.commit.next();
+    const auto entry_ms = replica.entry_time_ms(previous.commit).value_or(previous.last_entry_ms);
+    if (entry_ms < previous.last_entry_ms)
+      return "entry " + std::to_string(previous.commit.value) + " was made before the one before it";
+    previous.last_entry_ms = entry_ms;
+    const auto digest = replica.entry_digest(previous.commit);
+    if (!digest) continue;
+    auto& known = group.entry_digests[previous.commit.value - 1];
+    if (known == 0) known = *digest;
+    if (known != *digest)
+      return "entry " + std::to_string(previous.commit.value) +
+             " is not what another replica has committed there";
+  }
+  return std::nullopt;
+}
+
+std::optional<leadership> cluster_invariants::latest_leadership(std::string_view service) const {
+  const auto* group = find(service);
+  if (group == nullptr || group->leaders.empty()) return std::nullopt;
+  const auto& [epoch, node] = *group->leaders.rbegin();
+  return leadership{epoch, node};
+}
+
+log_index cluster_invariants::commit_index(std::string_view service) const {
+  const auto* group = find(service);
+  return {group == nullptr ? 0 : group->entry_digests.size()};
+}
+
+std::vector<std::vector<node_id>> cluster_invariants::last_known_voters(std::string_view service) const {
+  std::vector<std::vector<node_id>> voter_sets;
+  if (const auto* group = find(service))
+    for (const auto& replica : group->replicas) voter_sets.push_back(replica.voters);
+  return voter_sets;
+}
+
+const cluster_invariants::group_state* cluster_invariants::find(std::string_view service) const {
+  for (const auto& group : groups_)
+    if (group.service == service) return &group;
+  return nullptr;
+}
+
+cluster_invariants::group_state& cluster_invariants::group_of(std::string_view service) {
+  for (auto& group : groups_)
+    if (group.service == service) return group;
+  groups_.emplace_back().service = service;
+  return groups_.back();
+}
+
+cluster_invariants::replica_state& cluster_invariants::replica_at(group_state& group, const std::string& node) {
+  for (auto& replica : group.replicas)
+    if (replica.node == node) return replica;
+  group.replicas.emplace_back().node = node;
+  return group.replicas.back();
+}
+
+}  // namespace understudy

@@ -1,0 +1,148 @@
+#include "actors/testkit/simulated_client.hpp"
+
+#include "runtime/node/node_actor.hpp"
+#include "runtime/simulation/sim_node.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <cstring>
+#include <unordered_map>
+#include <utility>
+
+namespace understudy {
+
+void detail::call_state::complete(const understudy::outcome& result) {
+  outcome = result.kind;
+  reason = result.reason;
+  error_message = result.text;
+  index = result.index;
+  age = result.age;
+  session_token = result.session_token;
+  if (result.kind == outcome_kind::done) {
+    reply = kj::heapArray<capnp::word>(result.reply.size() / sizeof(capnp::word));
+    std::memcpy(reply.begin(), result.reply.data(), reply.asBytes().size());
+    reader = std::make_unique<capnp::FlatArrayMessageReader>(reply);
+  }
+  if (on_complete) std::exchange(on_complete, nullptr)();
+}
+
+/// Shared by the handle and its actor; the actor's life is that of its node's incarnation.
+struct simulated_client::connection {
+  std::shared_ptr<partitioned_client> client;  ///< null once the actor has ended
+  std::unordered_map<std::uint64_t, std::shared_ptr<detail::call_state>> pending;
+  bool submitting = false;
+  /// While they were submitted, before their sequences were known here.
+  std::vector<std::pair<request_sequence, understudy::outcome>> early_rejections;
+
+  void complete(request_sequence sequence, const understudy::outcome& result) {
+    if (auto call = pending.extract(sequence.value)) return call.mapped()->complete(result);
+    if (submitting) early_rejections.emplace_back(sequence, result);
+  }
+  void on_disconnect() {
+    client.reset();
+    for (auto& [sequence, call] : std::exchange(pending, {}))
+      call->complete({outcome_kind::unknown, message::Reason::NONE, "the client's node went down", {}});
+  }
+};
+
+namespace {
+
+template <class Connection>
+class client_actor final : public node_actor {
+ public:
+  client_actor(caf::actor_config& config, node_ptr node, std::shared_ptr<Connection> shared_connection,
+               service_client::options options, std::uint32_t partitions, std::string name)
+      : node_actor(config, std::move(node)),
+        connection_(std::move(shared_connection)),
+        options_(std::move(options)),
+        partitions_(partitions),
+        name_(std::move(name)) {}
+
+  void on_exit() override {
+    node_actor::on_exit();
+    connection_->on_disconnect();
+  }
+
+ private:
+  caf::behavior make_behavior() override {
+    const auto key = actor_key_of(name_);
+    register_as(key);
+    connection_->client = partitioned_client::make(
+        shared_node(), handle(), key, options_, partitions_,
+        [shared_connection = std::weak_ptr{connection_}](request_sequence sequence, const understudy::outcome& result) {
+          if (auto connection = shared_connection.lock()) connection->complete(sequence, result);
+        });
+    return serve(dispatch_table{connection_->client->handlers()});
+  }
+
+  std::shared_ptr<Connection> connection_;
+  service_client::options options_;
+  std::uint32_t partitions_;
+  std::string name_;
+};
+
+}  // namespace
+
+simulated_client::simulated_client(sim::node& host, std::string service, unsigned client_index,
+                                   partitioning partitions)
+    : simulated_client(host, std::move(service), client_index, actor_key{}) {
+  partitions_ = std::move(partitions);
+}
+
+simulated_client::simulated_client(sim::node& host, std::string service, unsigned client_index,
+                                   actor_key target)
+    : node_(host), service_(std::move(service)), client_index_(client_index), target_(target) {}
+
+simulated_client::~simulated_client() {
+  if (connection_) connection_->pending.clear();
+}
+
+std::size_t simulated_client::pending_count() const {
+  return connection_ ? connection_->pending.size() : 0;
+}
+
+void simulated_client::connect() {
+  if (connection_ && connection_->client) return;
+  connection_ = std::make_shared<connection>();
+  const auto name =
+      "client/" + service_ + "/" + std::to_string(client_index_) + "/" + std::to_string(++connection_count_);
+  node_.spawn([&](caf::actor_system& system, const node_ptr& context) {
+    return caf::actor_cast<caf::actor>(system.spawn<client_actor<connection>>(
+        context, connection_,
+        service_client::options{
+            .service = service_, .target = target_, .final_rejections = !target_.is_none()},
+        partitions_.count, name));
+  });
+}
+
+std::vector<std::shared_ptr<detail::call_state>> simulated_client::submit(
+    std::span<const request_builder> builders, const submit_options& options) {
+  std::vector<std::shared_ptr<detail::call_state>> calls(builders.size());
+  for (auto& each : calls) {
+    each = std::make_shared<detail::call_state>();
+    if (!node_.running())
+      each->complete({outcome_kind::rejected, message::Reason::NONE, node_.name() + " is down", {}});
+  }
+  if (!node_.running() || builders.empty()) return calls;
+  connect();
+  node_.call([&] {
+    connection_->submitting = true;
+    const auto first = connection_->client->submit(
+        builders.size(), [&](std::size_t i, message::Request::Builder out) { builders[i](out); },
+        [&](std::size_t i) {
+          capnp::MallocMessageBuilder memory;
+          auto request = memory.initRoot<message::Request>();
+          builders[i](request);
+          return partitions_.route(request.getType(), request.asReader().getBody());
+        },
+        128, options);
+    connection_->submitting = false;
+    for (std::size_t i = 0; i < calls.size(); ++i)
+      connection_->pending.emplace(first.value + i, calls[i]);
+    for (const auto& [sequence, result] : std::exchange(connection_->early_rejections, {}))
+      connection_->complete(sequence, result);
+  });
+  return calls;
+}
+
+}  // namespace understudy

@@ -1,0 +1,407 @@
+#include "actors/testkit/simulated_cluster.hpp"
+
+#include "actors/leader_follower/open_store.hpp"
+#include "actors/replica/partition_files.hpp"
+#include "actors/singleton/keys.hpp"
+#include "runtime/config/config.hpp"
+#include "runtime/storage/log/change_log.hpp"
+#include "runtime/simulation/ports/sim_disk.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+#include <utility>
+
+#include "messages/leader_follower.capnp.h"
+
+namespace understudy {
+namespace {
+
+using namespace std::chrono_literals;
+
+std::vector<std::string> node_names(std::size_t count) {
+  if (count == 0 || count > 26)
+    throw std::invalid_argument{"a simulated cluster has 1 to 26 nodes"};
+  std::vector<std::string> result;
+  for (std::size_t i = 0; i < count; ++i) result.emplace_back(1, static_cast<char>('a' + i));
+  return result;
+}
+
+std::string first_service(const app& application) {
+  return application.services.empty() ? "" : application.services.front().name();
+}
+
+app_factory shared_app_factory(const app& application) {
+  for (const auto& each : application.services)
+    if (each.has_captures())
+      throw std::invalid_argument{
+          "handlers of service " + each.name() +
+          " capture something. All simulated nodes would share it, and it would outlive their "
+          "crashes: give the cluster the function that makes the service, counter_service instead "
+          "of counter_service()"};
+  return [application] { return application; };
+}
+
+node_program per_start_program(const app_factory& factory, const app& first,
+                                const cluster_config& config) {
+  (void)make_program(first, config);  // report errors now, not when a node starts
+  return [factory, config](caf::actor_system& system, const node_ptr& node) {
+    return make_program(factory(), config)(system, node);
+  };
+}
+
+partitioning first_service_partitioning(const app& application, std::uint32_t partitions) {
+  return application.services.empty() ? partitioning{}
+                                      : make_partitioning(application.services.front(), partitions);
+}
+
+}  // namespace
+
+cluster_config simulated_config(const std::string& service, const cluster_options& options) {
+  cluster_config config;
+  for (const auto& [name, priority] : options.priorities) {
+    auto& node = config.nodes.emplace_back();
+    node.name = name;
+    node.priority = priority;
+  }
+  if (!service.empty())
+    config.services.push_back({.name = service,
+                               .replication = options.replication,
+                               .acknowledge = traits_of(options.replication).acknowledge,
+                               .conflicts = options.conflicts,
+                               .read_lease = traits_of(options.replication).read_lease,
+                               .partitions = options.partitions,
+                               .replicas = options.replicas,
+                               .client_coordinated = options.clients_coordinate,
+                               .witnesses = witnesses_of(options)});
+  config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = 256u << 10;
+  return config;
+}
+
+fault_plan fault_plan_of(const cluster_options& options) {
+  if (options.plan) return expand_plan(*options.plan, options.seed, node_names(options.nodes + options.spares));
+  return make_fault_plan(options.seed, node_names(options.nodes + options.spares), options.fault_intensity, options.fault_duration);
+}
+
+std::vector<std::string> witnesses_of(const cluster_options& options) {
+  if (2 * options.witnesses >= options.nodes && options.witnesses > 0)
+    throw std::invalid_argument{"fewer than half of the nodes may be witnesses"};
+  const auto all_names = node_names(options.nodes);
+  return {all_names.end() - static_cast<std::ptrdiff_t>(options.witnesses), all_names.end()};
+}
+
+simulated_cluster::simulated_cluster(cluster_options options, std::function<service()> factory)
+    : simulated_cluster(std::move(options), single_service_app(std::move(factory))) {}
+
+simulated_cluster::simulated_cluster(cluster_options options, const app_factory& factory)
+    : simulated_cluster(std::move(options), factory, factory()) {}
+
+simulated_cluster::simulated_cluster(cluster_options options, const service& shared_service)
+    : simulated_cluster(std::move(options), app{shared_service.name(), {shared_service}, {}}) {}
+
+simulated_cluster::simulated_cluster(cluster_options options, const app& application)
+    : simulated_cluster(std::move(options), shared_app_factory(application)) {}
+
+simulated_cluster::simulated_cluster(cluster_options options, const app_factory& factory, const app& first)
+    : simulated_cluster(
+          options, per_start_program(factory, first, simulated_config(first_service(first), options)),
+          first_service(first), first_service_partitioning(first, options.partitions)) {
+  targets_.emplace();
+  for (const auto& each : first.services) targets_->emplace(each.name(), actor_key{});
+  for (const auto& each : first.singletons) targets_->emplace(each.name, singleton_key(each.name));
+}
+
+simulated_cluster::simulated_cluster(cluster_options options, node_program program, std::string service,
+                                     partitioning partitions)
+    : service_(std::move(service)),
+      partitions_(std::move(partitions)),
+      spare_program_(options.spares > 0 ? program : node_program{}),
+      final_timeline_(std::move(options.final_timeline)),
+      invariants_(4 * duration{options.timing.election_timeout_min}),
+      sim_({.nodes = node_names(options.nodes),
+            .seed = options.seed,
+            .timing = options.timing,
+            .restart_delay = options.restart_delay},
+           std::move(program)),
+      plan_(fault_plan_of(options)),
+      witnesses_(witnesses_of(options)),
+      replication_(options.replication),
+      priorities_(options.priorities) {
+  for (std::uint32_t i = 0; i < partitions_.count; ++i)
+    groups_.push_back(group_name(service_, {i, partitions_.count}));
+  const auto all_names = node_names(options.nodes + options.spares);
+  spares_.assign(all_names.begin() + static_cast<std::ptrdiff_t>(options.nodes), all_names.end());
+  sim_.add_replica_check(
+      [this](sim::node& host, const inspectable& replica) -> std::optional<std::string> {
+        if (violates_zero_priority(host.name(), replica))
+          return host.name() + " has priority 0 and is " + std::string{replica.view().role};
+        return invariants_.check_replica(host.name(), host.start_count(), replica, sim_.now());
+      });
+  sim_.set_disk_loss_guard([this](const std::string& name) { return may_lose_disk(name); });
+  // While no node leads, faults target the most recent leader.
+  sim_.set_leader_locator([this] {
+    auto now = leader();
+    if (now.empty())
+      if (const auto former = latest_leadership()) now = former->node;
+    return now;
+  });
+}
+
+simulated_cluster::~simulated_cluster() {
+  if (final_timeline_) *final_timeline_ = sim_.timeline().text(200);
+}
+
+void simulated_cluster::start_spares() {
+  for (const auto& name : std::exchange(spares_, {})) sim_.add_node(name, spare_program_).start();
+}
+
+simulated_client& simulated_cluster::client_at(std::string_view node, unsigned client_index) {
+  auto& client = clients_[{std::string{node}, client_index, ""}];
+  if (!client)
+    client = std::make_unique<simulated_client>(sim_.node(node), service_, client_index, partitions_);
+  return *client;
+}
+
+simulated_client& simulated_cluster::client_for(std::string_view name, std::string_view node,
+                                               unsigned client_index) {
+  if (name == service_) return client_at(node, client_index);
+  auto target = singleton_key(name);
+  if (targets_) {
+    const auto it = targets_->find(name);
+    if (it == targets_->end())
+      throw std::invalid_argument{"the program has no service or singleton named " +
+                                  std::string{name}};
+    target = it->second;
+  }
+  auto& client = clients_[{std::string{node}, client_index, std::string{name}}];
+  if (!client)
+    client = std::make_unique<simulated_client>(sim_.node(node), std::string{name}, client_index, target);
+  return *client;
+}
+
+bool simulated_cluster::advance_until(const std::function<bool()>& done, duration limit) {
+  return sim_.run_until(done, limit);
+}
+
+void simulated_cluster::run_every(duration interval, std::function<bool()> f) {
+  sim_.after(interval, [this, interval, f = std::move(f)] {
+    if (f()) run_every(interval, f);
+  });
+}
+
+std::vector<std::pair<std::string, const inspectable*>> simulated_cluster::replicas(
+    std::uint32_t partition) const {
+  std::vector<std::pair<std::string, const inspectable*>> result;
+  for (const auto& name : sim_.nodes())
+    for (const auto* replica : sim_.node(name).replicas())
+      if (replica->view().service == groups_[partition]) result.emplace_back(name, replica);
+  return result;
+}
+
+/// Detects a replica that leads or campaigns although its priority is 0.
+bool simulated_cluster::violates_zero_priority(const std::string& name, const inspectable& replica) const {
+  const auto it = priorities_.find(name);
+  if (it == priorities_.end() || it->second > 0) return false;
+  const auto view = replica.view();
+  return (view.role == "leader" || view.role == "candidate") &&
+         std::ranges::find(groups_, view.service) != groups_.end();
+}
+
+const inspectable* simulated_cluster::leader_replica(std::uint32_t partition) const {
+  const inspectable* newest = nullptr;
+  for (const auto& [name, replica] : replicas(partition))
+    if (replica->view().role == "leader" &&
+        (newest == nullptr || newest->view().epoch < replica->view().epoch))
+      newest = replica;
+  return newest;
+}
+
+std::vector<std::string> simulated_cluster::members(std::uint32_t partition) const {
+  const auto* leader = leader_replica(partition);
+  if (leader == nullptr) return sim_.nodes();
+  std::vector<std::string> found;
+  const auto view = leader->view();
+  for (const auto& name : sim_.nodes())
+    if (std::ranges::find(view.members, node_id_of(name)) != view.members.end())
+      found.push_back(name);
+  return found;
+}
+
+std::size_t simulated_cluster::voter_count() const {
+  const auto* leader = leader_replica(0);
+  return leader == nullptr ? 0 : leader->view().voters;
+}
+
+std::string simulated_cluster::leader(std::uint32_t partition) const {
+  std::string found;
+  understudy::epoch newest;
+  for (const auto& [name, replica] : replicas(partition)) {
+    const auto view = replica->view();
+    if (view.role != "leader" || (!found.empty() && view.epoch <= newest)) continue;
+    newest = view.epoch;
+    found = name;
+  }
+  return found;
+}
+
+bool simulated_cluster::wait_for_leader(duration limit) {
+  const auto all_have_leaders = [this] {
+    for (std::uint32_t i = 0; i < groups_.size(); ++i)
+      if (leader(i).empty()) return false;
+    return true;
+  };
+  return advance_until(all_have_leaders, limit);
+}
+
+bool simulated_cluster::wait_for_leader_among(const std::vector<std::string>& candidates, duration limit) {
+  const auto has_leader = [&] { return std::ranges::find(candidates, leader()) != candidates.end(); };
+  return advance_until(has_leader, limit);
+}
+
+void simulated_cluster::request_leadership_transfer(std::string_view name, std::uint32_t partition) {
+  const auto current = leader(partition);
+  const auto context = current.empty() ? nullptr : sim_.node(current).context();
+  if (!context) return;
+  const auto target = replica_key(service_, {partition, partitions_.count});
+  const auto transfer = make_frame<message::TransferRequest>(
+      {0, {context->id, {}}, target, {}},
+      [&](message::TransferRequest::Builder request) { request.setNode(node_id_of(name).value); });
+  sim_.node(current).call([&] { (void)context->send(context->id, transfer); });
+}
+
+bool simulated_cluster::transfer_leadership(std::string_view name, duration limit) {
+  const auto deadline = now() + limit;
+  while (leader() != name && now() < deadline) {
+    request_leadership_transfer(name);
+    (void)advance_until([&] { return leader() == name; }, std::min<duration>(100ms, deadline - now()));
+  }
+  return leader() == name;
+}
+
+std::string simulated_cluster::describe_divergence() const {
+  for (std::uint32_t i = 0; i < groups_.size(); ++i)
+    if (auto divergence = describe_divergence(i); !divergence.empty()) return divergence;
+  return {};
+}
+
+std::string simulated_cluster::describe_divergence(std::uint32_t partition) const {
+  auto running = replicas(partition);
+  const auto group = members(partition);
+  const auto suffix = partitions_.count > 1 ? " of " + groups_[partition] : "";
+  for (const auto& name : group) {
+    const auto is_on_node = [&](const auto& each) { return each.first == name; };
+    if (std::ranges::none_of(running, is_on_node)) return name + " has no running replica" + suffix;
+  }
+  std::erase_if(
+      running, [&](const auto& each) { return std::ranges::find(group, each.first) == group.end(); });
+  std::erase_if(running, [](const auto& each) { return each.second->view().witness; });
+  if (running.empty()) return {};
+  const auto& [first_name, first] = running.front();
+  const auto index = first->view().applied_index;
+  const auto digest = first->state_digest();
+  for (const auto& [name, replica] : running) {
+    if (const auto applied = replica->view().applied_index; applied != index)
+      return name + " has applied " + std::to_string(applied.value) + " entries" + suffix + ", " +
+             first_name + " " + std::to_string(index.value);
+    if (replica->state_digest() != digest)
+      return name + " and " + first_name + " hold different records" + suffix +
+             " after the same entries";
+  }
+  return {};
+}
+
+std::string simulated_cluster::singleton_node(std::string_view singleton) const {
+  for (const auto& name : sim_.nodes())
+    if (const auto context = sim_.node(name).context();
+        context && context->registry->find(singletons::instance_key(singleton)))
+      return name;
+  return {};
+}
+
+bool simulated_cluster::is_caught_up(std::uint32_t partition) const {
+  if (leader(partition).empty()) return false;
+  const auto commit_index = invariants_.commit_index(groups_[partition]);
+  const auto group = members(partition);
+  return std::ranges::all_of(replicas(partition), [&](const auto& each) {
+    return std::ranges::find(group, each.first) == group.end() ||
+           each.second->view().applied_index >= commit_index;
+  });
+}
+
+void simulated_cluster::run_safety_phase() {
+  sim_.play(plan_);
+  sim_.run_for(plan_.length);
+}
+
+void simulated_cluster::run_liveness_phase(duration limit) {
+  sim_.heal_all();
+  const auto deadline = now() + limit;
+  if (!wait_for_leader(limit)) sim_.fail("healed, and yet there is no leader");
+  // Under load, the replicas of a partition agree only briefly, and at different times for each
+  // partition. Each partition therefore has to agree only once.
+  std::vector<std::uint32_t> pending;
+  for (std::uint32_t i = 0; i < groups_.size(); ++i) pending.push_back(i);
+  while (true) {
+    std::erase_if(pending, [this](auto i) { return is_caught_up(i) && describe_divergence(i).empty(); });
+    if (pending.empty()) return;
+    if (now() >= deadline) break;
+    sim_.run_for(10ms);
+  }
+  sim_.fail("healed, and yet the replicas do not agree: " + describe_divergence(pending.front()));
+}
+
+// -- which disks a fault may destroy without losing an acknowledged write
+
+bool simulated_cluster::may_lose_disk(const std::string& name) const {
+  if (replication_ == replication_pattern::leader_leader)
+    return true;  // no quorum depends on the disk
+  for (std::uint32_t i = 0; i < groups_.size(); ++i) {
+    const bool allowed = replication_ == replication_pattern::leaderless ? other_replicas_agree(name, i)
+                                                                     : may_lose_replica(name, i);
+    if (!allowed) return false;
+  }
+  return true;
+}
+
+/// Returns true if all other replicas hold the same entries. A quorum write is stored on at least
+/// one of these replicas, so then each of them has every acknowledged write.
+bool simulated_cluster::other_replicas_agree(const std::string& name, std::uint32_t partition) const {
+  auto others = replicas(partition);
+  std::erase_if(others, [&](const auto& each) { return each.first == name; });
+  if (others.empty()) return false;
+  const auto first = others.front().second->view();
+  return others.size() + 1 >= first.members.size() &&
+         std::ranges::all_of(others, [&](const auto& each) {
+           const auto view = each.second->view();
+           return view.role == "leader" && view.entries_digest == first.entries_digest;
+         });
+}
+
+/// Returns true if the disks of a majority survive the loss of this replica. A replica that lost
+/// its disk earlier and has not caught up counts as lost. Checks every configuration that any
+/// replica has seen, because each of these configurations may be in force.
+bool simulated_cluster::may_lose_replica(const std::string& name, std::uint32_t partition) const {
+  if (replicas(partition).empty()) return false;
+  return std::ranges::all_of(invariants_.last_known_voters(groups_[partition]), [&](const auto& voters) {
+    std::size_t lost = 0;
+    for (const auto voter : voters)
+      for (const auto& other : sim_.nodes())
+        if (node_id_of(other) == voter && (other == name || !disk_counts_for_quorum(other, partition)))
+          ++lost;
+    // At least this many members of any majority keep records. One of their disks must survive.
+    const auto witnesses = std::min(witnesses_.size(), voters.size() / 2);
+    const auto full_replicas = voters.size() / 2 + 1 - witnesses;
+    const bool is_witness = std::ranges::find(witnesses_, name) != witnesses_.end();
+    const auto tolerated = (voters.size() - 1) / 2;
+    return !voters.empty() && lost <= (is_witness ? tolerated : std::min(tolerated, full_replicas - 1));
+  });
+}
+
+bool simulated_cluster::disk_counts_for_quorum(const std::string& name, std::uint32_t partition) const {
+  auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim_.node(name).disk()));
+  const auto log = log_directory_of(service_, {partition, partitions_.count});
+  auto recovery = load_recovery_state(*disk, recovery_state_file(log));
+  auto copied = is_log_copied(*disk, log);  // a restored copy that the node has not opened yet
+  return recovery && recovery->counts_for_quorum() && copied && !*copied;
+}
+
+}  // namespace understudy

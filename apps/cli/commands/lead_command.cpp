@@ -1,0 +1,105 @@
+#include "actors/node/admin/json.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "actors/node/admin/admin_client.hpp"
+#include "actors/node/status/cluster_view.hpp"
+#include "runtime/config/command_line.hpp"
+
+#include <capnp/message.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <map>
+
+namespace understudy {
+
+namespace {
+
+std::uint32_t partitions_of(const cluster_config& config, const std::string& service) {
+  const auto* settings = config.find_service(service);
+  return settings == nullptr ? 1 : settings->partitions;
+}
+
+/// Who leads what is to be led by the wanted node: by node, how many groups. Or why that is not
+/// known.
+result<std::map<std::string, std::size_t>> current_leaders(message::ClusterStatus::Reader cluster,
+                                                       const cluster_config& config,
+                                                       const lead_options& options,
+                                                       std::uint64_t& epoch) {
+  std::map<std::string, std::size_t> leaders;
+  const auto count = partitions_of(config, options.service);
+  for (std::uint32_t i = 0; i < count; ++i) {
+    if (options.partition && *options.partition != i) continue;
+    const auto status = leader_of(cluster, options.service, i);
+    if (!status)
+      return failure{errc::not_found,
+                     "no node says that it leads " + group_name(options.service, {i, count})};
+    ++leaders[status->getLeader()];
+    epoch = std::max(epoch, status->getEpoch());
+  }
+  return leaders;
+}
+
+/// Asks a node to hand over what it leads. What it says; or why it did not.
+result<std::string> request_transfer(const cluster_config& config, const lead_options& options,
+                              const std::string& from) {
+  const auto* leader = config.find_node(from);
+  if (leader == nullptr)
+    return failure{errc::not_found, from + " leads, which " + config.file +
+                                        " lacks, so it cannot be asked: use a file that has it"};
+  http_request request{"POST", "/api/v1/leaders/" + options.service,
+                       "{\"node\":" + to_json(options.node) + "}"};
+  if (options.partition) request.query.emplace("partition", std::to_string(*options.partition));
+  auto response = call_node(config, *leader, request, call_timeout(config));
+  if (!response) return response.error();
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::LeaderTransferReply>();
+  const bool parsed{from_json(response->body, reply)};
+  const auto text = parsed ? std::string{reply.asReader().getText()} : response->body;
+  if (!parsed || response->status != 200)
+    return failure{errc::invalid_input, from + " answers: " + text};
+  return text;
+}
+
+}  // namespace
+
+int transfer_leadership(const cluster_config& config, lead_options options) {
+  if (options.service.empty()) {
+    if (config.services.size() != 1) return usage_error("name the service: --service NAME");
+    options.service = config.services.front().name;
+  }
+  if (config.find_service(options.service) == nullptr)
+    return usage_error(unknown_service_message(config, options.service));
+  if (const auto& vocabulary = vocabulary_of(config, options.service); !vocabulary.lead_unsupported.empty())
+    return report_failure(options.service + " " + std::string{vocabulary.lead_unsupported});
+  const auto count = partitions_of(config, options.service);
+  if (options.partition && *options.partition >= count)
+    return usage_error(options.service + " has the partitions 0 to " + std::to_string(count - 1));
+  capnp::MallocMessageBuilder arena;
+  auto cluster = arena.initRoot<message::ClusterStatus>();
+  collect_cluster_status(config, cluster);
+  if (const auto reason = validate_node_name(config, cluster.asReader(), options.service, options.node);
+      !reason.empty())
+    return usage_error(reason);
+  std::uint64_t epoch = 0;
+  auto leaders = current_leaders(cluster.asReader(), config, options, epoch);
+  if (!leaders) return report_failure(leaders.error().text);
+  // Of several partitions, it is told that those that it leads already stay its own, if it can be.
+  if (count == 1 || config.find_node(options.node) == nullptr) leaders->erase(options.node);
+  if (leaders->empty()) {
+    std::printf("%s leads %s already, in epoch %llu\n", options.node.c_str(), options.service.c_str(),
+                static_cast<unsigned long long>(epoch));
+    return exit_ok;
+  }
+  bool all_succeeded = true;
+  for (const auto& [node, groups] : *leaders) {
+    const auto reply = request_transfer(config, options, node);
+    if (reply)
+      std::puts((*reply).c_str());
+    else
+      report_failure(reply.error().text);
+    all_succeeded = all_succeeded && reply;
+  }
+  return all_succeeded ? exit_ok : exit_failed;
+}
+
+}  // namespace understudy

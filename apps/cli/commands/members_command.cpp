@@ -1,0 +1,249 @@
+#include "actors/node/admin/json.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "actors/node/admin/admin_client.hpp"
+#include "apps/cli/commands/table.hpp"
+#include "actors/node/status/cluster_view.hpp"
+#include "runtime/config/command_line.hpp"
+
+#include <capnp/message.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <map>
+#include <optional>
+#include <string_view>
+
+namespace understudy {
+
+namespace {
+
+/// The one that is meant; empty: none, or several.
+std::string select_service(const cluster_config& config, const members_options& options) {
+  if (!options.service.empty()) return options.service;
+  std::string found;
+  for (const auto& service : config.services) {
+    if (service.replication == replication_pattern::none) continue;
+    if (!found.empty()) return {};
+    found = service.name;
+  }
+  return found;
+}
+
+using service_reader = message::ServiceStatus::Reader;
+
+/// What any node says of a group that knows its members.
+std::optional<service_reader> any_group_status(message::ClusterStatus::Reader cluster,
+                                         const std::string& service, std::uint32_t partition) {
+  for (auto node : cluster.getNodes())
+    for (auto status : groups_of(node))
+      if (status.getName() == service && status.getPartition() == partition &&
+          status.getMembers().size() > 0)
+        return status;
+  return std::nullopt;
+}
+
+using member_reader = message::ServiceStatus::Member::Reader;
+
+/// To lead. A witness never does, whatever its file says; and some patterns choose nobody.
+std::string priority_of(const pattern_labels& vocabulary, member_reader member) {
+  const std::string_view kind = member.getKind().cStr();
+  const bool never_leads = kind.find("witness") != kind.npos || !vocabulary.lead_unsupported.empty();
+  return never_leads ? "-" : std::to_string(member.getPriority());
+}
+
+/// Those that were in the configuration from the beginning have no address in the group.
+std::string address_of(const cluster_config& config, member_reader member) {
+  const auto* node = config.find_node(member.getName().cStr());
+  if (member.getAddress().size() > 0 || node == nullptr) return member.getAddress();
+  return to_string(node->address);
+}
+
+std::vector<std::string> member_row(const cluster_config& config, service_reader status,
+                                member_reader member, bool has_leader) {
+  const std::string name = member.getName();
+  const auto& vocabulary = vocabulary_of(config, status.getName().cStr());
+  std::string state = has_leader ? "?" : "";
+  std::string lag = "?";
+  if (has_leader && status.getLeader() == member.getName()) {
+    state = vocabulary.leader_verb;
+    lag = "-";
+  }
+  for (auto replica : status.getReplicas()) {
+    if (replica.getNode() != member.getName()) continue;
+    const bool unreachable = !vocabulary.lead_unsupported.empty() && !replica.getInSync();
+    state = replica.getRecovering() ? "catches up" : unreachable ? "is not heard" : vocabulary.follower_verb;
+    if (replica.getSnapshotPercent() > 0)
+      state = "is sent a snapshot, " + std::to_string(replica.getSnapshotPercent()) + " %";
+    lag = std::to_string(replica.getLagEntries()) + " entries, " +
+          std::to_string(replica.getLagMillis()) + " ms";
+  }
+  return {name, member.getKind(),          priority_of(vocabulary, member), state,
+          lag,  address_of(config, member)};
+}
+
+/// Prints the members of one group; false: nobody says that it leads.
+bool print_group(const cluster_config& config, message::ClusterStatus::Reader cluster,
+                const std::string& service, const partition_id& partition) {
+  auto status = leader_of(cluster, service, partition.index);
+  const bool has_leader = status.has_value();
+  const auto name = group_name(service, partition);
+  if (!has_leader) status = any_group_status(cluster, service, partition.index);
+  if (!status) {
+    report_failure("no node that was reached knows the members of " + name);
+    return false;
+  }
+  text_table rows{{"MEMBER", "KIND", "PRIORITY", "STATE", "LAG", "ADDRESS"}};
+  for (auto member : status->getMembers()) rows.push_back(member_row(config, *status, member, has_leader));
+  if (!partition.is_sole()) std::printf("%s\n", name.c_str());
+  print(rows);
+  if (!status->getMembersCommitted()) std::puts("a change is under way");
+  if (!has_leader)
+    std::printf("nobody %s it: this may be out of date\n",
+                std::string{vocabulary_of(config, service).leader_verb}.c_str());
+  if (has_leader && status->getLeader().size() > 0 && !was_queried(cluster, status->getLeader()))
+    std::printf("%s leads, but is not in this configuration file: lags are not known\n",
+                status->getLeader().cStr());
+  return has_leader;
+}
+
+/// What a member is in all partitions together.
+struct member_summary {
+  std::map<std::string, std::size_t> kinds;
+  std::size_t leader_count = 0;
+  std::uint64_t lag_entries = 0;
+  std::uint64_t lag_ms = 0;
+  std::string address;
+  std::string priority;
+};
+
+std::string format_kinds(const member_summary& member, std::size_t partitions) {
+  if (member.kinds.size() == 1 && member.kinds.begin()->second == partitions)
+    return member.kinds.begin()->first;
+  std::string text;
+  for (const auto& [kind, count] : member.kinds)
+    text += (text.empty() ? "" : ", ") + kind + " of " + std::to_string(count);
+  return text;
+}
+
+/// False: some partition has no leader.
+bool print_summary(const cluster_config& config, message::ClusterStatus::Reader cluster,
+              const std::string& service, std::uint32_t partitions) {
+  const auto& vocabulary = vocabulary_of(config, service);
+  const std::string verb{vocabulary.leader_verb};
+  std::map<std::string, member_summary> members;
+  std::size_t led = 0;
+  std::size_t unqueried = 0;  // partitions whose leader the configuration file lacks
+  for (std::uint32_t i = 0; i < partitions; ++i) {
+    const auto status = leader_of(cluster, service, i);
+    if (!status) continue;
+    ++led;
+    if (!was_queried(cluster, status->getLeader())) ++unqueried;
+    for (auto member : status->getMembers()) {
+      auto& summary = members[member.getName()];
+      ++summary.kinds[member.getKind()];
+      summary.address = address_of(config, member);
+      summary.priority = priority_of(vocabulary, member);
+      if (status->getLeader() == member.getName()) ++summary.leader_count;
+      for (auto replica : status->getReplicas())
+        if (replica.getNode() == member.getName()) {
+          summary.lag_entries = std::max(summary.lag_entries, replica.getLagEntries());
+          summary.lag_ms = std::max(summary.lag_ms, replica.getLagMillis());
+        }
+    }
+  }
+  text_table rows{{"MEMBER", "KIND", "PRIORITY", "STATE", "LAG AT MOST", "ADDRESS"}};
+  for (const auto& [name, summary] : members)
+    rows.push_back(
+        {name, format_kinds(summary, partitions), summary.priority,
+         verb + " " + std::to_string(summary.leader_count) + " of " + std::to_string(partitions),
+         std::to_string(summary.lag_entries) + " entries, " + std::to_string(summary.lag_ms) + " ms",
+         summary.address});
+  print(rows);
+  if (unqueried > 0)
+    std::printf(
+        "the leaders of %zu partitions are not in this configuration file: lags are without them\n",
+        unqueried);
+  if (led < partitions)
+    std::printf("nobody %s %zu of %u partitions: they are not in this list\n", verb.c_str(),
+                partitions - led, partitions);
+  return led == partitions;
+}
+
+int list_members(const cluster_config& config, const std::string& service,
+                 std::optional<std::uint32_t> partition, std::uint32_t partitions) {
+  capnp::MallocMessageBuilder arena;
+  auto cluster = arena.initRoot<message::ClusterStatus>();
+  collect_cluster_status(config, cluster);
+  const bool single_group = partition || partitions == 1;
+  const bool led =
+      single_group ? print_group(config, cluster.asReader(), service, {partition.value_or(0), partitions})
+          : print_summary(config, cluster.asReader(), service, partitions);
+  return led ? exit_ok : exit_failed;
+}
+
+/// What must not be asked of them: nodes of another cluster of the same name.
+void exclude_foreign_nodes(std::vector<const node_config*>& nodes,
+                         message::ClusterStatus::Reader cluster) {
+  for (auto status : cluster.getNodes())
+    if (status.getForeign())
+      std::erase_if(nodes,
+                    [&](const node_config* each) { return each->name == status.getNode().cStr(); });
+}
+
+/// Where the node is, as this file says, unless the command does.
+std::string address_of(const cluster_config& config, const members_options& options) {
+  if (!options.address.empty() || options.action != "add") return options.address;
+  const auto* node = config.find_node(options.node);
+  return node == nullptr ? "" : to_string(node->address);
+}
+
+}  // namespace
+
+int run_members_command(const cluster_config& config, const members_options& options) {
+  const auto service = select_service(config, options);
+  if (service.empty()) return usage_error("name the service: --service NAME");
+  const auto* settings = config.find_service(service);
+  if (settings == nullptr) return usage_error(unknown_service_message(config, service));
+  const auto partitions = settings->partitions;
+  if (options.partition && *options.partition >= partitions)
+    return usage_error(service + " has the partitions 0 to " + std::to_string(partitions - 1));
+  if (options.action == "list") return list_members(config, service, options.partition, partitions);
+  if (options.node.empty()) return usage_error("name the node: --node NAME");
+  if (options.witness && options.action != "add")
+    return usage_error("--witness goes with add: promote knows what it was added as");
+  auto nodes = admin_nodes(config);
+  if (nodes.empty()) return usage_error(config.file + ": no node has an admin address");
+  capnp::MallocMessageBuilder arena;
+  auto cluster = arena.initRoot<message::ClusterStatus>();
+  collect_cluster_status(config, cluster);
+  // Removing a node that nobody knows would go well, as every change that is asked for again does.
+  if (options.action == "remove")
+    if (const auto reason = validate_node_name(config, cluster.asReader(), service, options.node);
+        !reason.empty())
+      return usage_error(reason);
+  exclude_foreign_nodes(nodes, cluster.asReader());
+  if (nodes.empty())
+    return usage_error(config.file + ": the nodes that were reached belong to several clusters");
+  auto body = "{\"action\":" + to_json(options.action) + ",\"node\":" + to_json(options.node);
+  if (const auto address = address_of(config, options); !address.empty())
+    body += ",\"address\":" + to_json(address);
+  if (options.witness) body += ",\"witness\":true";
+  http_request request{"POST", "/api/v1/services/" + service + "/members", body + "}"};
+  if (options.partition) request.query.emplace("partition", std::to_string(*options.partition));
+  // It may be asked for as often as one likes: a node that knows no leader is passed over.
+  result<http_response> response = failure{errc::unreachable, ""};
+  bool maybe_applied = false;
+  for (const auto* node : nodes) {
+    response = call_node(config, *node, request, call_timeout(config));
+    if (response && response->status < 500) break;
+    maybe_applied =
+        maybe_applied || (response ? response->status == 504 : response.error().code != errc::unreachable);
+  }
+  if (!response)
+    return report_failure(
+        response.error().text +
+        (maybe_applied ? "; it may or may not have been done: ask for the same again" : ""));
+  return print_response(*response);
+}
+
+}  // namespace understudy

@@ -1,0 +1,221 @@
+#include "actors/node/admin/admin_responses.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/loss_list.hpp"
+#include "actors/node/admin/admin_client.hpp"
+#include "runtime/live/live_clock.hpp"
+#include "runtime/live/live_disk.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <map>
+#include <set>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::uint64_t unlimited_bytes = UINT64_MAX;  // marks are small, and one a loss
+
+/// Marks in a journal's directory, under its lock: two that replay the same journal would
+/// submit everything twice.
+class replay_journal {
+ public:
+  status open(const std::string& directory) {
+    auto locked = live_disk::open_directory(directory);
+    if (!locked)
+      return failure{locked.error().code, "another replay may be using it: " + locked.error().text};
+    writer_.emplace(*locked, ".", loss_file_kind::replays, unlimited_bytes);
+    return writer_->open();
+  }
+  status append(const loss_key& key, loss_state state) {
+    const std::vector<std::string> entry{encode(loss_update{key, state, wall_clock_ms()})};
+    return writer_->append(entry);
+  }
+
+ private:
+  std::optional<loss_writer> writer_;
+};
+
+/// As --entry names it.
+std::string name_of(const listed_loss& entry) {
+  return to_string(entry.record.key.epoch) + "/" + to_string(entry.record.key.index);
+}
+
+bool is_selected(const listed_loss& entry, const losses_options& options) {
+  return options.entries.empty() ||
+         std::ranges::find(options.entries, name_of(entry)) != options.entries.end();
+}
+
+bool should_replay(const listed_loss& entry, const losses_options& options) {
+  if (!is_selected(entry, options)) return false;
+  if (entry.record.kind != loss_kind::ACKNOWLEDGED || entry.record.body.empty()) return false;
+  if (entry.is_copy() && !options.include_copies) return false;
+  switch (entry.state) {
+    case loss_state::LOST:
+    case loss_state::REPLAY_REJECTED: return true;
+    case loss_state::WITHOUT_EFFECT:
+    case loss_state::UNCERTAIN: return options.include_uncertain;
+    default: return false;
+  }
+}
+
+/// It would be submitted, were it known that it was not executed again.
+bool is_uncertain(const listed_loss& entry, const losses_options& options) {
+  auto with_uncertain = options;
+  with_uncertain.include_uncertain = true;
+  return entry.state == loss_state::UNCERTAIN && !options.include_uncertain && should_replay(entry, with_uncertain);
+}
+
+/// What the records are that a lost request changes, if nobody has written them since: as they were
+/// when it was lost, or as this command has left them. So several requests of one record are
+/// executed one after another, and nothing that others wrote is undone.
+class expected_etags {
+ public:
+  /// A digest; 0: not known.
+  std::uint64_t get(const loss& lost) const {
+    const auto it = etags_.find(id_of(lost));
+    return it == etags_.end() ? lost.etag : it->second;
+  }
+  /// `digest`: 0: the request changed nothing.
+  void update(const loss& lost, std::uint64_t etag) {
+    if (etag != 0) etags_[id_of(lost)] = etag;
+  }
+
+ private:
+  using record_set_id = std::pair<std::string, std::vector<std::string>>;
+  static record_set_id id_of(const loss& lost) {
+    return {group_name(lost.service, lost.partition), lost.keys};
+  }
+  std::map<record_set_id, std::uint64_t> etags_;
+};
+
+/// One run of the command.
+struct replay_state {
+  const app& application;
+  const cluster_config& config;
+  const losses_options& options;
+  expected_etags expected{};
+  std::set<std::string> listed_names{};  ///< the names of all that are listed
+  std::size_t replayed = 0;
+  std::size_t failed = 0;
+  std::size_t uncertain = 0;  ///< left out: they may have been executed again
+  std::size_t changed = 0;    ///< left out: their records were written since
+};
+
+struct replay_outcome {
+  loss_state state = loss_state::REPLAYING;
+  std::string text;
+  std::uint64_t etag = 0;
+  bool changed = false;  ///< refused: a record was written since
+};
+
+replay_outcome outcome_of(const http_response& response) {
+  if (response.status == 200) {
+    const auto etag = response.headers.find(etag_header);
+    const bool has_etag = etag != response.headers.end();
+    const auto value = has_etag ? std::strtoull(etag->second.c_str(), nullptr, 10) : 0;
+    return {loss_state::REPLAYED, response.body, value};
+  }
+  const bool changed = response.body.find("\"reason\":\"changed\"") != std::string::npos;
+  const bool not_executed = changed || response.status == 503 || response.status == 400 ||
+                             response.status == 404 || response.status == 422;
+  return {not_executed ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING, response.body, 0, changed};
+}
+
+/// `records_were`: what it may change; 0: whatever is there.
+replay_outcome submit(const listed_loss& entry, std::uint64_t if_match,
+                      const cluster_config& config) {
+  const auto body = request_json(entry);
+  if (body.empty()) return {loss_state::REPLAY_REJECTED, "this program has no such request"};
+  const std::string type = entry.type->request.getShortDisplayName().cStr();
+  http_request request{"POST", "/api/v1/services/" + entry.record.service + "/" + type, body};
+  // Should the marks be lost or set back, the group still knows what it has replayed lately.
+  request.headers["Idempotency-Key"] =
+      fmt::format("replay of epoch {} entry {} request {} of {}", entry.record.key.epoch.value,
+                  entry.record.key.index.value, entry.record.key.position,
+                  group_name(entry.record.service, entry.record.partition));
+  if (if_match != 0) request.headers[if_match_header] = std::to_string(if_match);
+  auto response = call_first_reachable(config, admin_nodes(config), request, call_timeout(config));
+  if (response) return outcome_of(*response);
+  return {response.error().code == errc::unreachable ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING,
+          response.error().text};
+}
+
+void print_result(const listed_loss& entry, const std::string& state, const std::string& reason) {
+  fmt::print("epoch {} entry {} of {}: {} ({})\n", entry.record.key.epoch.value,
+             entry.record.key.index.value, group_name(entry.record.service, entry.record.partition), state,
+             reason);
+}
+
+/// It is noted before it is submitted, so that whatever happens then nothing is submitted twice.
+status replay(const listed_loss& entry, replay_journal& journal, replay_state& progress) {
+  const bool overwrite = progress.options.overwrite;
+  const auto if_match = overwrite ? 0 : progress.expected.get(entry.record);
+  replay_outcome outcome{loss_state::REPLAY_REJECTED, {}, 0, true};
+  if (overwrite || if_match != 0) {
+    if (auto appended = journal.append(entry.record.key, loss_state::REPLAYING); !appended) return appended;
+    outcome = submit(entry, if_match, progress.config);
+    if (outcome.state != loss_state::REPLAYING)
+      if (auto appended = journal.append(entry.record.key, outcome.state); !appended) return appended;
+  }
+  if (outcome.changed) {
+    ++progress.changed;
+    print_result(entry, "left out", "written since, as far as is known: keys " + format_keys(entry.record));
+    return done{};
+  }
+  const bool replayed = outcome.state == loss_state::REPLAYED;
+  ++(replayed ? progress.replayed : progress.failed);
+  if (replayed) progress.expected.update(entry.record, outcome.etag);
+  print_result(entry, to_string(outcome.state), outcome.text);
+  return done{};
+}
+
+/// The losses of one data directory, under the locks of its journals.
+status replay_directory(const std::string& data, replay_state& progress) {
+  std::map<std::string, replay_journal> journals;
+  loss_list before;
+  if (auto added = load_losses(before, progress.application, data); !added) return added;
+  for (const auto& entry : before.losses)
+    if (!journals.contains(entry.directory))
+      if (auto opened = journals[entry.directory].open(entry.directory); !opened) return opened;
+  loss_list list;  // as it is under the locks
+  if (auto added = load_losses(list, progress.application, data); !added) return added;
+  for (const auto& entry : list.losses) {
+    progress.listed_names.insert(name_of(entry));
+    if (is_uncertain(entry, progress.options)) {
+      ++progress.uncertain;
+      print_result(entry, "left out", "uncertain: keys " + format_keys(entry.record));
+    }
+    if (!should_replay(entry, progress.options) || !journals.contains(entry.directory)) continue;
+    if (auto result = replay(entry, journals[entry.directory], progress); !result) return result;
+  }
+  return done{};
+}
+
+}  // namespace
+
+int replay_losses(const app& application, const cluster_config& config,
+                  const losses_options& options) {
+  replay_state progress{application, config, options};
+  for (const auto& data : options.data_directories) {
+    auto result = replay_directory(data, progress);
+    if (!result)
+      return report_failure(result.error().text,
+                    result.error().code == errc::not_found ? exit_usage : exit_failed);
+  }
+  fmt::print("{} replayed, {} not\n", progress.replayed, progress.failed);
+  for (const auto& each : options.entries)
+    if (!progress.listed_names.contains(each)) return usage_error("there is no loss " + each);
+  if (progress.uncertain > 0)
+    fmt::print("{} left out: they may have been executed again meanwhile; --uncertain takes them\n",
+               progress.uncertain);
+  if (progress.changed > 0)
+    fmt::print("{} left out: their records were written since; --overwrite takes them\n",
+               progress.changed);
+  return progress.failed + progress.uncertain + progress.changed == 0 ? exit_ok : exit_failed;
+}
+
+}  // namespace understudy

@@ -1,0 +1,146 @@
+#include "actors/node/vip_setup.hpp"
+#include "actors/node/admin/admin_actor.hpp"
+#include "actors/node/admin/admin_api.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/shutdown_coordinator.hpp"
+#include "runtime/config/command_line.hpp"
+#include "runtime/net/http/http_server.hpp"
+#include "runtime/live/live_node.hpp"
+#include "runtime/live/output/line_output.hpp"
+#include "runtime/net/socket.hpp"
+
+#include <deque>
+#include <map>
+#include <unistd.h>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+struct running_node {
+  std::unique_ptr<http_server> admin;
+  std::map<std::string, std::shared_ptr<vip_manager>> vip_managers;  ///< by service
+  std::unique_ptr<live_node> live;
+  bool up = false;
+
+  const node_context& node() const { return *live->node(); }
+};
+
+/// The nodes of this process, from their start to the end of the last.
+class node_runner {
+ public:
+  node_runner(const app_factory& make_app, const cluster_config& config, const run_options& options)
+      : make_app_(make_app), config_(config), options_(options), shutdown_(options.ready_fd >= 0) {}
+
+  status prepare(const node_config& node);
+  int run();
+
+ private:
+  void start(running_node& n);
+  bool all_up();
+
+  const app_factory& make_app_;
+  const cluster_config& config_;
+  const run_options& options_;
+  shutdown_coordinator shutdown_;  // before any thread starts
+  live_system system_;
+  std::shared_ptr<local_network> local_ = std::make_shared<local_network>();
+  std::deque<running_node> nodes_;
+};
+
+// An edge is opened by its actor, which the supervisor would try again and again: what a person has
+// to mend is found out here, before anything runs.
+status check_frontend_ports(const node_config& node) {
+  for (const auto& [key, address] : node.frontends)
+    if (auto available = listen_on(address, key); !available) return available.error();
+  return done{};
+}
+
+status node_runner::prepare(const node_config& node) {
+  running_node n;
+  if (auto available = check_frontend_ports(node); !available) return available.error();
+  if (node.admin.port != 0) {
+    auto bound = http_server::bind(node.admin, {node.address.host});
+    if (!bound) return bound.error();
+    n.admin = std::move(*bound);
+  }
+  live_node_options options;
+  options.style = {options_.log.json, options_.log.level, node.name};
+  if (options_.node.empty()) options.local = local_;
+  auto live = make_live_node(system_, config_, node, options);
+  if (!live) return live.error();
+  n.live = std::move(*live);
+  if (auto valid = validate_data_directory(config_, *n.live->node()->ports.disk); !valid) return valid.error();
+  for (const auto& service : config_.services) {
+    if (!service.addresses) continue;
+    auto vip = open_vip_manager(*n.live->node(), {node.interface, service.addresses->addresses,
+                                                      service.addresses->kernel_lifetime_s});
+    if (!vip) return vip.error();
+    n.vip_managers[service.name] = *vip;
+  }
+  nodes_.push_back(std::move(n));
+  return done{};
+}
+
+void node_runner::start(running_node& n) {
+  const auto make_vip_manager = [managers = n.vip_managers](const node_ptr&, const std::string& service) {
+    return managers.at(service);
+  };
+  const auto application = make_app_();
+  shutdown_.add(n.live->node(),
+            make_program(application, config_, make_vip_manager)(system_.actors(), n.live->node()));
+  if (!n.admin) return;
+  auto api = std::make_shared<admin_api>(n.live->node(), reported_services(application, config_),
+                                         config_.services, application.add_status);
+  n.admin->serve([api](http_request request, const http_reply& reply) {
+    api->handle(std::move(request), reply);
+  });
+}
+
+int node_runner::run() {
+  for (auto& n : nodes_) start(n);
+  const auto code = shutdown_.wait([this] { return !all_up(); });
+  for (auto& n : nodes_) {
+    n.admin.reset();
+    n.vip_managers.clear();
+    n.live->stop();
+  }
+  return code;
+}
+
+// The admin actor is the last that a node starts.
+bool node_runner::all_up() {
+  bool all = true;
+  for (auto& n : nodes_) {
+    if (!n.up && n.node().registry->find(admin_key())) {
+      n.up = true;
+      n.node().ports.log->write(severity::event,
+                                n.node().name + " is up, process " + std::to_string(getpid()));
+    }
+    all = all && n.up;
+  }
+  if (!all || options_.ready_fd < 0) return all;
+  line_output::shared({})->flush();  // who is told has its lines by then
+  [[maybe_unused]] auto written = write(options_.ready_fd, "1", 1);
+  close(options_.ready_fd);
+  return true;
+}
+
+}  // namespace
+
+int run_nodes(const app_factory& make_app, const cluster_config& config, const run_options& options) {
+  if (!options.node.empty() && config.find_node(options.node) == nullptr)
+    return usage_error(unknown_node_message(config, options.node));
+  if (options.node.empty())
+    if (auto valid = validate_single_host(config); !valid) return usage_error(valid.error().text);
+  node_runner runner{make_app, config, options};
+  for (const auto& node : config.nodes) {
+    if (!options.node.empty() && node.name != options.node) continue;
+    if (auto prepared = runner.prepare(node); !prepared)
+      return report_failure("node " + node.name + ": " + prepared.error().text);
+  }
+  return runner.run();
+}
+
+}  // namespace understudy

@@ -1,0 +1,110 @@
+#include "apps/cli/commands/shutdown_coordinator.hpp"
+
+#include "apps/cli/commands/commands.hpp"
+
+#include <caf/send.hpp>
+
+#include <cerrno>
+#include <cstdlib>
+#include <mutex>
+#include <optional>
+#include <poll.h>
+#include <system_error>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+/// How long nodes may hand over and drain.
+constexpr std::chrono::milliseconds shutdown_timeout{10'000};
+constexpr std::chrono::milliseconds ready_poll_interval{10};
+
+}  // namespace
+
+/// How its root ended is filled from the loop, and read by this thread.
+struct shutdown_coordinator::watched_node {
+  node_ptr node;
+  caf::actor root;  ///< held, as nobody else may hold it
+  wakeup exited = {};
+  std::mutex mutex = {};
+  std::optional<caf::error> reason = {};
+
+  std::optional<caf::error> exit_reason() {
+    std::lock_guard lock{mutex};
+    return reason;
+  }
+  void log(severity level, const std::string& text) const { node->ports.log->write(level, text); }
+};
+
+void shutdown_coordinator::add(node_ptr node, const caf::actor& root) {
+  const auto& watched = nodes_.emplace_back(new watched_node{std::move(node), root});
+  root->attach_functor([watched](const caf::error& reason) {
+    {
+      std::lock_guard lock{watched->mutex};
+      watched->reason = reason;
+    }
+    watched->exited.notify();
+  });
+}
+
+int shutdown_coordinator::wait(const std::function<bool()>& is_starting) {
+  if (is_starting) timer_.arm(ready_poll_interval);
+  while (!all_exited()) {
+    std::vector<pollfd> fds{{signals_.fd(), POLLIN, 0}, {timer_.fd(), POLLIN, 0}};
+    for (const auto& watched : nodes_)
+      if (!watched->exit_reason()) fds.push_back({watched->exited.fd(), POLLIN, 0});
+    if (poll(fds.data(), fds.size(), -1) < 0 && errno != EINTR)
+      throw std::system_error{errno, std::generic_category(), "poll"};
+    while (auto received = signals_.next()) on_signal(*received);
+    if (!timer_.expired()) continue;
+    if (stopping_)
+      on_timer();
+    else if (is_starting())
+      timer_.arm(ready_poll_interval);
+  }
+  nodes_.clear();  // what they hold must not outlive the actor system
+  return failed_ ? exit_failed : exit_ok;
+}
+
+void shutdown_coordinator::on_signal(const received_signal& received) {
+  if (!received.requests_shutdown) {
+    for (const auto& watched : nodes_) watched->log(severity::event, ignored_signal_text(received.number));
+    return;
+  }
+  if (stopping_ && launched_) return;
+  if (stopping_ && second_signal_timer_.expired()) std::_Exit(exit_failed);
+  if (std::exchange(signalled_, true)) return;
+  second_signal_timer_.arm(second_signal_delay);
+  for (const auto& watched : nodes_) watched->log(severity::event, watched->node->name + " stops");
+  stop_all(caf::exit_reason::user_shutdown);
+}
+
+void shutdown_coordinator::on_timer() {
+  // What does not even end when it is killed never will.
+  if (std::exchange(killing_, true)) std::_Exit(exit_failed);
+  failed_ = true;
+  stop_all(caf::exit_reason::kill);
+}
+
+void shutdown_coordinator::stop_all(caf::exit_reason reason) {
+  stopping_ = true;
+  timer_.arm(shutdown_timeout);
+  for (const auto& watched : nodes_)
+    if (!watched->exit_reason()) caf::anon_send_exit(watched->root, reason);
+}
+
+bool shutdown_coordinator::all_exited() {
+  bool exited = true;
+  for (const auto& watched : nodes_) {
+    const auto reason = watched->exit_reason();
+    exited = exited && reason.has_value();
+    if (!reason || stopping_) continue;
+    watched->log(severity::event, "node " + watched->node->name + " gave up: " + caf::to_string(*reason));
+    failed_ = true;
+    stop_all(caf::exit_reason::user_shutdown);
+  }
+  return exited;
+}
+
+}  // namespace understudy

@@ -1,0 +1,246 @@
+#include "actors/node/admin/json.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/table.hpp"
+#include "actors/node/status/cluster_view.hpp"
+#include "actors/node/status/partition_status.hpp"
+#include "runtime/node/wall_clocks.hpp"
+
+#include <capnp/message.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+#include <set>
+
+namespace understudy {
+
+namespace {
+
+using cluster_status = message::ClusterStatus;
+using table = text_table;
+
+std::string lag_of(cluster_status::Reader cluster, message::ServiceStatus::Reader status,
+                   capnp::Text::Reader node) {
+  for (const auto* role_without_lag : {"active", "passive", "no owner"})
+    if (status.getRole() == role_without_lag) return "-";
+  auto leader = leader_of(cluster, status.getName().cStr(), status.getPartition());
+  if (!leader) return "?";
+  std::optional<std::uint64_t> lag;
+  bool waited_for = true;
+  const auto add_lag = [&](message::ServiceStatus::Reader source) {
+    for (auto replica : source.getReplicas())
+      if (replica.getNode() == node) {
+        lag = std::max(lag.value_or(0), replica.getLagEntries());
+        waited_for = waited_for && (source.getAcknowledge() != "all" || replica.getInSync());
+      }
+  };
+  add_lag(*leader);
+  // Where several lead, each knows what the others lack of it.
+  for (auto other : cluster.getNodes())
+    for (auto source : groups_of(other))
+      if (is_led_by(source, other.getNode()) && source.getName() == status.getName() &&
+          source.getPartition() == status.getPartition() && source.getEpoch() == leader->getEpoch())
+        add_lag(source);
+  if (lag) return std::to_string(*lag) + (waited_for ? "" : ", not in sync");
+  return leader->getLeader() == node ? "-" : "?";
+}
+
+std::string name_of(message::ServiceStatus::Reader status) {
+  return group_name(status.getName().cStr(), {status.getPartition(), status.getPartitions()});
+}
+
+/// Where nobody is elected, there is none.
+std::string epoch_of(message::ServiceStatus::Reader status) {
+  return status.getEpoch() == 0 ? "-" : std::to_string(status.getEpoch());
+}
+
+void add_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::Reader node,
+             message::ServiceStatus::Reader status) {
+  rows.push_back({node.getNode(), "up", name_of(status), status.getRole(), epoch_of(status),
+                  status.getLeader().size() == 0 ? "none" : std::string{status.getLeader()},
+                  std::to_string(status.getCommitIndex()), std::to_string(status.getAppliedIndex()),
+                  std::to_string(status.getRecords()), lag_of(cluster, status, node.getNode())});
+}
+
+/// A node's replicas of all partitions together. Their lag is the longest.
+void add_summary_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::Reader node,
+             message::ServiceStatus::Reader summary, std::string_view verb) {
+  std::uint64_t lag = 0;
+  for (auto status : summary.getPerPartition())
+    if (auto leader = leader_of(cluster, summary.getName().cStr(), status.getPartition()))
+      for (auto replica : leader->getReplicas())
+        if (replica.getNode() == node.getNode()) lag = std::max(lag, replica.getLagEntries());
+  rows.push_back({node.getNode(), "up", summary.getName(),
+                  fmt::format("{} {} of {}", verb, summary.getLeaderPartitions(), summary.getPartitions()),
+                  epoch_of(summary), "-", std::to_string(summary.getCommitIndex()),
+                  std::to_string(summary.getAppliedIndex()), std::to_string(summary.getRecords()),
+                  std::to_string(lag)});
+}
+
+void add_rows(table& rows, const cluster_config& config, cluster_status::Reader cluster,
+              cluster_status::Node::Reader node, bool partitions) {
+  if (!node.getReachable()) {
+    rows.push_back({node.getNode(), "unreachable", node.getError()});
+    return;
+  }
+  if (node.getStatus().getServices().size() == 0) rows.push_back({node.getNode(), "up", ""});
+  for (auto service : node.getStatus().getServices()) {
+    if (service.getPartitions() <= 1)
+      add_row(rows, cluster, node, service);
+    else if (!partitions)
+      add_summary_row(rows, cluster, node, service, vocabulary_of(config, service.getName().cStr()).leader_verb);
+    else
+      for (auto status : service.getPerPartition()) add_row(rows, cluster, node, status);
+  }
+}
+
+void print_leaderless_partitions(const cluster_config& config, cluster_status::Reader cluster) {
+  constexpr std::size_t listed_max = 16;
+  for (const auto& service : config.services) {
+    if (service.partitions <= 1) continue;
+    std::string names;
+    std::size_t count = 0;
+    for (std::uint32_t i = 0; i < service.partitions; ++i)
+      if (!leader_of(cluster, service.name, i) && ++count <= listed_max)
+        names += (names.empty() ? "" : ", ") + std::to_string(i);
+    if (count > 0)
+      fmt::print("{}: nobody {} {} of {} partitions: {}{}\n", service.name,
+                 vocabulary_of(config, service.name).leader_verb, count, service.partitions, names,
+                 count > listed_max ? ", ..." : "");
+  }
+}
+
+/// What the nodes know of why a group does not go on. One that leads it, or would, knows most.
+void print_unavailable_reasons(const cluster_config& config, cluster_status::Reader cluster) {
+  std::set<std::string> follower_reasons;
+  std::set<std::string> leader_reasons;
+  for (auto node : cluster.getNodes())
+    for (auto status : groups_of(node)) {
+      const std::string name = status.getName();
+      if (config.find_service(name) == nullptr || status.getReason().size() == 0) continue;
+      if (is_led_by(status, node.getNode()) || status.getRole() == "candidate")
+        leader_reasons.insert(status.getReason());
+      else if (!leader_of(cluster, name, status.getPartition()))
+        follower_reasons.insert(name + ": " + status.getReason().cStr());
+    }
+  for (const auto& each : leader_reasons.empty() ? follower_reasons : leader_reasons) fmt::print("{}\n", each);
+}
+
+/// It refuses what another node's disk could take.
+void print_full_disks(cluster_status::Reader cluster) {
+  for (auto node : cluster.getNodes())
+    for (auto status : node.getStatus().getServices())
+      if (status.getDiskFull())
+        fmt::print("{}: the disk of {} is full: free some space, or delete records\n",
+                   status.getName().cStr(), node.getNode().cStr());
+}
+
+void print_backends(cluster_status::Reader cluster) {
+  table rows{{"NODE", "BACKEND", "STATE", "CHECKED", "UP", "DOWN", "WHY"}};
+  for (auto node : cluster.getNodes())
+    for (auto status : node.getStatus().getBackends())
+      rows.push_back({node.getNode(), status.getName(), status.getState(), status.getLocal(),
+                      std::to_string(status.getVotesUp()), std::to_string(status.getVotesDown()),
+                      status.getReason()});
+  if (rows.size() == 1) return;
+  fmt::print("\n");
+  print(rows);
+}
+
+void print_losses(cluster_status::Reader cluster) {
+  for (auto node : cluster.getNodes())
+    for (auto status : node.getStatus().getServices())
+      if (status.getLostWrites() + status.getLostWritesUnacknowledged() > 0)
+        fmt::print(
+            "the loss journal of {} for {}: {} acknowledged, {} unacknowledged; list it with "
+            "losses --data\n",
+            node.getNode().cStr(), status.getName().cStr(), status.getLostWrites(),
+            status.getLostWritesUnacknowledged());
+}
+
+/// Nodes of other clusters that have, or are reached at, the address of one of this.
+void print_foreign_nodes(cluster_status::Reader cluster) {
+  for (auto node : cluster.getNodes())
+    for (auto peer : node.getStatus().getNodes())
+      if (peer.getForeign().size() > 0)
+        fmt::print("{} refuses a stranger named {}: {}\n", node.getNode().cStr(),
+                   peer.getName().cStr(), peer.getForeign().cStr());
+}
+
+/// Each node says it of itself.
+void print_clock_offsets(cluster_status::Reader cluster) {
+  for (auto node : cluster.getNodes())
+    for (auto status : node.getStatus().getNodes()) {
+      const auto offset_ms = status.getClockOffsetMillis();
+      if (status.getName() != node.getNode() || std::abs(offset_ms) <= clock_skew_max_ms) continue;
+      fmt::print("the clock of {} is {:.1f} s {} the other nodes' clocks\n", node.getNode().cStr(),
+                 static_cast<double>(std::abs(offset_ms)) / 1000, offset_ms > 0 ? "ahead of" : "behind");
+    }
+}
+
+/// Where virtual addresses are, and why they are nowhere.
+void print_addresses(cluster_status::Reader cluster) {
+  for (auto node : cluster.getNodes())
+    for (auto status : node.getStatus().getServices()) {
+      if (status.getAddresses().size() == 0) continue;
+      std::string addresses;
+      for (auto each : status.getAddresses())
+        addresses += (addresses.empty() ? "" : ", ") + std::string{each};
+      const bool holds = status.getRole() == "active";
+      fmt::print("{}: {} {} {}: {}\n", status.getName().cStr(), node.getNode().cStr(),
+                 holds ? "holds" : "does not hold", addresses, status.getReason().cStr());
+    }
+}
+
+/// Over the names of those that execute the services' requests, in the words of their patterns.
+std::string leader_column_title(const cluster_config& config) {
+  std::set<std::string_view> titles;
+  for (const auto& service : config.services)
+    titles.insert(traits_of(service.replication).labels.leader_column);
+  std::string text;
+  for (const auto title : titles) text.append(text.empty() ? "" : "/").append(title);
+  return text.empty() ? "LEADER" : text;
+}
+
+void print_table(const cluster_config& config, cluster_status::Reader cluster, bool partitions) {
+  table rows{{"NODE", "STATE", "SERVICE", "ROLE", "EPOCH", leader_column_title(config), "COMMITTED",
+              "APPLIED", "RECORDS", "LAG"}};
+  for (auto node : cluster.getNodes()) add_rows(rows, config, cluster, node, partitions);
+  fmt::print("cluster {}\n", cluster.getCluster().cStr());
+  print(rows);
+  print_leaderless_partitions(config, cluster);
+  print_unavailable_reasons(config, cluster);
+  print_full_disks(cluster);
+  print_foreign_nodes(cluster);
+  print_clock_offsets(cluster);
+  print_addresses(cluster);
+  print_losses(cluster);
+  print_backends(cluster);
+}
+
+}  // namespace
+
+int show_status(const cluster_config& config, const status_options& options) {
+  capnp::MallocMessageBuilder arena;
+  auto cluster = arena.initRoot<cluster_status>();
+  collect_cluster_status(config, cluster);
+  if (options.json)
+    fmt::print("{}\n", to_json(cluster.asReader()));
+  else
+    print_table(config, cluster.asReader(), options.partitions);
+  bool any_reached = false;
+  for (auto node : cluster.asReader().getNodes()) any_reached = any_reached || node.getReachable();
+  if (!any_reached) return exit_failed;
+  const auto has_leader = [&](const std::string& name, std::uint32_t partition = 0) {
+    return leader_of(cluster.asReader(), name, partition).has_value();
+  };
+  for (const auto& service : config.services)
+    for (std::uint32_t i = 0; i < service.partitions; ++i)
+      if (!has_leader(service.name, i)) return exit_failed;
+  for (const auto& singleton : config.singletons)
+    if (!has_leader(singleton.name)) return exit_failed;
+  return exit_ok;
+}
+
+}  // namespace understudy

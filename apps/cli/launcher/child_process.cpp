@@ -1,0 +1,116 @@
+#include "apps/cli/launcher/child_process.hpp"
+
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+#include <fcntl.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <system_error>
+#include <unistd.h>
+
+namespace understudy {
+
+namespace {
+
+constexpr int child_ready_fd = 3;
+constexpr std::size_t read_chunk_bytes = 16384;
+
+[[noreturn]] void fail_in_child(const char* step) {
+  const char* reason = std::strerror(errno);
+  for (const char* text : {step, ": ", reason, "\n"})
+    if (write(STDERR_FILENO, text, std::strlen(text)) < 0) break;
+  _exit(127);
+}
+
+// Between fork and exec: system calls only.
+[[noreturn]] void exec_child(const char* path, char* const* arguments, pid_t parent, int output,
+                         int ready) {
+  setpgid(0, 0);
+  prctl(PR_SET_PDEATHSIG, SIGTERM);
+  if (getppid() != parent) _exit(127);
+  int null = open("/dev/null", O_RDONLY);
+  if (null < 0 || dup2(null, STDIN_FILENO) < 0) fail_in_child("stdin");
+  // dup2 drops close-on-exec; the ready end is moved out of the way of its own number first.
+  int moved_fd = fcntl(ready, F_DUPFD_CLOEXEC, child_ready_fd + 1);
+  if (moved_fd < 0 || dup2(output, STDOUT_FILENO) < 0 || dup2(output, STDERR_FILENO) < 0 ||
+      dup2(moved_fd, child_ready_fd) < 0)
+    fail_in_child("dup2");
+  fcntl(STDOUT_FILENO, F_SETFL, 0);  // the child's writes may wait
+  sigset_t none;
+  sigemptyset(&none);
+  sigprocmask(SIG_SETMASK, &none, nullptr);
+  execv(path, arguments);
+  fail_in_child("exec");
+}
+
+}  // namespace
+
+child_process child_process::start(const std::vector<std::string>& arguments) {
+  auto argv = arguments;
+  argv.insert(argv.end(), {"--ready-fd", std::to_string(child_ready_fd)});
+  return start("/proc/self/exe", std::move(argv));
+}
+
+child_process child_process::start(const std::string& path, std::vector<std::string> arguments) {
+  std::vector<char*> pointers;
+  for (auto& word : arguments) pointers.push_back(word.data());
+  pointers.push_back(nullptr);
+  auto [output, output_end] = make_pipe();
+  auto [ready, ready_end] = make_pipe();
+  auto parent = getpid();
+  child_process child;
+  child.pid_ = fork();
+  if (child.pid_ == 0)
+    exec_child(path.c_str(), pointers.data(), parent, output_end.get(), ready_end.get());
+  if (child.pid_ < 0) throw std::system_error{errno, std::generic_category(), "fork"};
+  child.output_ = std::move(output);
+  child.ready_ = std::move(ready);
+  return child;
+}
+
+bool child_process::read_output(std::string& out) {
+  auto size = out.size();
+  out.resize(size + read_chunk_bytes);
+  auto bytes_read = read(output_.get(), out.data() + size, read_chunk_bytes);
+  out.resize(size + static_cast<std::size_t>(bytes_read > 0 ? bytes_read : 0));
+  if (bytes_read > 0) return true;
+  if (bytes_read < 0 && (errno == EAGAIN || errno == EINTR)) return true;
+  output_.reset();
+  return false;
+}
+
+bool child_process::read_ready() {
+  char byte = 0;
+  auto bytes_read = read(ready_.get(), &byte, 1);
+  if (bytes_read < 0 && (errno == EAGAIN || errno == EINTR)) return false;
+  ready_.reset();
+  return bytes_read == 1;
+}
+
+void child_process::signal(int number) const {
+  if (pid_ > 0) kill(pid_, number);
+}
+
+std::optional<int> child_process::reap() {
+  int status = 0;
+  if (pid_ <= 0 || waitpid(pid_, &status, WNOHANG) != pid_) return std::nullopt;
+  pid_ = -1;
+  return status;
+}
+
+std::string describe_exit(int wait_status) {
+  if (WIFSIGNALED(wait_status)) return signal_text(WTERMSIG(wait_status));
+  return "exit code " + std::to_string(WEXITSTATUS(wait_status));
+}
+
+std::optional<std::string> line_splitter::next() {
+  auto end = buffer_.find('\n');
+  if (end == std::string::npos && buffer_.size() < line_max) return std::nullopt;
+  auto length = std::min(end, line_max);
+  auto line = buffer_.substr(0, length);
+  buffer_.erase(0, length == end ? length + 1 : length);
+  return line;
+}
+
+}  // namespace understudy

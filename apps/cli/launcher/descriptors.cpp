@@ -1,0 +1,119 @@
+#include "apps/cli/launcher/descriptors.hpp"
+
+#include <pthread.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstdint>
+#include <cstring>
+#include <fcntl.h>
+#include <sys/eventfd.h>
+#include <sys/signalfd.h>
+#include <sys/timerfd.h>
+#include <system_error>
+#include <unistd.h>
+
+namespace understudy {
+
+namespace {
+
+unique_fd checked_fd(int number, const char* syscall) {
+  if (number < 0) throw std::system_error{errno, std::generic_category(), syscall};
+  return unique_fd{number};
+}
+
+/// Without those that tell of a fault of the program, and those that a write causes.
+constexpr int terminating_signals[]{SIGHUP,  SIGINT,    SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,  SIGALRM,
+                                SIGPROF, SIGVTALRM, SIGIO,   SIGPWR,  SIGXCPU, SIGSTKFLT};
+
+bool has_terminal() {
+  return static_cast<bool>(unique_fd{open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY)});
+}
+
+void add_unless_handled(sigset_t& set, int number) {
+  struct sigaction current {};
+  sigaction(number, nullptr, &current);
+  const bool ignored = current.sa_handler == SIG_IGN;
+  const bool handled = !ignored && current.sa_handler != SIG_DFL;  // by a profiler, say
+  if (!handled && !(ignored && number == SIGHUP)) sigaddset(&set, number);
+}
+
+void set_timer(int fd, std::chrono::milliseconds delay) {
+  itimerspec when{};
+  when.it_value.tv_sec = delay.count() / 1000;
+  when.it_value.tv_nsec = delay.count() % 1000 * 1'000'000;
+  timerfd_settime(fd, 0, &when, nullptr);
+}
+
+}  // namespace
+
+void unique_fd::reset() {
+  if (fd_ >= 0) close(fd_);
+  fd_ = -1;
+}
+
+signal_queue::signal_queue(std::initializer_list<int> extra_signals) : had_terminal_(has_terminal()) {
+  // SIGXFSZ: a file reached its limit (ulimit -f).
+  for (int write_signal : {SIGPIPE, SIGXFSZ}) signal(write_signal, SIG_IGN);
+  sigset_t set;
+  sigemptyset(&set);
+  for (int each : extra_signals) sigaddset(&set, each);
+  for (int each : terminating_signals) add_unless_handled(set, each);
+  for (int each = SIGRTMIN; each <= SIGRTMAX; ++each) add_unless_handled(set, each);
+  pthread_sigmask(SIG_BLOCK, &set, nullptr);
+  fd_ = checked_fd(signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK), "signalfd");
+}
+
+std::optional<received_signal> signal_queue::next() {
+  signalfd_siginfo info{};
+  auto bytes_read = read(fd_.get(), &info, sizeof info);
+  if (bytes_read != static_cast<ssize_t>(sizeof info)) return std::nullopt;
+  const auto number = static_cast<int>(info.ssi_signo);
+  // The kernel tells of a closed terminal, or the shell that ran there passes it on.
+  const bool by_terminal =
+      info.ssi_code == SI_KERNEL || info.ssi_pid == static_cast<std::uint32_t>(getsid(0));
+  const bool closed = number == SIGHUP && by_terminal && had_terminal_ && !has_terminal();
+  return received_signal{number, closed || number == SIGTERM || number == SIGINT ||
+                                     number == SIGQUIT || number == SIGPWR};
+}
+
+std::string signal_text(int signal) {
+  return "signal " + std::to_string(signal) + " (" + strsignal(signal) + ")";
+}
+
+std::string ignored_signal_text(int signal) {
+  return signal_text(signal) + " is ignored: a node reads its configuration when it starts";
+}
+
+timer::timer()
+    : fd_(checked_fd(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK), "timerfd")) {}
+
+void timer::arm(std::chrono::milliseconds delay) {
+  set_timer(fd_.get(), std::max(delay, std::chrono::milliseconds{1}));
+}
+
+void timer::disarm() {
+  set_timer(fd_.get(), std::chrono::milliseconds{0});
+}
+
+bool timer::expired() {
+  std::uint64_t count = 0;
+  return read(fd_.get(), &count, sizeof count) == static_cast<ssize_t>(sizeof count);
+}
+
+wakeup::wakeup() : fd_(checked_fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "eventfd")) {}
+
+void wakeup::notify() const {
+  std::uint64_t one = 1;
+  // Fails only when it is ringing already.
+  [[maybe_unused]] auto written = write(fd_.get(), &one, sizeof one);
+}
+
+std::pair<unique_fd, unique_fd> make_pipe() {
+  int ends[2] = {-1, -1};
+  if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0)
+    throw std::system_error{errno, std::generic_category(), "pipe"};
+  return {unique_fd{ends[0]}, unique_fd{ends[1]}};
+}
+
+}  // namespace understudy

@@ -1,0 +1,218 @@
+#include "apps/cli/launcher/launcher.hpp"
+
+#include "actors/node/vip_setup.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <csignal>
+#include <sys/wait.h>
+#include <system_error>
+#include <unistd.h>
+
+namespace understudy {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr milliseconds backoff_min{200};
+constexpr milliseconds backoff_max{5000};
+constexpr milliseconds backoff_reset_after{10'000};
+constexpr milliseconds kill_timeout{12'000};
+
+milliseconds backoff(unsigned failures) {
+  auto doubled = backoff_min * (1u << std::min(failures, 10u));
+  return std::min(doubled, backoff_max);
+}
+
+std::vector<std::string> arguments_of(const cluster_config& config, const node_config& node,
+                                      const logging_options& log) {
+  return {"understudy-node", "run",
+          "--config",        config.file,
+          "--node",          node.name,
+          "--log-format",    log.json ? "json" : "text",
+          "--log-level",     name_of(log.level)};
+}
+
+}  // namespace
+
+int run_cluster(const cluster_config& config, const logging_options& log) {
+  if (auto valid = validate_single_host(config); !valid) return usage_error(valid.error().text);
+  return launcher{config, log}.run();
+}
+
+launcher::launcher(const cluster_config& config, const logging_options& log) : signals_{SIGCHLD} {
+  for (const auto& node : config.nodes) {
+    auto& c = children_.emplace_back();
+    c.node = node.name;
+    c.arguments = arguments_of(config, node, log);
+  }
+  print_banner(config);
+}
+
+void launcher::print_banner(const cluster_config& config) {
+  auto count = children_.size();
+  terminal_.print_line(fmt::format("cluster {}: {} node{} on this machine; Ctrl-C stops {}", config.name,
+                             count, count == 1 ? "" : "s", count == 1 ? "it" : "them all"));
+  for (const auto& node : config.nodes) {
+    auto line = fmt::format("  {}  ", node.name);
+    for (const auto& [key, address] : node.frontends)
+      line += fmt::format("{} {}  ", key, to_string(address));
+    if (node.admin.port != 0) line += fmt::format("http://{}/", to_string(node.admin));
+    terminal_.print_line(line);
+  }
+}
+
+int launcher::run() {
+  for (auto& c : children_) start(c);
+  while (!all_exited()) {
+    auto ready = poll_set();
+    if (poll(ready.data(), ready.size(), -1) < 0 && errno != EINTR)
+      throw std::system_error{errno, std::generic_category(), "poll"};
+    handle_events(ready);
+  }
+  flush();
+  return exit_code_;
+}
+
+void launcher::start(child& c) {
+  c.process = child_process::start(c.arguments);
+  c.state = phase::starting;
+}
+
+void launcher::on_ready(child& c) {
+  c.state = phase::up;
+  c.was_ready = true;
+  if (!stopping_) c.alarm.arm(backoff_reset_after);
+  if (ready_announced_ ||
+      !std::all_of(children_.begin(), children_.end(), [](const child& n) { return n.was_ready; }))
+    return;
+  ready_announced_ = true;
+  terminal_.print_line("every node is up");
+}
+
+void launcher::on_alarm(child& c) {
+  if (stopping_) return c.process.signal(SIGKILL);
+  if (c.state == phase::up) c.failures = 0;
+  if (c.state == phase::backing_off) start(c);
+}
+
+void launcher::on_child_exit(child& c, int status) {
+  drain(c);
+  c.alarm.disarm();
+  c.process = {};
+  auto was_ready = c.was_ready;
+  c.state = phase::exited;
+  if (stopping_) return stop_next();
+  if (!was_ready && WIFEXITED(status)) {
+    terminal_.print_line(fmt::format("{} cannot start ({}); stopping", c.node, describe_exit(status)));
+    return stop(WEXITSTATUS(status) == exit_usage ? exit_usage : exit_failed);
+  }
+  schedule_restart(c, status);
+}
+
+void launcher::schedule_restart(child& c, int status) {
+  auto delay = backoff(c.failures++);
+  terminal_.print_line(fmt::format("{} ended with {}; it is started again in {} ms", c.node,
+                             describe_exit(status), delay.count()));
+  c.state = phase::backing_off;
+  c.alarm.arm(delay);
+}
+
+void launcher::on_signal(const received_signal& received) {
+  if (received.number == SIGCHLD) return reap_children();
+  if (!received.requests_shutdown) return terminal_.print_line(signal_text(received.number) + " is ignored");
+  if (!stopping_) {
+    terminal_.print_line("stopping");
+    second_signal_timer_.arm(second_signal_delay);
+    return stop(exit_ok);
+  }
+  if (!second_signal_timer_.expired()) return;
+  for (auto& c : children_) c.process.signal(SIGKILL);
+}
+
+void launcher::stop(int code) {
+  stopping_ = true;
+  exit_code_ = code;
+  for (auto& c : children_)
+    if (c.state == phase::backing_off) {
+      c.alarm.disarm();
+      c.state = phase::exited;
+    }
+  stop_next();
+}
+
+void launcher::stop_next() {
+  for (auto c = children_.rbegin(); c != children_.rend(); ++c) {
+    if (!c->process.is_running()) continue;
+    c->process.signal(SIGTERM);
+    c->alarm.arm(kill_timeout);
+    return;
+  }
+}
+
+bool launcher::all_exited() const {
+  return std::all_of(children_.begin(), children_.end(),
+                     [](const child& c) { return c.state == phase::exited; });
+}
+
+void launcher::forward_lines(child& c) {
+  while (auto line = c.lines.next()) terminal_.print_line(c.node + " | " + *line);
+}
+
+// What the child wrote before it ended.
+void launcher::drain(child& c) {
+  for (;;) {
+    if (c.process.output_fd() < 0) break;
+    auto size = c.lines.buffer().size();
+    if (!c.process.read_output(c.lines.buffer()) || c.lines.buffer().size() == size) break;
+    forward_lines(c);
+  }
+  forward_lines(c);
+  if (auto rest = c.lines.take_remainder(); !rest.empty()) terminal_.print_line(c.node + " | " + rest);
+  if (c.process.ready_fd() >= 0 && c.process.read_ready()) on_ready(c);
+}
+
+void launcher::reap_children() {
+  for (auto& c : children_)
+    if (auto status = c.process.reap()) on_child_exit(c, *status);
+}
+
+// Negative descriptors are passed over by poll(). Three per member, after the two common ones.
+std::vector<pollfd> launcher::poll_set() {
+  std::vector<pollfd> fds{{signals_.fd(), POLLIN, 0},
+                          {terminal_.has_pending_output() ? STDOUT_FILENO : -1, POLLOUT, 0}};
+  for (auto& c : children_) {
+    fds.push_back({c.process.output_fd(), POLLIN, 0});
+    fds.push_back({c.process.ready_fd(), POLLIN, 0});
+    fds.push_back({c.alarm.fd(), POLLIN, 0});
+  }
+  return fds;
+}
+
+void launcher::handle_events(const std::vector<pollfd>& ready) {
+  if (ready[1].revents != 0) terminal_.write_some();
+  for (std::size_t i = 0; i < children_.size(); ++i) {
+    auto& c = children_[i];
+    // What a node wrote before it was ready comes first.
+    if (ready[2 + 3 * i].revents != 0 || ready[3 + 3 * i].revents != 0) {
+      c.process.read_output(c.lines.buffer());
+      forward_lines(c);
+    }
+    if (ready[3 + 3 * i].revents != 0 && c.process.read_ready()) on_ready(c);
+    if (ready[4 + 3 * i].revents != 0 && c.alarm.expired()) on_alarm(c);
+  }
+  // Last: it replaces processes whose descriptors are in `ready`.
+  if (ready[0].revents != 0)
+    while (auto received = signals_.next()) on_signal(*received);
+}
+
+// The last lines, if stdout takes them within a second.
+void launcher::flush() {
+  pollfd out{STDOUT_FILENO, POLLOUT, 0};
+  while (terminal_.has_pending_output() && poll(&out, 1, 1000) > 0) terminal_.write_some();
+}
+
+}  // namespace understudy

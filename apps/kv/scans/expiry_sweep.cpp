@@ -1,0 +1,40 @@
+#include "apps/kv/scans/expiry_sweep.hpp"
+
+#include "apps/kv/commands/command_context.hpp"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace kv {
+
+namespace {
+
+// Each record that is removed is a change that every replica applies.
+constexpr std::size_t removed_max = 256;
+constexpr std::size_t idle_steps = understudy::scan_budget::default_steps / 16;
+constexpr std::size_t expired_ratio_divisor = 10;  // one in so many has expired
+
+}  // namespace
+
+bool expiry_sweep::run(understudy::records<Value>& records) {
+  if (records.empty()) return false;
+  const auto now = records.now_ms();
+  understudy::scan_budget budget{idle_ ? idle_steps : understudy::scan_budget::default_steps};
+  std::vector<std::string> expired;
+  std::size_t visited = 0;
+  cursor_ = records.scan(cursor_, budget, [&](std::string_view key, Value::Reader value) {
+    ++visited;
+    const auto expires_at = value.getExpiresAtMillis();
+    if (expires_at == no_expiry) return;
+    saw_expiring_key_ = true;
+    if (expires_at <= now) expired.emplace_back(key);
+    if (expired.size() >= removed_max) budget.exhaust();
+  });
+  if (saw_expiring_key_) idle_ = false;
+  if (cursor_ == 0) idle_ = !std::exchange(saw_expiring_key_, false);
+  for (const auto& key : expired) records[key].erase();
+  return expired.size() * expired_ratio_divisor > visited;
+}
+
+}  // namespace kv

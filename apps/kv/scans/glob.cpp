@@ -1,0 +1,82 @@
+#include "apps/kv/scans/glob.hpp"
+
+#include <algorithm>
+
+namespace kv {
+
+namespace {
+
+struct element {
+  bool matches;
+  std::size_t next;  ///< where the pattern goes on
+};
+
+// A class "[...]"; `at` is behind its '['. One that is never closed ends with the pattern. Ranges
+// compare as signed bytes, in either order.
+element match_class(std::string_view pattern, std::size_t index, char c) {
+  const bool negated = index < pattern.size() && pattern[index] == '^';
+  if (negated) ++index;
+  bool found = false;
+  while (index < pattern.size() && pattern[index] != ']') {
+    const auto remaining = pattern.size() - index;
+    if (remaining >= 2 && pattern[index] == '\\') {
+      found |= pattern[index + 1] == c;
+      index += 2;
+    } else if (remaining >= 3 && pattern[index + 1] == '-') {
+      const auto [low, high] = std::minmax(
+          {static_cast<signed char>(pattern[index]), static_cast<signed char>(pattern[index + 2])});
+      const auto value = static_cast<signed char>(c);
+      found |= value >= low && value <= high;
+      index += 3;
+    } else {
+      found |= pattern[index] == c;
+      ++index;
+    }
+  }
+  return {found != negated, std::min(index + 1, pattern.size())};
+}
+
+// One element that is not '*' against one character.
+element match_one(std::string_view pattern, std::size_t index, char c) {
+  switch (pattern[index]) {
+    case '?': return {true, index + 1};
+    case '[': return match_class(pattern, index + 1, c);
+    case '\\':
+      if (index + 1 < pattern.size()) ++index;
+      return {pattern[index] == c, index + 1};
+    default: return {pattern[index] == c, index + 1};
+  }
+}
+
+}  // namespace
+
+bool glob_match(std::string_view pattern, std::string_view text) {
+  if (text.empty()) return pattern.empty();  // Redis: not even "*" matches nothing at all
+  constexpr auto none = std::string_view::npos;
+  std::size_t index = 0;
+  std::size_t position = 0;
+  std::size_t after_star = none;  // only the last '*' may have to take more
+  std::size_t star_position = 0;
+  while (position < text.size()) {
+    if (index < pattern.size() && pattern[index] == '*') {
+      after_star = ++index;
+      star_position = position;
+      continue;
+    }
+    const auto step =
+        index < pattern.size() ? match_one(pattern, index, text[position]) : element{false, index};
+    if (step.matches) {
+      index = step.next;
+      ++position;
+    } else if (after_star != none) {
+      index = after_star;
+      position = ++star_position;
+    } else {
+      return false;
+    }
+  }
+  while (index < pattern.size() && pattern[index] == '*') ++index;
+  return index == pattern.size();
+}
+
+}  // namespace kv

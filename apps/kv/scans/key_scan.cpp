@@ -1,0 +1,178 @@
+#include "apps/kv/scans/key_scan.hpp"
+
+#include "apps/kv/commands/command_context.hpp"
+#include "apps/kv/commands/numbers.hpp"
+#include "runtime/storage/state/state.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+namespace kv {
+
+namespace {
+
+constexpr std::uint32_t parallel_partitions = 4;  // partitions; one node may lead them all
+constexpr std::size_t chunk_bytes = 256u << 10;
+// Equals the number of keys that a leader examines in one step of a scan.
+constexpr std::string_view keys_per_scan = "4096";
+constexpr char unreadable[] = "ERR the keys that were found cannot be read";
+
+class key_scan_paginator final : public understudy::paginator {
+ public:
+  key_scan_paginator(std::span<const std::string_view> arguments, key_scan::options settings)
+      : scan_(arguments, settings) {}
+
+  bool next_request(capnp::AnyPointer::Builder request) override {
+    const auto scan = scan_.next();
+    if (!scan) return false;
+    auto list = request.initAs<Command>().initArguments(static_cast<unsigned>(scan->size()));
+    for (unsigned index = 0; index < scan->size(); ++index) list.set(index, as_data((*scan)[index]));
+    return true;
+  }
+  void on_reply(capnp::AnyPointer::Reader reply) override { scan_.handle_reply(reply.getAs<Reply>()); }
+  std::string final_reply() override {
+    capnp::MallocMessageBuilder builder;
+    scan_.write(builder.initRoot<Reply>());
+    return understudy::to_bytes(builder);
+  }
+
+ private:
+  key_scan scan_;
+};
+
+}  // namespace
+
+key_scan::key_scan(std::span<const std::string_view> arguments, options settings)
+    : options_(settings), is_random_key_(equals_ignore_case(arguments[0], "RANDOMKEY")) {
+  if (is_random_key_) {
+    start_cursor_ = options_.random_seed % (std::uint64_t{options_.partitions} * understudy::state::slot_count);
+    pending_cursors_.push_back(start_cursor_);
+    return;
+  }
+  pattern_ = arguments[1];
+  while (partitions_started_ < std::min(parallel_partitions, options_.partitions))
+    pending_cursors_.push_back(std::uint64_t{partitions_started_++} * understudy::state::slot_count);
+}
+
+std::optional<std::span<const std::string_view>> key_scan::next() {
+  if (pending_cursors_.empty()) return std::nullopt;
+  cursor_ = std::to_string(pending_cursors_.front());
+  pending_cursors_.pop_front();
+  ++in_flight_;
+  scan_arguments_ = {"SCAN", cursor_, "COUNT", is_random_key_ ? "1" : keys_per_scan};
+  if (!is_random_key_) scan_arguments_.insert(scan_arguments_.end(), {"MATCH", pattern_});
+  return scan_arguments_;
+}
+
+void key_scan::handle_reply(Reply::Reader reply) {
+  if (!finished_) parse_reply(reply);
+  --in_flight_;
+}
+
+void key_scan::parse_reply(Reply::Reader reply) {
+  const auto fields = reply.isArray() ? reply.getArray() : capnp::List<Reply>::Reader{};
+  const auto cursor =
+      fields.size() == 2 ? parse_cursor(as_text(fields[0].getBulk())) : std::nullopt;
+  if (!cursor) {
+    error_ = reply.isError() ? reply.getError().cStr() : unreadable;
+    return finish();
+  }
+  append_keys(fields[1].getArray());
+  if (finished_) return;
+  is_random_key_ ? advance_random(*cursor) : advance(*cursor);
+}
+
+void key_scan::fail(std::string error) {
+  --in_flight_;
+  if (!finished_) error_ = std::move(error);
+  finish();
+}
+
+void key_scan::append_keys(capnp::List<Reply>::Reader keys) {
+  if (keys.size() == 0) return;
+  if (chunks_.empty() || chunks_.back().size() >= chunk_bytes) chunks_.emplace_back();
+  auto& chunk = chunks_.back();
+  const auto before = chunk.size();
+  resp_writer writer{chunk, false};  // the same in both versions
+  if (is_random_key_) {
+    writer.bulk(as_text(keys[static_cast<unsigned>((options_.random_seed >> 32) % keys.size())].getBulk()));
+    return finish();
+  }
+  for (auto key : keys) writer.bulk(as_text(key.getBulk()));
+  key_count_ += keys.size();
+  bytes_ += chunk.size() - before;
+  if (bytes_ <= options_.reply_bytes_max) return;
+  error_ = "ERR the reply would exceed " + std::to_string(options_.reply_bytes_max) +
+           " bytes: ask for fewer keys, or use SCAN";
+  finish();
+}
+
+/// A cursor at a partition's end is the next one's beginning, which is walked through by itself.
+void key_scan::advance(std::uint64_t cursor) {
+  if (cursor % understudy::state::slot_count != 0)
+    pending_cursors_.push_back(cursor);
+  else if (partitions_started_ < options_.partitions)
+    pending_cursors_.push_back(std::uint64_t{partitions_started_++} * understudy::state::slot_count);
+}
+
+/// Once around, from where it began.
+void key_scan::advance_random(std::uint64_t cursor) {
+  const bool at_end = cursor == 0;
+  const bool came_full_circle = wrapped_ && (at_end || cursor >= start_cursor_);
+  if (came_full_circle || (at_end && start_cursor_ == 0)) return finish();
+  wrapped_ = wrapped_ || at_end;
+  pending_cursors_.push_back(cursor);
+}
+
+void key_scan::finish() {
+  finished_ = true;
+  pending_cursors_.clear();
+  if (!error_.empty()) chunks_.clear();
+}
+
+bool key_scan::write_chunk(resp_writer& to) {
+  if (!error_.empty()) {
+    to.error(error_);
+    return false;
+  }
+  if (!std::exchange(header_written_, true)) {
+    if (is_random_key_ && chunks_.empty()) to.nil();
+    if (!is_random_key_) to.array(key_count_);
+  }
+  if (chunks_.empty()) return false;
+  to.out().append(chunks_.front());
+  bytes_ -= std::min(bytes_, chunks_.front().size());
+  chunks_.pop_front();
+  return !chunks_.empty();
+}
+
+void key_scan::write(Reply::Builder to) const {
+  if (!error_.empty()) return to.setError(error_);
+  if (is_random_key_ && chunks_.empty()) return to.setNil();
+  if (bytes_ + key_count_ * 24 > limits::reply_bytes) return to.setError(text::reply_too_long);
+  auto keys = is_random_key_ ? capnp::List<Reply>::Builder{} : to.initArray(static_cast<unsigned>(key_count_));
+  unsigned index = 0;
+  for (std::string_view chunk : chunks_)
+    while (!chunk.empty()) {  // as resp_writer::bulk() wrote it
+      std::size_t length = 0;
+      const auto* begin =
+          std::from_chars(chunk.data() + 1, chunk.data() + chunk.size(), length).ptr + 2;
+      const auto key = as_data({begin, length});
+      is_random_key_ ? to.setBulk(key) : keys[index++].setBulk(key);
+      chunk.remove_prefix(static_cast<std::size_t>(begin - chunk.data()) + length + 2);
+    }
+}
+
+std::unique_ptr<understudy::paginator> make_key_paginator(Command::Reader command, std::uint32_t partitions,
+                                               std::uint64_t random_seed) {
+  std::vector<std::string_view> arguments;
+  for (auto argument : command.getArguments()) arguments.push_back(as_text(argument));
+  const auto* spec = arguments.empty() ? nullptr : find_command(arguments[0]);
+  if (spec == nullptr || (spec->flags & command::full_scan) == 0 || !spec->accepts_argument_count(arguments.size()))
+    return nullptr;
+  return std::make_unique<key_scan_paginator>(arguments,
+                                  key_scan::options{partitions, random_seed, limits::reply_bytes});
+}
+
+}  // namespace kv

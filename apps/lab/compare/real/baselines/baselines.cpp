@@ -1,0 +1,64 @@
+#include "apps/lab/compare/real/baselines/baselines.hpp"
+
+#include <algorithm>
+#include <cstdlib>
+#include <sstream>
+#include <unistd.h>
+
+namespace understudy::compare {
+
+namespace {
+
+const labeled_choice any_node_label{"active-active", "clients ask any node"};
+const labeled_choice sentinel_label{"active-passive", "clients ask the node that Sentinel names"};
+
+}  // namespace
+
+const std::vector<baseline>& baselines() {
+  static const std::vector<baseline> all{
+      {{{"etcd", "another system, by Raft; as it comes: a majority's disks have a write"},
+        any_node_label,
+        failover_pattern::active_active,
+        replication_pattern::leader_follower,
+        acknowledgement::quorum},
+       "etcd",
+       "etcd-server",
+       make_etcd},
+      {{{"Redis",
+         "another system; as its documentation of Sentinel has it: the log synced once a second, "
+         "min-replicas-to-write 1, min-replicas-max-lag 10; down after 1 s"},
+        sentinel_label,
+        failover_pattern::active_passive,
+        replication_pattern::leader_follower,
+        acknowledgement::async},
+       "redis-server",
+       "redis-server",
+       make_redis},
+      {{{"Redis, WAIT 1",
+         "the same with the log synced at each write, and a write answered once a second node has "
+         "it"},
+        sentinel_label,
+        failover_pattern::active_passive,
+        replication_pattern::leader_follower,
+        acknowledgement::quorum},
+       "redis-server",
+       "redis-server",
+       make_redis}};
+  return all;
+}
+
+const baseline* find_baseline(const combination& combo) {
+  const auto it = std::ranges::find(baselines(), combo.replication_label.name,
+                                    [](const baseline& each) { return each.combo.replication_label.name; });
+  return it == baselines().end() ? nullptr : &*it;
+}
+
+std::string find_program(const std::string& name) {
+  const char* path = std::getenv("PATH");
+  std::istringstream folders{path == nullptr ? "" : path};
+  for (std::string folder; std::getline(folders, folder, ':');)
+    if (const auto found = folder + "/" + name; ::access(found.c_str(), X_OK) == 0) return found;
+  return "";
+}
+
+}  // namespace understudy::compare

@@ -1,0 +1,148 @@
+#include "apps/lab/compare/real/netns.hpp"
+
+#include <sched.h>
+#include <spawn.h>
+
+#include <cerrno>
+#include <cstring>
+#include <fcntl.h>
+#include <sstream>
+#include <stdexcept>
+#include <sys/wait.h>
+#include <unistd.h>
+
+extern char** environ;
+
+namespace understudy::compare {
+
+namespace {
+
+/// Runs a command of words without spaces, silently. False: it failed.
+bool run_silently(const std::string& command) {
+  std::istringstream text{command};
+  std::vector<std::string> words;
+  for (std::string word; text >> word;) words.push_back(word);
+  std::vector<char*> arguments;
+  for (auto& word : words) arguments.push_back(word.data());
+  arguments.push_back(nullptr);
+  posix_spawn_file_actions_t actions;
+  posix_spawn_file_actions_init(&actions);
+  for (const int output : {STDOUT_FILENO, STDERR_FILENO})
+    posix_spawn_file_actions_addopen(&actions, output, "/dev/null", O_WRONLY, 0);
+  pid_t pid = -1;
+  const auto error = ::posix_spawnp(&pid, arguments[0], &actions, nullptr, arguments.data(), environ);
+  posix_spawn_file_actions_destroy(&actions);
+  int status = 0;
+  return error == 0 && ::waitpid(pid, &status, 0) == pid && WIFEXITED(status) &&
+         WEXITSTATUS(status) == 0;
+}
+
+int open_current_namespace() {
+  const int number = ::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
+  if (number < 0)
+    throw std::runtime_error{std::string{"/proc/thread-self/ns/net: "} + std::strerror(errno)};
+  return number;
+}
+
+/// As `ip` takes it.
+std::string path_of(int namespace_fd) {
+  return "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(namespace_fd);
+}
+
+std::string device_name(const char* prefix, std::size_t rack) {
+  return prefix + std::to_string(rack);
+}
+
+}  // namespace
+
+bool netns_topology::is_supported() {
+  return ::geteuid() == 0 && run_silently("ip -V") && run_silently("nft --version");
+}
+
+int netns_topology::create_namespace() const {
+  if (::unshare(CLONE_NEWNET) != 0)
+    throw std::runtime_error{std::string{"cannot make a network namespace: "} +
+                             std::strerror(errno)};
+  const scope guard{-1, original_namespace_};  // goes home at its end
+  return open_current_namespace();
+}
+
+netns_topology::netns_topology(std::size_t racks) : original_namespace_(open_current_namespace()), switch_namespace_(create_namespace()) {
+  run_in(switch_namespace_, "ip link add name between type bridge");
+  run_in(switch_namespace_, "ip link set dev between up");
+  run_in(switch_namespace_, "nft add table bridge racks");
+  run_in(switch_namespace_, "nft add chain bridge racks silent { type filter hook forward priority 0 ; }");
+  for (std::size_t i = 0; i < racks; ++i) add_rack(i);
+}
+
+netns_topology::~netns_topology() {
+  for (const auto& each : racks_) {
+    ::close(each.node);
+    ::close(each.clients);
+  }
+  ::close(switch_namespace_);
+  ::close(original_namespace_);
+}
+
+void netns_topology::run_in(int namespace_fd, const std::string& command) const {
+  const scope guard{namespace_fd, original_namespace_};
+  if (!run_silently(command)) throw std::runtime_error{"this did not work: " + command};
+}
+
+void netns_topology::connect_host(int namespace_fd, const std::string& port, const std::string& address) const {
+  run_in(namespace_fd,
+         "ip link add name e0 type veth peer name " + port + " netns " + path_of(switch_namespace_));
+  run_in(namespace_fd, "ip addr add " + address + "/24 dev e0");
+  run_in(namespace_fd, "ip link set dev e0 up");
+  run_in(namespace_fd, "ip link set dev lo up");
+}
+
+void netns_topology::add_rack(std::size_t number) {
+  const auto bridge = device_name("rack", number), uplink = device_name("cable", number);
+  run_in(switch_namespace_, "ip link add name " + bridge + " type bridge");
+  run_in(switch_namespace_, "ip link set dev " + bridge + " up");
+  run_in(switch_namespace_, "ip link add name " + uplink + " type veth peer name " + device_name("up", number));
+  run_in(switch_namespace_, "ip link set dev " + uplink + " master between up");
+  run_in(switch_namespace_, "ip link set dev " + device_name("up", number) + " master " + bridge + " up");
+  const auto hosts = racks_.emplace_back(rack{create_namespace(), create_namespace()});
+  connect_host(hosts.node, device_name("node", number), address(number));
+  connect_host(hosts.clients, device_name("clients", number), "10.79.0." + std::to_string(101 + number));
+  for (const auto* host : {"node", "clients"})
+    run_in(switch_namespace_, "ip link set dev " + device_name(host, number) + " master " + bridge + " up");
+}
+
+void netns_topology::partition(std::size_t rack) const {
+  run_in(switch_namespace_, "ip link set dev " + device_name("cable", rack) + " down");
+}
+
+void netns_topology::drop_outgoing(std::size_t rack) const {
+  run_in(switch_namespace_,
+         "nft add rule bridge racks silent iifname " + device_name("cable", rack) + " drop");
+}
+
+void netns_topology::unplug(std::size_t rack) const {
+  run_in(switch_namespace_, "ip link set dev " + device_name("node", rack) + " down");
+}
+
+void netns_topology::heal(std::size_t rack) const {
+  run_in(switch_namespace_, "nft flush chain bridge racks silent");
+  for (const auto* uplink : {"cable", "node"})
+    run_in(switch_namespace_, "ip link set dev " + device_name(uplink, rack) + " up");
+}
+
+netns_topology::scope::scope(const netns_topology& topology, std::size_t rack, host host_kind)
+    : scope(host_kind == host::node ? topology.racks_.at(rack).node : topology.racks_.at(rack).clients,
+             topology.original_namespace_) {}
+
+/// -1: where this thread is already.
+netns_topology::scope::scope(int namespace_fd, int original) : original_namespace_(original) {
+  if (namespace_fd >= 0 && ::setns(namespace_fd, CLONE_NEWNET) != 0)
+    throw std::runtime_error{std::string{"cannot enter a network namespace: "} +
+                             std::strerror(errno)};
+}
+
+netns_topology::scope::~scope() {
+  if (::setns(original_namespace_, CLONE_NEWNET) != 0) std::terminate();  // all else would run on that host
+}
+
+}  // namespace understudy::compare

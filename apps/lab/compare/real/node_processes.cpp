@@ -1,0 +1,182 @@
+#include "apps/lab/compare/real/node_processes.hpp"
+
+#include "runtime/net/socket.hpp"
+
+#include <algorithm>
+#include <csignal>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <optional>
+#include <poll.h>
+#include <sstream>
+#include <stdexcept>
+#include <unistd.h>
+#include <utility>
+
+namespace understudy::compare {
+
+namespace {
+
+constexpr std::uint16_t links_port = 7101, clients_port = 8101;
+constexpr std::size_t output_tail_bytes_max = 4096;
+
+/// Ports that were free a moment ago; all are held until the last is chosen, so that they differ.
+std::vector<std::uint16_t> free_ports(std::size_t count) {
+  std::vector<owned_socket> held;
+  std::vector<std::uint16_t> ports;
+  while (ports.size() < count) {
+    auto socket = listen_on({"127.0.0.1", 0}, "a port");
+    if (!socket) throw std::runtime_error{socket.error().text};
+    ports.push_back(bound_port(*socket));
+    held.push_back(std::move(*socket));
+  }
+  return ports;
+}
+
+std::string make_temp_directory() {
+  std::string name = (std::filesystem::temp_directory_path() / "compare-XXXXXX").string();
+  if (::mkdtemp(name.data()) == nullptr) throw std::runtime_error{"no temporary directory"};
+  return name;
+}
+
+}  // namespace
+
+node_processes::node_processes(std::size_t nodes, system_under_test& system, std::unique_ptr<netns_topology> network)
+    : system_(system), directory_(make_temp_directory()), topology_(std::move(network)) {
+  const auto ports = topology_ ? std::vector<std::uint16_t>{} : free_ports(2 * nodes);
+  std::vector<node_layout> layouts;
+  for (std::size_t i = 0; i < nodes; ++i) {
+    const std::string name(1, static_cast<char>('a' + i));
+    const auto host = topology_ ? netns_topology::address(i) : "127.0.0.1";
+    layouts.push_back({name,
+                      {host, topology_ ? links_port : ports[2 * i]},
+                      {host, topology_ ? clients_port : ports[2 * i + 1]},
+                      directory_ + "/" + name});
+    nodes_.push_back({layouts.back()});
+  }
+  system_.configure(directory_, layouts);
+}
+
+node_processes::~node_processes() {
+  kill_all();
+  std::error_code ignored;
+  std::filesystem::remove_all(directory_, ignored);
+}
+
+void node_processes::kill_all() {
+  for (std::size_t i = 0; i < nodes_.size(); ++i) signal(i, SIGKILL);
+  for (auto& each : nodes_)
+    for (auto& proc : each.processes)
+      while (proc.child.is_running() && !proc.child.reap()) ::poll(nullptr, 0, 1);
+}
+
+bool node_processes::start(std::size_t node) {
+  auto& each = nodes_.at(node);
+  if (each.stop_signal != 0 && std::ranges::any_of(each.processes, is_alive)) {
+    signal(node, SIGKILL);
+    return false;
+  }
+  const auto programs = system_.programs(node);
+  each.processes.resize(programs.size());
+  std::optional<netns_topology::scope> guard;
+  if (topology_) guard.emplace(*topology_, node, netns_topology::host::node);
+  for (std::size_t i = 0; i < programs.size(); ++i)
+    if (!is_alive(each.processes[i]))
+      each.processes[i].child = child_process::start(programs[i].path, programs[i].args);
+  each.paused = false;
+  each.stop_signal = 0;
+  return true;
+}
+
+void node_processes::signal(std::size_t node, int signal_number) {
+  auto& each = nodes_.at(node);
+  for (const auto& proc : each.processes) proc.child.signal(signal_number);
+  if (signal_number == SIGSTOP) each.paused = true;
+  if (signal_number == SIGCONT || signal_number == SIGKILL) each.paused = false;
+  if (signal_number == SIGTERM || signal_number == SIGKILL) each.stop_signal = signal_number;
+}
+
+bool node_processes::is_alive(process& proc) {
+  if (!proc.child.is_running()) return false;
+  pollfd output{proc.child.output_fd(), POLLIN, 0};
+  while (output.fd >= 0 && ::poll(&output, 1, 0) > 0 && proc.child.read_output(proc.output_tail))
+    if (proc.output_tail.size() > output_tail_bytes_max) proc.output_tail.erase(0, proc.output_tail.size() - output_tail_bytes_max);
+  return !proc.child.reap();
+}
+
+bool node_processes::running(std::size_t node) {
+  auto& each = nodes_.at(node);
+  const auto alive_count = std::ranges::count_if(each.processes, is_alive);
+  return each.stop_signal != SIGKILL && alive_count > 0 && alive_count == std::ssize(each.processes);
+}
+
+bool node_processes::dying(std::size_t node) {
+  auto& each = nodes_.at(node);
+  return each.stop_signal == SIGKILL && std::ranges::any_of(each.processes, is_alive);
+}
+
+void node_processes::partition(std::size_t node, bool one_way) {
+  if (one_way)
+    topology_->drop_outgoing(node);
+  else
+    topology_->partition(node);
+  nodes_.at(node).partitioned = true;
+}
+
+void node_processes::power_off(std::size_t node) {
+  topology_->unplug(node);
+  nodes_.at(node).partitioned = true;
+  signal(node, SIGKILL);
+}
+
+void node_processes::heal(std::size_t node) {
+  if (std::exchange(nodes_.at(node).partitioned, false)) topology_->heal(node);
+}
+
+std::uint64_t node_processes::disk_bytes() const {
+  std::uint64_t sum = 0;
+  std::error_code error;  // a file may go while it is looked at
+  for (std::filesystem::recursive_directory_iterator it{directory_, error}, end; it != end;
+       it.increment(error))
+    if (it->is_regular_file(error))
+      if (const auto size = it->file_size(error); !error) sum += size;
+  return sum;
+}
+
+std::uint64_t node_processes::memory_bytes() const {
+  std::uint64_t kib = 0;
+  for (const auto& node : nodes_)
+    for (const auto& each : node.processes) {
+      std::ifstream status{"/proc/" + std::to_string(each.child.pid()) + "/status"};
+      for (std::string line; std::getline(status, line);)
+        if (line.starts_with("VmRSS:")) kib += std::stoull(line.substr(6));
+    }
+  return kib * 1024;
+}
+
+duration node_processes::cpu_time() const {
+  std::uint64_t ticks = 0;
+  for (const auto& node : nodes_)
+    for (const auto& each : node.processes) {
+      std::ifstream file{"/proc/" + std::to_string(each.child.pid()) + "/stat"};
+      std::string text{std::istreambuf_iterator<char>{file}, {}};
+      std::istringstream fields{text.substr(std::min(text.rfind(')') + 1, text.size()))};
+      std::string skipped;
+      for (int i = 3; i < 14; ++i) fields >> skipped;  // proc(5): utime is the 14th, stime the 15th
+      std::uint64_t user = 0, system = 0;
+      fields >> user >> system;
+      ticks += user + system;
+    }
+  return std::chrono::duration_cast<duration>(std::chrono::duration<double>(
+      static_cast<double>(ticks) / static_cast<double>(::sysconf(_SC_CLK_TCK))));
+}
+
+std::string node_processes::recent_output() const {
+  std::string output;
+  for (const auto& node : nodes_)
+    for (const auto& each : node.processes) output += node.layout.name + ":\n" + each.output_tail + "\n";
+  return output;
+}
+
+}  // namespace understudy::compare

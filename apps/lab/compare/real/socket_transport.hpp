@@ -1,0 +1,53 @@
+#pragma once
+/// How clients reach the nodes of a system under test: over the network, a connection for each
+/// request.
+///
+/// With cables each client is in the rack of one of the nodes, in turn: it is cut off together with
+/// that. Where clients ask only the node that leads, they ask the one of which the node beside them
+/// says so.
+
+#include "apps/lab/compare/clients/client_transport.hpp"
+#include "apps/lab/compare/real/tcp_client.hpp"
+#include "apps/lab/compare/real/leader_tracker.hpp"
+#include "apps/lab/compare/real/node_processes.hpp"
+#include "apps/lab/compare/real/system_under_test.hpp"
+
+namespace understudy::compare {
+
+class socket_transport final : public client_transport {
+ public:
+  /// All of them outlive this. `patience`: after which a client has given up.
+  socket_transport(node_processes& nodes, const system_under_test& system, bool uses_vip, duration timeout)
+      : nodes_(nodes),
+        system_(system),
+        uses_vip_(uses_vip),
+        timeout_(timeout),
+        leaders_(nodes.size()) {}
+
+  duration now() const override { return loop_.now(); }
+  void after(duration delay, std::function<void()> f) override { loop_.after(delay, std::move(f)); }
+  bool run_until(const std::function<bool()>& done, duration limit) override {
+    return loop_.run_until(done, limit);
+  }
+  std::size_t node_count() const override { return nodes_.size(); }
+  std::optional<std::size_t> vip_holder(std::uint32_t client) const override {
+    return leaders_.leader_known_to(client % node_count());
+  }
+  void send(std::uint32_t client, std::size_t node, std::shared_ptr<const tracked_request> request,
+           std::function<void(const node_reply&)> callback) override;
+
+  /// Asks a node from its own host.
+  void query_node(std::size_t node, const tcp_request& request,
+                std::function<void(const tcp_client::tcp_response&)> callback);
+  leader_tracker& leaders() { return leaders_; }
+
+ private:
+  node_processes& nodes_;
+  const system_under_test& system_;
+  bool uses_vip_;
+  duration timeout_;
+  tcp_client loop_;
+  leader_tracker leaders_;
+};
+
+}  // namespace understudy::compare

@@ -1,0 +1,15 @@
+#pragma once
+/// A comparison as tables for a terminal.
+
+#include "apps/lab/compare/compare.hpp"
+
+#include <string>
+
+namespace understudy::compare {
+
+std::string to_text(const comparison& result);
+
+/// What the columns mean, for people.
+std::string column_help();
+
+}  // namespace understudy::compare

@@ -1,0 +1,79 @@
+// Two of three disks are restored from older copies, and no file shows it. The missing entries are
+// lost, or the third node brings them back if it is heard first. The cluster goes on either way.
+#include "actors/testkit/gtest.hpp"
+#include "apps/counter/counter_service.hpp"
+#include "runtime/simulation/ports/sim_disk.hpp"
+
+#include "apps/counter/counter.capnp.h"
+
+namespace understudy {
+namespace {
+
+using namespace std::chrono_literals;
+using counter::Add;
+using counter::Total;
+
+/// Without the checks of simulated_cluster: here replicas commit different entries at one index.
+class older_majority {
+ public:
+  explicit older_majority(std::uint64_t seed) : sim_{{.seed = seed}, program()} {}
+
+  /// Asks until it is answered; 0 when nobody does within the limit.
+  std::int64_t add(const std::string& node, duration limit = 20s) {
+    simulated_client client{sim_.node(node), "counter", ++clients_};
+    for (const auto end = sim_.now() + limit; sim_.now() < end;) {
+      const auto call = client.call<Add, Total>([](Add::Builder to) {
+        to.setName("x");
+        to.setAmount(1);
+      });
+      (void)sim_.run_until([&] { return call.completed(); }, limit);
+      if (call.done()) return call.reply().getValue();
+      sim_.run_for(100ms);
+    }
+    return 0;
+  }
+  void stop_all() {
+    for (const auto& name : sim_.nodes()) EXPECT_TRUE(sim_.node(name).stop());
+  }
+  void start(std::initializer_list<const char*> some) {
+    for (const auto* name : some) sim_.node(name).start();
+  }
+  simulation& sim() { return sim_; }
+
+ private:
+  static node_program program() {
+    app all{.name = "counter"};
+    all.services.push_back(counter_service());
+    return make_program(all, simulated_config());
+  }
+
+  simulation sim_;
+  unsigned clients_ = 0;
+};
+
+TEST(OlderDisks, OfAMajorityLeaveAClusterThatGoesOn) {
+  std::uint64_t overruled = 0;
+  for_each_seed(1, 60, [&](std::uint64_t seed) {
+    older_majority cluster{seed};
+    auto& sim = cluster.sim();
+    ASSERT_EQ(cluster.add("a"), 1);
+    cluster.stop_all();
+    const auto b = sim.node("b").disk().back_up();
+    const auto c = sim.node("c").disk().back_up();
+    cluster.start({"a", "b", "c"});
+    for (int i = 2; i < 20; ++i) ASSERT_EQ(cluster.add("a"), i);
+    cluster.stop_all();
+    sim.node("b").disk().restore(b, false);
+    sim.node("c").disk().restore(c, false);
+    cluster.start({"b", "c"});
+    (void)cluster.add("b", 3s);  // may fail: a late message can tell b or c what they lack
+    cluster.start({"a"});
+    sim.run_for(5s);
+    for (const auto* node : {"a", "b", "c"}) EXPECT_GT(cluster.add(node), 0) << "seed " << seed;
+    overruled += sim.coverage().count(coverage_point::committed_log_diverged);
+  });
+  EXPECT_GT(overruled, 0u) << "the replicas never disagreed about what was committed";
+}
+
+}  // namespace
+}  // namespace understudy

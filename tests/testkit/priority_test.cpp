@@ -1,0 +1,206 @@
+// Priorities: who leads if it can, and who never does. That a node of priority 0 neither leads nor
+// stands is checked after every event (cluster_options::priorities). What they are under faults is
+// in leader_follower/sweep_test.cpp.
+#include "actors/testkit/gtest.hpp"
+#include "apps/counter/counter_service.hpp"
+
+#include <algorithm>
+#include <map>
+
+#include "apps/counter/counter.capnp.h"
+
+namespace understudy {
+namespace {
+
+using namespace std::chrono_literals;
+
+using given = std::map<std::string, unsigned>;
+
+simulated_cluster with(given priorities, std::uint64_t seed = test_seed(), std::size_t nodes = 3) {
+  return simulated_cluster{
+      {.nodes = nodes, .seed = seed, .restart_delay = 1h, .priorities = std::move(priorities)},
+      counter_service()};
+}
+
+epoch led_in(const simulated_cluster& cluster) {
+  return cluster.latest_leadership()->epoch;
+}
+
+bool leads_within(simulated_cluster& cluster, const std::string& name, duration limit) {
+  return cluster.advance_until([&] { return cluster.leader() == name; }, limit);
+}
+
+TEST(Priority, TheHighestWinsTheFirstElectionAndThenNothingMoves) {
+  for (std::uint64_t seed = test_seed(); seed < test_seed() + 20; ++seed) {
+    auto cluster = with({{"a", 0}, {"c", 10}}, seed);
+    ASSERT_TRUE(cluster.wait_for_leader());
+    EXPECT_EQ(cluster.leader(), "c") << "seed " << seed;
+    const auto before = led_in(cluster);
+    cluster.advance(20s);
+    EXPECT_EQ(led_in(cluster), before) << "seed " << seed;
+  }
+}
+
+TEST(Priority, TheHighestThatIsLeftWinsTheElectionAfterIt) {
+  for (std::uint64_t seed = test_seed(); seed < test_seed() + 20; ++seed) {
+    auto cluster = with({{"b", 5}, {"c", 10}}, seed);
+    ASSERT_TRUE(leads_within(cluster, "c", 20s));
+    cluster.advance(2s);
+    cluster.node("c").crash();
+    ASSERT_TRUE(cluster.wait_for_leader_among({"a", "b"}, 3s));
+    EXPECT_EQ(cluster.leader(), "b") << "seed " << seed;
+  }
+}
+
+TEST(Priority, TheHighestLeadsAgainOnceItIsBack) {
+  auto cluster = with({{"c", 10}});
+  ASSERT_TRUE(leads_within(cluster, "c", 20s));
+  cluster.advance(1s);
+  cluster.node("c").crash();
+  ASSERT_TRUE(cluster.wait_for_leader_among({"a", "b"}));
+  cluster.advance(2s);
+  cluster.node("c").start();
+  ASSERT_TRUE(leads_within(cluster, "c", 30s));
+  const auto before = led_in(cluster);
+  cluster.advance(2min);
+  EXPECT_EQ(led_in(cluster), before);
+}
+
+// A node that comes and goes does not pull the lead along.
+TEST(Priority, TheHighestHasToStayBeforeItLeadsAgain) {
+  auto cluster = with({{"c", 10}});
+  ASSERT_TRUE(leads_within(cluster, "c", 20s));
+  cluster.node("c").crash();
+  ASSERT_TRUE(cluster.wait_for_leader_among({"a", "b"}));
+  cluster.advance(2s);
+  const auto before = led_in(cluster);
+  for (int i = 0; i < 10; ++i) {
+    cluster.node("c").start();
+    cluster.advance(1s);
+    cluster.node("c").crash();
+    cluster.advance(1s);
+  }
+  EXPECT_EQ(led_in(cluster), before);
+}
+
+TEST(Priority, ALeaderThatAnOperatorChoseStays) {
+  auto cluster = with({{"c", 10}});
+  ASSERT_TRUE(leads_within(cluster, "c", 20s));
+  cluster.request_leadership_transfer("a");
+  ASSERT_TRUE(leads_within(cluster, "a", 5s));
+  cluster.advance(1min);
+  EXPECT_EQ(cluster.leader(), "a") << "an operator chose it";
+  cluster.node("a").crash();
+  EXPECT_TRUE(leads_within(cluster, "c", 5s)) << "until it goes";
+}
+
+TEST(Priority, EqualOnesChangeNothing) {
+  const auto hash_with = [](const given& priorities) {
+    auto cluster = with(priorities);
+    EXPECT_TRUE(cluster.wait_for_leader());
+    cluster.advance(5s);
+    const auto before = led_in(cluster);
+    cluster.advance(1min);
+    EXPECT_EQ(led_in(cluster), before);
+    cluster.node(cluster.leader()).crash();
+    cluster.advance(1min);
+    EXPECT_FALSE(cluster.leader().empty());
+    return cluster.world().trace_hash();
+  };
+  const auto usual = hash_with({});
+  EXPECT_EQ(hash_with({{"a", 7}, {"b", 7}, {"c", 7}}), usual);
+  EXPECT_NE(hash_with({{"a", 7}, {"b", 8}, {"c", 9}}), usual);
+}
+
+TEST(Priority, AmongTheHighestWhoeverWasElectedStays) {
+  for (std::uint64_t seed = test_seed(); seed < test_seed() + 10; ++seed) {
+    auto cluster = with({{"b", 2}, {"c", 2}}, seed);
+    ASSERT_TRUE(cluster.wait_for_leader());
+    EXPECT_NE(cluster.leader(), "a") << "seed " << seed;
+    const auto before = led_in(cluster);
+    cluster.advance(20s);
+    EXPECT_EQ(led_in(cluster), before) << "seed " << seed;
+  }
+}
+
+TEST(Priority, PartitionsAreSpreadOverTheHighest) {
+  constexpr std::uint32_t partitions = 8;
+  simulated_cluster cluster{
+      {.seed = test_seed(), .partitions = partitions, .priorities = {{"a", 2}, {"b", 2}}},
+      counter_service()};
+  const auto led = [&] {
+    std::map<std::string, int> count;
+    for (std::uint32_t i = 0; i < partitions; ++i) ++count[cluster.leader(i)];
+    return count;
+  };
+  ASSERT_TRUE(cluster.wait_for_leader());
+  EXPECT_TRUE(cluster.advance_until(
+      [&] {
+        return led() == std::map<std::string, int>{{"a", 4}, {"b", 4}};
+      },
+      30s));
+  cluster.advance(1s);
+  cluster.node("a").crash();
+  EXPECT_TRUE(cluster.advance_until(
+      [&] {
+        return led() == std::map<std::string, int>{{"b", 8}};
+      },
+      30s));
+}
+
+TEST(PriorityZero, IsNotHandedTheLeadByOrder) {
+  auto cluster = with({{"c", 0}});
+  ASSERT_TRUE(cluster.wait_for_leader());
+  cluster.advance(1s);
+  const auto before = led_in(cluster);
+  cluster.request_leadership_transfer("c");
+  cluster.advance(2s);
+  EXPECT_EQ(led_in(cluster), before);
+  EXPECT_EQ(cluster.world().coverage().count(coverage_point::leadership_transfer_aborted), 0u) << "refused, not tried";
+}
+
+TEST(PriorityZero, IsNotHandedTheLeadByALeaderThatStops) {
+  auto cluster = with({{"a", 3}, {"c", 0}});
+  ASSERT_TRUE(leads_within(cluster, "a", 20s));
+  cluster.advance(1s);
+  ASSERT_TRUE(cluster.node("a").stop());
+  ASSERT_TRUE(cluster.wait_for_leader());
+  EXPECT_EQ(cluster.leader(), "b");
+}
+
+// If only b and c had an entry after a's crash, a could not be elected, and b and c never may:
+// nobody would ever lead. Found by seed 8 of FiveStormEverything.
+TEST(PriorityZero, KnowsOfNothingThatNoDiskHasWhichMayLead) {
+  auto cluster = with({{"b", 0}, {"c", 0}});
+  ASSERT_TRUE(leads_within(cluster, "a", 5s));
+  const auto add = [&] {
+    return cluster.client_at("b").call<counter::Add, counter::Total>(
+        [](counter::Add::Builder to) { to.setAmount(1); });
+  };
+  auto before = add();
+  cluster.advance(1s);
+  ASSERT_TRUE(before.done()) << before.error_message();
+  cluster.node("a").disk().hang();
+  auto meanwhile = add();
+  cluster.advance(200ms);
+  EXPECT_FALSE(meanwhile.completed());
+  cluster.node("a").crash();
+  cluster.node("a").disk().unhang();
+  cluster.node("a").start();
+  EXPECT_TRUE(leads_within(cluster, "a", 5s));
+  cluster.run_liveness_phase();
+}
+
+TEST(PriorityZero, WaitsForOneThatMayLead) {
+  auto cluster = with({{"b", 0}, {"c", 0}});
+  ASSERT_TRUE(cluster.wait_for_leader());
+  cluster.advance(1s);
+  cluster.node("a").crash();
+  cluster.advance(20s);
+  EXPECT_EQ(cluster.leader(), "");
+  cluster.node("a").start();
+  EXPECT_TRUE(leads_within(cluster, "a", 10s)) << "they vote";
+}
+
+}  // namespace
+}  // namespace understudy

@@ -1,0 +1,48 @@
+#pragma once
+/// Redis commands to a simulated cluster of kv.
+
+#include "actors/testkit/gtest.hpp"
+#include "apps/kv/commands/commands.hpp"
+
+#include <string>
+#include <vector>
+
+#include "apps/kv/kv.capnp.h"
+
+namespace understudy {
+
+/// `remember`: see Request.remember.
+inline simulated_client::request_builder command_of(std::vector<std::string> words, bool remember = false) {
+  return [words = std::move(words), remember](message::Request::Builder to) {
+    to.setType(capnp::typeId<kv::Command>());
+    to.setCacheReply(remember);
+    auto list =
+        to.getBody().initAs<kv::Command>().initArguments(static_cast<unsigned>(words.size()));
+    for (unsigned i = 0; i < list.size(); ++i)
+      list.set(i, {reinterpret_cast<const kj::byte*>(words[i].data()), words[i].size()});
+  };
+}
+
+inline simulated_call<kv::Reply> begin_command(simulated_cluster& cluster, const std::string& node,
+                                                const std::vector<std::string>& words) {
+  return cluster.client_at(node).call_any<kv::Reply>(command_of(words));
+}
+
+/// The reply; or why there is none.
+inline std::string reply_of(const simulated_call<kv::Reply>& call) {
+  if (!call.done()) return call.error_message();
+  const auto reply = call.reply();
+  if (reply.isOk()) return "OK";
+  if (reply.isInteger()) return std::to_string(reply.getInteger());
+  if (!reply.isBulk()) return "nil";
+  return {reinterpret_cast<const char*>(reply.getBulk().begin()), reply.getBulk().size()};
+}
+
+inline std::string run_command(simulated_cluster& cluster, const std::string& node,
+                               const std::vector<std::string>& words) {
+  auto call = begin_command(cluster, node, words);
+  (void)cluster.advance_until([&] { return call.completed(); }, std::chrono::seconds{10});
+  return reply_of(call);
+}
+
+}  // namespace understudy

@@ -8,6 +8,11 @@ if(CCACHE_PROGRAM)
       CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${CCACHE_PROGRAM})
 endif()
 
+# Internal headers are included by their path from the root, and public headers as <understudy/NAME.hpp>.
+set(UNDERSTUDY_PUBLIC_DIRS ${PROJECT_SOURCE_DIR}/runtime/include ${PROJECT_SOURCE_DIR}/actors/include
+                           ${PROJECT_SOURCE_DIR}/apps/lab/include)
+set(UNDERSTUDY_INCLUDE_DIRS ${PROJECT_SOURCE_DIR} ${UNDERSTUDY_PUBLIC_DIRS})
+
 if(UNDERSTUDY_SANITIZE)
   add_link_options(-fsanitize=${UNDERSTUDY_SANITIZE})
 endif()
@@ -67,7 +72,7 @@ function(understudy_library name)
   understudy_groups(${name} ${arg_GROUP} groups ${arg_SOURCES})
   add_library(us_${name} STATIC ${groups})
   add_library(understudy::${name} ALIAS us_${name})
-  target_include_directories(us_${name} PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>
+  target_include_directories(us_${name} PUBLIC "$<BUILD_INTERFACE:${UNDERSTUDY_INCLUDE_DIRS}>"
                              $<INSTALL_INTERFACE:include/understudy>)
   target_link_libraries(us_${name} PUBLIC ${arg_LINK} PRIVATE ${arg_LINK_PRIVATE})
   target_compile_features(us_${name} PUBLIC cxx_std_20)
@@ -89,6 +94,6 @@ function(understudy_executable name)
   if(TARGET mimalloc AND NOT arg_LIBC_ALLOCATOR)
     target_link_libraries(${name} PRIVATE -Wl,--push-state,--no-as-needed mimalloc -Wl,--pop-state)
   endif()
-  target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
+  target_include_directories(${name} PRIVATE ${UNDERSTUDY_INCLUDE_DIRS})
   understudy_compile_options(${name})
 endfunction()

@@ -1,4 +1,4 @@
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 namespace understudy {
 

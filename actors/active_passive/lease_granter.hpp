@@ -8,7 +8,7 @@
 
 #include "actors/active_passive/group.hpp"
 #include "actors/active_passive/lease_file.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <optional>
 

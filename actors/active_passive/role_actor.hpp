@@ -7,7 +7,7 @@
 /// on it handles no more messages; the next role gets them. So none is lost.
 
 #include "actors/active_passive/group_view.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <functional>
 #include <memory>

@@ -13,7 +13,7 @@
 #include "actors/active_passive/group.hpp"
 #include "actors/active_passive/lease_granter.hpp"
 #include "actors/active_passive/roles.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <map>
 #include <optional>

@@ -2,7 +2,7 @@
 /// Pure functions that build the SubmitBatch frame of a pending batch.
 
 #include "actors/client/pending_batches.hpp"
-#include "runtime/service/submit_options.hpp"
+#include <understudy/options.hpp>
 
 #include <chrono>
 #include <cstddef>

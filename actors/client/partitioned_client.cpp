@@ -1,4 +1,4 @@
-#include "actors/client/partitioned_client.hpp"
+#include <understudy/client.hpp>
 
 #include "runtime/mutants.hpp"
 #include "runtime/crdt/version_vector.hpp"

@@ -31,7 +31,7 @@
 #include "messages/handlers.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/partition.hpp"
-#include "runtime/service/submit_options.hpp"
+#include <understudy/options.hpp>
 
 #include <caf/actor.hpp>
 #include <capnp/any.h>

@@ -1,6 +1,6 @@
 #include "actors/dns/zone_actor.hpp"
 
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "runtime/ports/whole_file.hpp"
 
 #include <caf/actor_system.hpp>

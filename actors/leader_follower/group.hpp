@@ -6,7 +6,7 @@
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/acknowledgement.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 #include "runtime/storage/state/state_engine.hpp"
 
 #include <caf/actor.hpp>

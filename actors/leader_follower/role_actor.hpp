@@ -10,7 +10,7 @@
 #include "actors/leader_follower/roles.hpp"
 #include "actors/leader_follower/store.hpp"
 #include "runtime/cluster/node_status.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <memory>
 #include <string>

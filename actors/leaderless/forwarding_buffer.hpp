@@ -6,7 +6,7 @@
 /// other one has executed. Who goes on like that is not kept waiting again. Bounded in bytes: what
 /// is too much is dropped, and comes again.
 
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <cstddef>
 #include <deque>

@@ -7,7 +7,7 @@
 /// version of the table, partitions, replicas, nodes by name. Errors: invalid_config when the
 /// configuration says something else than the file; corrupted; newer_format; what the disk reports.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/ports/disk.hpp"
 
 #include <cstddef>

@@ -11,7 +11,7 @@
 
 #include "actors/leaderless/preference_list.hpp"
 #include "runtime/cluster/node_status.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <functional>
 #include <map>

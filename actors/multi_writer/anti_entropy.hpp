@@ -20,7 +20,7 @@
 
 #include "actors/multi_writer/quorum_leases.hpp"
 #include "actors/multi_writer/store.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <deque>
 #include <functional>

@@ -8,7 +8,7 @@
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/service/acknowledgement.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 #include "runtime/crdt/merge_plan.hpp"
 
 #include <cstddef>

@@ -2,7 +2,7 @@
 
 #include "actors/multi_writer/request_metadata.hpp"
 #include "actors/multi_writer/reporting.hpp"
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include <algorithm>
 #include <set>

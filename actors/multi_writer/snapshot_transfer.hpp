@@ -11,7 +11,7 @@
 /// receiver needs memory for the records once more.
 
 #include "actors/multi_writer/store.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <vector>
 

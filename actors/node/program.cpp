@@ -1,7 +1,7 @@
 #include "actors/active_passive/address_follows_leader.hpp"
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/gateway.hpp"
-#include "actors/node/app.hpp"
+#include <understudy/app.hpp>
 #include "actors/leader_follower/role_supervisor.hpp"
 #include "actors/leader_leader/leader.hpp"
 #include "actors/leaderless/replica.hpp"

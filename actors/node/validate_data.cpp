@@ -1,5 +1,5 @@
 // Whether a node's data directory belongs to the services as they are configured.
-#include "actors/node/app.hpp"
+#include <understudy/app.hpp>
 #include "actors/leaderless/placement.hpp"
 #include "actors/replica/partition_files.hpp"
 

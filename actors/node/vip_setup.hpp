@@ -1,7 +1,7 @@
 #pragma once
 /// Opens the owners of virtual addresses on this machine's interfaces.
 
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/live/addresses/live_vip_manager.hpp"
 #include "runtime/node/context.hpp"
 

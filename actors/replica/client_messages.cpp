@@ -1,7 +1,7 @@
 #include "actors/replica/client_messages.hpp"
 
 #include "actors/replica/replies.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <cstddef>
 

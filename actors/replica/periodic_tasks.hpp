@@ -1,7 +1,7 @@
 #pragma once
 /// The upkeep of a service, run where its pattern says.
 
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "runtime/service/execute.hpp"
 
 #include <functional>

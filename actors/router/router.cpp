@@ -1,7 +1,7 @@
 #include "actors/router/router.hpp"
 
 #include "runtime/caf/post.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include <algorithm>
 

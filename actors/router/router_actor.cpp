@@ -1,7 +1,7 @@
 #include "actors/router/router_actor.hpp"
 
 #include "actors/replica/client_messages.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <caf/actor_system.hpp>
 

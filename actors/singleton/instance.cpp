@@ -1,6 +1,6 @@
 #include "actors/singleton/instance.hpp"
 
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include <kj/exception.h>
 

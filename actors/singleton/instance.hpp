@@ -8,7 +8,7 @@
 /// first what it has begun (singleton_config::drain long at most).
 
 #include "actors/singleton/pending_request.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <capnp/schema.h>
 

@@ -14,8 +14,8 @@
 
 #include "actors/active_passive/group.hpp"
 #include "actors/singleton/execution_table.hpp"
-#include "actors/singleton/singleton.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/singleton.hpp>
+#include <understudy/actor.hpp>
 #include "runtime/ports/vip_manager.hpp"
 
 #include <atomic>

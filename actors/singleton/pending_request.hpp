@@ -7,7 +7,7 @@
 
 #include "actors/singleton/execution_table.hpp"
 #include "messages/frame.hpp"
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include <caf/actor.hpp>
 #include <capnp/message.h>

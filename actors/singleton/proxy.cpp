@@ -3,7 +3,7 @@
 #include "actors/replica/client_messages.hpp"
 #include "actors/singleton/keys.hpp"
 #include "actors/singleton/pending_requests.hpp"
-#include "actors/singleton/singleton.hpp"
+#include <understudy/singleton.hpp>
 
 #include <caf/actor_system.hpp>
 

@@ -10,7 +10,7 @@
 /// overloaded. On user_shutdown every request ends, then the proxy.
 
 #include "runtime/config/singleton_config.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <caf/actor.hpp>
 #include <caf/fwd.hpp>

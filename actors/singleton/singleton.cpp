@@ -1,4 +1,4 @@
-#include "actors/singleton/singleton.hpp"
+#include <understudy/singleton.hpp>
 
 #include "actors/active_passive/role_supervisor.hpp"
 #include "actors/singleton/manager.hpp"

@@ -14,8 +14,8 @@
 
 #include "actors/replica/reply_cache.hpp"
 #include "actors/replica/replies.hpp"
-#include "runtime/node/node_actor.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/actor.hpp>
+#include <understudy/service.hpp>
 
 #include <map>
 #include <optional>

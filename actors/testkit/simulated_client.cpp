@@ -1,6 +1,6 @@
 #include "actors/testkit/simulated_client.hpp"
 
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "runtime/simulation/sim_node.hpp"
 
 #include <caf/actor_system.hpp>

@@ -9,8 +9,8 @@
 /// When the client's node goes down, its open calls end as unknown, as for clients whose connection
 /// breaks; a call from a node that is down is rejected.
 
-#include "actors/client/partitioned_client.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/client.hpp>
+#include <understudy/service.hpp>
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>

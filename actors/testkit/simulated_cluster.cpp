@@ -1,9 +1,9 @@
-#include "actors/testkit/simulated_cluster.hpp"
+#include <understudy/simulated_cluster.hpp>
 
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "actors/singleton/keys.hpp"
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 

@@ -6,7 +6,7 @@
 /// throws when something is wrong. It must take time and chance from the cluster only, so that the
 /// same options give the same run.
 
-#include "actors/testkit/simulated_cluster.hpp"
+#include <understudy/simulated_cluster.hpp>
 
 #include <functional>
 #include <optional>

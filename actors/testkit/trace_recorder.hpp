@@ -5,7 +5,7 @@
 /// Attach one before the run; it changes nothing of it. Bounded: of frames only those sent
 /// first are kept, up to `frames_max`; heartbeats are left out.
 
-#include "actors/testkit/simulated_cluster.hpp"
+#include <understudy/simulated_cluster.hpp>
 
 #include <cstdint>
 #include <map>

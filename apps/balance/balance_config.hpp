@@ -2,7 +2,7 @@
 /// The tables of balance in its configuration: [zone], [check], [[backend]], [limits].
 /// docs/dns.md has an example of everything.
 
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/dns/zone.hpp"
 #include "runtime/cluster/health_check.hpp"
 

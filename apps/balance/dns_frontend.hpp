@@ -1,7 +1,7 @@
 #pragma once
 /// balance as an app: DNS in front of any servers, checked by every node.
 
-#include "actors/node/app.hpp"
+#include <understudy/app.hpp>
 
 namespace balance {
 

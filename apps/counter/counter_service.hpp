@@ -1,6 +1,6 @@
 #pragma once
 /// The tutorial's service: counters by name, of which requests add to one or ask for one.
 
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 understudy::service counter_service();

@@ -1,4 +1,4 @@
-#include "actors/node/app.hpp"
+#include <understudy/app.hpp>
 #include "apps/counter/counter_service.hpp"
 
 int main(int argc, char** argv) {

@@ -4,7 +4,7 @@
 #include "actors/client/service_client.hpp"
 #include "actors/node/health/health_checker.hpp"
 #include "runtime/live/probes/live_command.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <caf/actor_system.hpp>
 

@@ -1,5 +1,5 @@
 // The kv sample: Redis clients on every node of a cluster that keeps answering.
-#include "actors/node/app.hpp"
+#include <understudy/app.hpp>
 #include "apps/kv/commands/commands.hpp"
 #include "apps/kv/frontend/redis_frontend.hpp"
 

@@ -2,7 +2,7 @@
 /// What `lab compare` runs when its user has nothing of his own: notes, written and read, and a
 /// service that keeps nothing.
 
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/lab.hpp>
 
 namespace lab {
 

@@ -5,7 +5,7 @@
 /// cas. A request that begins while no client is idle is left out. What is rejected certainly did
 /// not happen; what is unknown stays open.
 
-#include "actors/testkit/simulated_cluster.hpp"
+#include <understudy/simulated_cluster.hpp>
 #include "runtime/checkers/history/history.hpp"
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 #pragma once
 /// The lab's service: registers (register.capnp).
 
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 namespace lab {
 

@@ -15,7 +15,7 @@
 /// Errors: one line naming file, line and key.
 
 #include "apps/lab/register_run.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 #include <string>
 

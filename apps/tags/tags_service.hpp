@@ -2,6 +2,6 @@
 /// Items by name, each with a set of tags: a sample of records that merge where several nodes write
 /// (docs/conflicts.md).
 
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 understudy::service tags_service();

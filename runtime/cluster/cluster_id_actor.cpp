@@ -1,7 +1,7 @@
 #include "runtime/cluster/cluster_id_actor.hpp"
 
 #include "runtime/cluster/node_discovered.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <caf/actor_system.hpp>
 

@@ -11,7 +11,7 @@
 /// cluster_identity is thread-safe; the functions on files block.
 
 #include "messages/ids.hpp"
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/ports/clock.hpp"
 #include "runtime/ports/disk.hpp"
 

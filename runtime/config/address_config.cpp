@@ -1,6 +1,6 @@
 #include "runtime/config/address_config.hpp"
 
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/config/toml_reader.hpp"
 
 #include <algorithm>

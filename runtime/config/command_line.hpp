@@ -3,7 +3,7 @@
 /// configuration file, and says what is wrong with a name. A command that was given a wrong name must say so, and never that
 /// all is well.
 
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 
 #include <string>
 #include <string_view>

@@ -1,4 +1,4 @@
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 
 #include "runtime/config/node_validator.hpp"
 #include "runtime/config/toml_file.hpp"

@@ -4,7 +4,7 @@
 ///
 /// Errors: parse_ip_prefix() says what is wrong with the text and shows a right one.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 #include <array>
 #include <compare>

@@ -3,7 +3,7 @@
 /// Used only inside runtime/config; throws config_error.
 
 #include "messages/ids.hpp"
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/config/toml_reader.hpp"
 
 #include <map>

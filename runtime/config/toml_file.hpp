@@ -5,7 +5,7 @@
 /// the reader threw as config_error.
 
 #include "runtime/config/toml_reader.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 #include <functional>
 #include <string>

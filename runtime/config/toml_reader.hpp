@@ -5,7 +5,7 @@
 /// Errors: throws config_error, whose text is "file:line: key: what is wrong"; read_toml() turns it
 /// into a result.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 #include <toml++/toml.h>
 

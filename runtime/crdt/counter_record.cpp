@@ -1,6 +1,6 @@
 #include "runtime/crdt/counter_record.hpp"
 
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 #include "runtime/crdt/lww_fields.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "runtime/crdt/crdt_codec.hpp"
 
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 #include "runtime/crdt/counter_record.hpp"
 #include "runtime/crdt/varint.hpp"
 #include "runtime/crdt/lww_fields.hpp"

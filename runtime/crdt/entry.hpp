@@ -7,7 +7,7 @@
 /// Keys, values and names are views: of whoever made the entry, or of the bundle's bytes.
 /// Errors: what a bundle says is checked, since it comes from peers and disks.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/crdt/varint.hpp"
 #include "runtime/crdt/hybrid_clock.hpp"
 #include "runtime/crdt/version_vector.hpp"

@@ -1,6 +1,6 @@
 #include "runtime/crdt/lww_fields.hpp"
 
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 #include "runtime/crdt/varint.hpp"
 
 #include <capnp/any.h>

@@ -4,9 +4,9 @@
 /// Pure, and made once for a service. Errors: a schema that asks for what there is not, as a
 /// counter of text, is refused with the field's name.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/service/conflict_policy.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include <capnp/schema.h>
 

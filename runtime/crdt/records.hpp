@@ -15,7 +15,7 @@
 /// origins can have surviving versions. The class is not thread-safe. Entries and snapshot chunks
 /// come from peers and disks, so they are validated; rejected input changes nothing.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/crdt/sibling_store.hpp"
 #include "runtime/crdt/reset_log.hpp"
 

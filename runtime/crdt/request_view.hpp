@@ -8,7 +8,7 @@
 ///   entry made{id, clock.next(now_ms), node, records.applied(), view.changes(id), notes};
 ///   records.apply(made);
 
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 #include "runtime/service/request_changes.hpp"
 #include "runtime/crdt/merge_plan.hpp"
 #include "runtime/crdt/records.hpp"

@@ -1,8 +1,8 @@
 #pragma once
 /// One node of a cluster with live ports: its context, and what has to be ended in order.
 
-#include "runtime/config/config.hpp"
-#include "runtime/error.hpp"
+#include <understudy/config.hpp>
+#include <understudy/error.hpp>
 #include "runtime/net/links/local_network.hpp"
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/output/live_log_sink.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 /// errno as a failure of this framework.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 #include <string>
 #include <string_view>

@@ -1,8 +1,8 @@
 #pragma once
 /// TCP sockets as this framework wants them: closed on exec, never blocking the loop.
 
-#include "runtime/config/config.hpp"
-#include "runtime/error.hpp"
+#include <understudy/config.hpp>
+#include <understudy/error.hpp>
 
 #include <memory>
 #include <string>

@@ -5,7 +5,7 @@
 /// Looks once a second. Ends with an error when the directory is gone, so that its supervisor stops
 /// in order what uses the disk (leaders hand over) and starts all anew on what is there then.
 
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 namespace understudy {
 

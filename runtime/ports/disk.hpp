@@ -7,7 +7,7 @@
 /// Errors: io_failed, disk_full, not_found. A failed sync() is final: what it covered may
 /// be lost even though a later sync() succeeds; the caller must not go on with this file.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 #include <cstddef>
 #include <cstdint>

@@ -6,7 +6,7 @@
 /// arrives is delivered to directory.deliver() of the receiving node.
 
 #include "messages/frame.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 namespace understudy {
 

@@ -5,7 +5,7 @@
 /// A probe ends in exactly one result, at the latest a little after its timeout. It never blocks
 /// the caller and never throws.
 
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 
 #include <caf/actor.hpp>
 

@@ -12,7 +12,7 @@
 /// what to do.
 
 #include "runtime/config/ip_prefix.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/ports/clock.hpp"
 
 #include <caf/actor.hpp>

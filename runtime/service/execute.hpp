@@ -6,7 +6,7 @@
 /// Throws state_failure only: the records cannot be read, so the replica has to be opened anew.
 
 #include "runtime/ports/busy_heartbeat.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include <cstddef>
 #include <optional>

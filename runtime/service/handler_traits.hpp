@@ -2,7 +2,7 @@
 /// What a service's handlers look like, and errors of the compiler that say what is right where one
 /// looks otherwise.
 
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include <type_traits>
 

@@ -1,4 +1,4 @@
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include "messages/memory.hpp"
 

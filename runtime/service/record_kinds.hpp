@@ -6,7 +6,7 @@
 /// have plain keys; those of each other one begin, unseen by the handlers, with its name. A service
 /// whose kinds would meet is refused at its start, see mistake().
 
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include <capnp/schema.h>
 

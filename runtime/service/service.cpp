@@ -1,4 +1,4 @@
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include <mutex>
 #include <set>

@@ -1,6 +1,6 @@
 #include "runtime/simulation/sim_node.hpp"
 
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "runtime/simulation/event_queue.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/ports/sim_executor.hpp"

@@ -1,7 +1,7 @@
 #include "runtime/simulation/world.hpp"
 
 #include "runtime/ensure.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "runtime/simulation/ports/sim_executor.hpp"
 
 #include <caf/actor_registry.hpp>

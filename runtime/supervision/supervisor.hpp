@@ -14,7 +14,7 @@
 /// one, changes nothing.
 /// Time: the node's clock. Chance: the jitter of the backoff.
 
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "runtime/supervision/child_registry.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
 

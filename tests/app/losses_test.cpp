@@ -3,7 +3,7 @@
 #include "runtime/live/live_disk.hpp"
 #include "runtime/net/http/http_client.hpp"
 #include "runtime/storage/loss_journal/loss_files.hpp"
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 #include "tests/app/program.hpp"
 
 #include <capnp/message.h>

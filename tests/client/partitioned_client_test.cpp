@@ -1,8 +1,8 @@
 // A client of a service with three partitions, whose seats the test plays: which of them gets what,
 // and what becomes of a request that all of them execute.
-#include "actors/client/partitioned_client.hpp"
-#include "runtime/node/node_actor.hpp"
-#include "runtime/service/record.hpp"
+#include <understudy/client.hpp>
+#include <understudy/actor.hpp>
+#include <understudy/record.hpp>
 #include "tests/support/manual_node.hpp"
 
 #include <caf/send.hpp>

@@ -1,7 +1,7 @@
 // A client and the seat on its node, played by the test: what is sent again, and under which
 // session.
 #include "actors/client/service_client.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "tests/support/manual_node.hpp"
 
 #include <caf/send.hpp>

@@ -1,6 +1,6 @@
 // A program for slow_handler_test: its service waits in its handler, as one does that asks a
 // payment gateway. It says on stderr each time that it was executed.
-#include "actors/node/app.hpp"
+#include <understudy/app.hpp>
 
 #include <cstdio>
 #include <poll.h>

@@ -1,6 +1,6 @@
 // understudy::compare::run() with a service of one's own. Each figure is made worse on purpose: by a fault,
 // or by clients that do what they should not. What has that defect shows it, and the rest does not.
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/lab.hpp>
 #include "apps/counter/counter_service.hpp"
 
 #include <gmock/gmock.h>

@@ -1,5 +1,5 @@
 // Addresses that follow the leader of a service: what is read, and one line for every mistake.
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // The exact text of every error: they are part of the interface.
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 
 #include <gtest/gtest.h>
 

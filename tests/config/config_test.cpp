@@ -1,4 +1,4 @@
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 
 #include <gtest/gtest.h>
 

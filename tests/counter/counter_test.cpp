@@ -1,5 +1,5 @@
 // The tutorial's service under faults: what a test of one's own service looks like.
-#include "actors/testkit/gtest.hpp"
+#include <understudy/testing.hpp>
 #include "apps/counter/counter_service.hpp"
 
 #include "apps/counter/counter.capnp.h"

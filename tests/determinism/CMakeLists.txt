@@ -12,7 +12,7 @@ set_target_properties(cluster_hashes PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE
 if(NOT UNDERSTUDY_SANITIZE AND NOT UNDERSTUDY_MUTANTS)
   set(executed)
   foreach(folder actors/client actors/leader_follower actors/replica messages actors/node/health runtime/storage/log runtime/storage/loss_journal runtime/node
-                 runtime/service runtime/simulation runtime/storage/state runtime/supervision)
+                 runtime/service runtime/simulation runtime/storage/snapshot runtime/storage/state runtime/supervision)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${folder}/*.cpp)
     if(NOT sources)
       message(FATAL_ERROR "${folder} has no source: name the folders whose code a simulated run executes")

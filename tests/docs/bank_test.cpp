@@ -1,6 +1,6 @@
 // The bank of docs/services.md and docs/partitions.md: page_test.sh compares them with this file.
-#include "actors/testkit/gtest.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/testing.hpp>
+#include <understudy/service.hpp>
 
 #include "tests/docs/bank.capnp.h"
 

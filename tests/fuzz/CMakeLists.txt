@@ -7,7 +7,7 @@ set(FUZZ_SECONDS 10 CACHE STRING "How long ctest runs each fuzz target")
 
 set(schema_root ${CMAKE_BINARY_DIR}/schemas)
 set(fuzz_flags -std=c++20 -O1 -g -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all
-    -I${PROJECT_SOURCE_DIR} -isystem ${schema_root})
+    -I${PROJECT_SOURCE_DIR} -I${PROJECT_SOURCE_DIR}/runtime/include -isystem ${schema_root})
 
 # One source, by its path from the root, as an object of the fuzzer's own build.
 function(fuzz_object base source schemas result)
@@ -76,7 +76,7 @@ fuzz_target(resp
             SOURCES tests/fuzz/resp_fuzz.cpp LINK us_kv_frontend
             PRODUCT apps/kv/resp/resp_parser.cpp apps/kv/resp/inline_words.cpp apps/kv/commands/numbers.cpp
             LIBRARIES -lcapnp -lkj)
-fuzz_target(versions
+fuzz_target(crdt
             SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_crdt
             PRODUCT runtime/crdt/cells.cpp runtime/crdt/entry.cpp runtime/crdt/sibling_store.cpp
                     runtime/crdt/records.cpp runtime/crdt/version_vector.cpp

@@ -1,5 +1,5 @@
 // What a key holds is decided by the group, not by the clock of whoever leads.
-#include "actors/testkit/gtest.hpp"
+#include <understudy/testing.hpp>
 #include "apps/kv/commands/commands.hpp"
 
 #include <gtest/gtest.h>

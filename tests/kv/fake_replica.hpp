@@ -3,7 +3,7 @@
 /// or when the test says so, or answers with an outcome that the test chose.
 
 #include "apps/kv/commands/commands.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "tests/kv/map_view.hpp"
 
 #include <caf/actor.hpp>

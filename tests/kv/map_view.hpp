@@ -3,7 +3,7 @@
 /// pattern is around them.
 
 #include "actors/leader_follower/requests/record_revisions.hpp"
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 #include "runtime/storage/state/memory_state.hpp"
 
 namespace kv::test {

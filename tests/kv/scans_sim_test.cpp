@@ -1,6 +1,6 @@
 // Work on all keys is done in pieces. Nodes crash, disks fail and networks split between the
 // pieces.
-#include "actors/testkit/gtest.hpp"
+#include <understudy/testing.hpp>
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/scans/key_scan.hpp"
 #include "tests/kv/reply_keys.hpp"

@@ -2,7 +2,7 @@
 /// A simulated cluster of the counter whose address follows the leader, under a board that knows
 /// who holds it.
 
-#include "actors/testkit/simulated_cluster.hpp"
+#include <understudy/simulated_cluster.hpp>
 #include "runtime/simulation/ports/sim_vip_manager.hpp"
 
 #include <string>

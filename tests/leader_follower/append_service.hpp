@@ -2,7 +2,7 @@
 /// The tests' service: a list of items per key, which every request answers with. A list shows
 /// everything: what was executed, how often and in which order.
 
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include "tests/leader_follower/test_schema.capnp.h"
 

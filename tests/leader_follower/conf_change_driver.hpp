@@ -2,7 +2,7 @@
 /// Who changes a group's members in a simulation: at random all the time, or once as told.
 
 #include "actors/client/members_client.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "runtime/simulation/random_stream.hpp"
 
 #include <memory>

@@ -1,6 +1,6 @@
 #include "tests/leader_follower/list_client.hpp"
 
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include "tests/leader_follower/test_schema.capnp.h"
 

@@ -1,6 +1,6 @@
 #include "tests/leader_follower/loss_reconciliation.hpp"
 
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include <set>
 

@@ -7,7 +7,7 @@
 /// some may be lost, but only when a leader said so.
 
 #include "actors/leader_follower/group.hpp"
-#include "actors/testkit/simulated_cluster.hpp"
+#include <understudy/simulated_cluster.hpp>
 #include "tests/leader_follower/truncation_observer.hpp"
 #include "tests/leader_follower/list_client.hpp"
 #include "tests/leader_follower/loss_reconciliation.hpp"

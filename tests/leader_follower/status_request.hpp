@@ -2,7 +2,7 @@
 /// Asks the seat of the tests' service on its node for its status, once, as the HTTP side does.
 
 #include "actors/client/service_client.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <memory>
 #include <optional>

@@ -1,6 +1,6 @@
 // Sweeps over seeds: safe under faults, alive once healed. UNDERSTUDY_SEED is the first seed,
 // UNDERSTUDY_SEEDS how many of each sweep.
-#include "actors/testkit/gtest.hpp"
+#include <understudy/testing.hpp>
 #include "tests/leader_follower/sim_cluster.hpp"
 
 #include <gtest/gtest.h>

@@ -2,7 +2,7 @@
 /// Clusters of the tutorial's service of which every node leads, and clients that write at all of
 /// them.
 
-#include "actors/testkit/gtest.hpp"
+#include <understudy/testing.hpp>
 #include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 

@@ -3,7 +3,7 @@
 /// this process, over TCP or handed over in process; and actors that tell a test what came.
 
 #include "runtime/live/live_node.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "tests/live/temporary_directory.hpp"
 
 #include <caf/scoped_actor.hpp>

@@ -1,5 +1,5 @@
 // The routers' test service as a program of its own: a node that cluster tests stop and kill.
-#include "actors/node/app.hpp"
+#include <understudy/app.hpp>
 #include "tests/router/echo_service.hpp"
 
 #include <unistd.h>

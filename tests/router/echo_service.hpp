@@ -2,7 +2,7 @@
 /// The routers' test service: answers with the name of the node that executed a request, and counts
 /// how often each was executed.
 
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include <map>
 #include <memory>

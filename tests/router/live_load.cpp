@@ -2,7 +2,7 @@
 
 #include "actors/router/router.hpp"
 #include "actors/node/health/heartbeat_monitor.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "tests/router/echo_service.hpp"
 
 #include <caf/scoped_actor.hpp>

@@ -3,7 +3,7 @@
 /// requests all the time: what became of each, and how often it was executed.
 
 #include "actors/router/router.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "runtime/simulation/simulation.hpp"
 #include "tests/router/echo_service.hpp"
 

@@ -1,5 +1,5 @@
 #include "runtime/ensure.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/node/timing.hpp"
 
 #include <gmock/gmock.h>

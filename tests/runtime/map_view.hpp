@@ -1,7 +1,7 @@
 #pragma once
 /// Records in a map, as a pattern would give them to a handler; counts what is done to them.
 
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include <map>
 #include <string>

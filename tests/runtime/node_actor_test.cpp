@@ -1,4 +1,4 @@
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "tests/support/manual_node.hpp"
 
 #include <caf/exit_reason.hpp>

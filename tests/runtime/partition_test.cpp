@@ -1,6 +1,6 @@
 // Where keys lie is on disks: these values never change.
 #include "runtime/service/partition.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include <capnp/message.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 #include "tests/runtime/map_view.hpp"
 
 #include <gtest/gtest.h>

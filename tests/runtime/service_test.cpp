@@ -1,4 +1,4 @@
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 #include "tests/runtime/map_view.hpp"
 
 #include <gmock/gmock.h>

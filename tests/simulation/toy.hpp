@@ -2,7 +2,7 @@
 /// A small service for testing the simulation itself: every node beats to all others, and
 /// appends to a file, through the executor, what it hears.
 
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "runtime/node/program.hpp"
 #include "runtime/simulation/simulation.hpp"
 

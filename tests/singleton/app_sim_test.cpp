@@ -1,6 +1,6 @@
 // A singleton as part of an app in a user's simulated cluster, as docs/singleton.md has it.
-#include "actors/testkit/gtest.hpp"
-#include "actors/testkit/simulated_cluster.hpp"
+#include <understudy/testing.hpp>
+#include <understudy/simulated_cluster.hpp>
 #include "tests/singleton/desk_service.hpp"
 
 #include <gtest/gtest.h>

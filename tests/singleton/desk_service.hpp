@@ -1,7 +1,7 @@
 #pragma once
 /// The singleton of docs/singleton.md: a desk that gives each ticket once, as long as it lives.
 
-#include "actors/singleton/singleton.hpp"
+#include <understudy/singleton.hpp>
 
 #include "tests/singleton/tickets.capnp.h"
 

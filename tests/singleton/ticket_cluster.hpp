@@ -3,7 +3,7 @@
 /// request that one executed, and clients on every node.
 
 #include "actors/testkit/simulated_client.hpp"
-#include "actors/singleton/singleton.hpp"
+#include <understudy/singleton.hpp>
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/simulation.hpp"
 

@@ -1,9 +1,9 @@
 // What a beginner makes of the tutorial: what would go wrong on real machines goes wrong here too,
 // or is refused.
 #include "actors/client/service_client.hpp"
-#include "actors/testkit/gtest.hpp"
-#include "actors/testkit/simulated_cluster.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/testing.hpp>
+#include <understudy/simulated_cluster.hpp>
+#include <understudy/actor.hpp>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

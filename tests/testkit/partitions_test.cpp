@@ -1,5 +1,5 @@
 // A service with partitions: each a group of its own, one service for its clients.
-#include "actors/testkit/gtest.hpp"
+#include <understudy/testing.hpp>
 #include "apps/counter/counter_service.hpp"
 
 #include <map>

@@ -1,7 +1,7 @@
 // Priorities: who leads if it can, and who never does. That a node of priority 0 neither leads nor
 // stands is checked after every event (cluster_options::priorities). What they are under faults is
 // in leader_follower/sweep_test.cpp.
-#include "actors/testkit/gtest.hpp"
+#include <understudy/testing.hpp>
 #include "apps/counter/counter_service.hpp"
 
 #include <algorithm>

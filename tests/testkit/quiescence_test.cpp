@@ -1,6 +1,6 @@
 // Groups that do nothing: no beats, and yet nothing is noticed later than the heartbeat monitor
 // does.
-#include "actors/testkit/gtest.hpp"
+#include <understudy/testing.hpp>
 #include "apps/counter/counter_service.hpp"
 
 #include <caf/send.hpp>

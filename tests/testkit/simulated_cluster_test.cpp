@@ -1,5 +1,5 @@
 // What the public kit promises about clusters and clients.
-#include "actors/testkit/gtest.hpp"
+#include <understudy/testing.hpp>
 #include "apps/counter/counter_service.hpp"
 
 #include "apps/counter/counter.capnp.h"

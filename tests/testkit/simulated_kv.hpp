@@ -1,7 +1,7 @@
 #pragma once
 /// Redis commands to a simulated cluster of kv.
 
-#include "actors/testkit/gtest.hpp"
+#include <understudy/testing.hpp>
 #include "apps/kv/commands/commands.hpp"
 
 #include <string>

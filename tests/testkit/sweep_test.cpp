@@ -1,5 +1,5 @@
 // A sweep reports the seed that fails, the shortest plan, and how to run it again.
-#include "actors/testkit/gtest.hpp"
+#include <understudy/testing.hpp>
 #include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/faults/shrink.hpp"
 

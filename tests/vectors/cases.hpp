@@ -8,7 +8,7 @@
 ///   suite case input expected checked source  functions and stories of replicas, see suites.hpp
 /// Errors: a file with other columns is refused. A line that is malformed is a case that fails.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 #include <functional>
 #include <iosfwd>

@@ -2,7 +2,7 @@
 /// What the steps of a timeline do to a record, as handlers of a service would: for each type of
 /// record one function that writes, and one that tells what is there.
 
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 #include "runtime/crdt/merge_plan.hpp"
 
 #include <functional>

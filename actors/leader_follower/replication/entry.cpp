@@ -3,7 +3,7 @@
 #include "messages/frame.hpp"
 #include "messages/memory.hpp"
 #include "messages/text.hpp"
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include <algorithm>
 #include <cstring>

@@ -10,7 +10,7 @@
 #include "actors/leader_follower/requests/record_revisions.hpp"
 #include "actors/leader_follower/store.hpp"
 #include "actors/replica/sequence_map.hpp"
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include <array>
 #include <deque>

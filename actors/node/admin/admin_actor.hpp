@@ -10,7 +10,7 @@
 
 #include "actors/client/members_client.hpp"
 #include "runtime/cluster/node_status.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <caf/actor.hpp>
 

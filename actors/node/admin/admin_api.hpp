@@ -6,11 +6,11 @@
 /// meanwhile. Errors are JSON objects: {"error": "..."}.
 
 #include "actors/node/status/node_status.hpp"
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/service/service.hpp"
-#include "runtime/service/submit_options.hpp"
+#include <understudy/service.hpp>
+#include <understudy/options.hpp>
 
 #include <functional>
 #include <memory>

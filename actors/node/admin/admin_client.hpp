@@ -4,7 +4,7 @@
 /// A request names the node that is meant, and its cluster: another one that answers at the same
 /// address refuses it, with status 421. A node of a version before 0.2 does not look at that.
 
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/net/http/message.hpp"
 #include "runtime/node/context.hpp"
 

@@ -5,8 +5,8 @@
 /// thread; hosts a partitioned_client. Calls what the request brings with the outcome, in its own
 /// context; drops it without a call when the gateway ends first (then the outcome is unknown).
 
-#include "actors/client/partitioned_client.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/client.hpp>
+#include <understudy/service.hpp>
 
 #include <caf/fwd.hpp>
 #include <capnp/message.h>

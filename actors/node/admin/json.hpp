@@ -6,7 +6,7 @@
 /// integer also as a string, and must beyond 2^53: JSON numbers are read as doubles. Names given by
 /// $Json.name are used.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 #include <capnp/dynamic.h>
 

@@ -2,7 +2,7 @@
 /// What is wrong with a request in JSON, in words that name the place, what stands there and what
 /// would be right. For people: looked for only once the text was refused.
 
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include <capnp/any.h>
 #include <capnp/schema.h>

@@ -1,6 +1,6 @@
 #include "actors/node/health/health_checker.hpp"
 
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <caf/actor_system.hpp>
 

@@ -3,7 +3,7 @@
 #include "actors/node/health/clock_skew_monitor.hpp"
 #include "runtime/cluster/node_discovered.hpp"
 #include "actors/node/health/phi_accrual.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <algorithm>
 

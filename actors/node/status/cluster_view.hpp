@@ -4,7 +4,7 @@
 /// Only the nodes of the configuration file are asked: a group says where its members have their
 /// links, and not where their admin addresses are.
 
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 
 #include <optional>
 #include <string>

@@ -2,7 +2,7 @@
 /// What the command line can be told to do. Each returns the process's exit code:
 /// 0 it went well; 1 it failed at run time; 2 the command or the configuration is wrong.
 
-#include "actors/node/app.hpp"
+#include <understudy/app.hpp>
 #include "runtime/ports/log_sink.hpp"
 
 #include <cstdint>

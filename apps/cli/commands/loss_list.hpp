@@ -2,7 +2,7 @@
 /// The loss journals of some data directories together, each loss once a journal, with what became
 /// of it.
 
-#include "actors/node/app.hpp"
+#include <understudy/app.hpp>
 #include "runtime/storage/loss_journal/conflict_list.hpp"
 #include "runtime/storage/loss_journal/loss_files.hpp"
 

@@ -6,7 +6,7 @@
 /// answers from a record is copied into the answer before.
 
 #include "apps/kv/commands/commands.hpp"
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include <cstring>
 #include <optional>

@@ -5,7 +5,7 @@
 /// Keys and values are bytes of any kind. A record whose time has come reads as absent at once;
 /// upkeep removes it. Replies and error texts are those of Redis 7.0.
 
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include <cstdint>
 #include <span>

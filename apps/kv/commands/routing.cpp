@@ -2,7 +2,7 @@
 
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/commands/numbers.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 #include "runtime/storage/state/state.hpp"
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 #pragma once
 /// The Redis frontend of the kv service. The frontend speaks RESP2 and RESP3.
 
-#include "actors/node/app.hpp"
+#include <understudy/app.hpp>
 #include "apps/kv/frontend/redis_options.hpp"
 
 namespace kv {

@@ -1,7 +1,7 @@
 #pragma once
 /// The limits and defaults of the Redis frontend.
 
-#include "runtime/service/submit_options.hpp"
+#include <understudy/options.hpp>
 
 #include <cstddef>
 

@@ -5,7 +5,7 @@
 /// Owns the service client, the open batch and the table of batches in flight. The open batch holds
 /// views into the clients' input, so the caller must flush() before a client releases its input.
 
-#include "actors/client/partitioned_client.hpp"
+#include <understudy/client.hpp>
 #include "apps/kv/frontend/client_table.hpp"
 
 #include <deque>

@@ -3,7 +3,7 @@
 /// Reads see nothing of it (an expired record reads as absent at once): it only gives memory back,
 /// so it hurries where much has expired, and saves work when no record will expire at all.
 
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include <cstdint>
 

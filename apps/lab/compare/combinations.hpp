@@ -2,7 +2,7 @@
 /// The combinations of failover and replication that are compared. A new pattern is one entry in
 /// combinations.cpp.
 
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 
 #include <string>
 #include <vector>

@@ -1,7 +1,7 @@
 #pragma once
 /// The command line of a comparison, for programs that have other commands, too.
 
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/lab.hpp>
 
 #include <CLI/CLI.hpp>
 

@@ -1,4 +1,4 @@
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/lab.hpp>
 
 #include "apps/lab/compare/combinations.hpp"
 #include "apps/lab/compare/real/baselines/baselines.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 /// Fault plans with a name: those of the folder faults/, for nodes a, b and c, and a user's own.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/simulation/faults/fault_plan.hpp"
 
 #include <cstddef>

@@ -9,7 +9,7 @@
 ///
 /// Errors: config_error, naming file, line and key.
 
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/lab.hpp>
 #include "runtime/config/toml_reader.hpp"
 
 namespace understudy::compare {

@@ -3,7 +3,7 @@
 /// line, without its place.
 
 #include "runtime/checkers/history/history_builder.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 #include <string>
 

@@ -20,7 +20,7 @@
 
 #include "runtime/checkers/history/history.hpp"
 #include "runtime/checkers/models/object_model.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 #include <istream>
 #include <ostream>

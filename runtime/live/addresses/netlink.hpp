@@ -12,7 +12,7 @@
 /// Errors: one line for a person; what needs a capability says which.
 
 #include "runtime/config/ip_prefix.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/ports/vip_manager.hpp"
 
 #include <functional>

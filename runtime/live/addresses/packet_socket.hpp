@@ -2,7 +2,7 @@
 /// Whole Ethernet frames on one interface: sends any, receives those that say who has an address.
 /// Never blocks. Needs CAP_NET_RAW.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/live/addresses/neighbour_packets.hpp"
 #include "runtime/net/socket.hpp"
 

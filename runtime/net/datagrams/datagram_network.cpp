@@ -3,7 +3,7 @@
 #include "messages/wire.hpp"
 #include "runtime/net/links/link_hello.hpp"
 #include "runtime/live/posix_error.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <netdb.h>
 

@@ -10,7 +10,7 @@
 /// to another cluster, by name or id, nothing is delivered. Errors: open() says which address
 /// cannot be used. Thread-safe.
 
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/net/socket.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/network.hpp"

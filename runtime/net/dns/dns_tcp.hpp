@@ -6,7 +6,7 @@
 /// one), queries of at most 4 KiB, 64 KiB of answers that wait for a slow reader, idle: what brings
 /// no whole query and takes no answer for that long is closed.
 
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/dns/answer_table.hpp"
 #include "runtime/net/dns/dns_counters.hpp"
 #include "runtime/net/socket.hpp"

@@ -5,7 +5,7 @@
 /// Bounds: one response per query, at most datagram_max bytes; the rate limit per source.
 /// Sources on loopback cannot be forged from outside and are not limited unless told so.
 
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/dns/answer_table.hpp"
 #include "runtime/net/dns/dns_counters.hpp"
 #include "runtime/net/socket.hpp"

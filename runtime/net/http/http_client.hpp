@@ -1,8 +1,8 @@
 #pragma once
 /// One HTTP request and its answer, as a command makes it. Blocks.
 
-#include "runtime/config/config.hpp"
-#include "runtime/error.hpp"
+#include <understudy/config.hpp>
+#include <understudy/error.hpp>
 #include "runtime/net/http/message.hpp"
 
 #include <chrono>

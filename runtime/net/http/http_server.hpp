@@ -16,8 +16,8 @@
 /// always its own. Balancers and monitors, which use names of their own, may ask for /healthz, /readyz and
 /// /metrics under any name.
 
-#include "runtime/config/config.hpp"
-#include "runtime/error.hpp"
+#include <understudy/config.hpp>
+#include <understudy/error.hpp>
 #include "runtime/net/http/message.hpp"
 
 #include <chrono>

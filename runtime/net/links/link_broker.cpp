@@ -1,7 +1,7 @@
 #include "runtime/net/links/link_broker.hpp"
 
 #include "runtime/cluster/node_status.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <sys/socket.h>
 

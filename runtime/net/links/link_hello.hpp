@@ -5,7 +5,7 @@
 /// closes. Before a valid Hello nothing else is accepted.
 
 #include "messages/frame.hpp"
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/node/context.hpp"
 
 #include <optional>

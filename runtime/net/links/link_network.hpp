@@ -2,7 +2,7 @@
 /// The network port over links: queues a frame in its peer's outbox and wakes the broker once
 /// per batch. Thread-safe.
 
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 #include "runtime/net/links/outbox.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/network.hpp"

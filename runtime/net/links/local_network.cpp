@@ -1,6 +1,6 @@
 #include "runtime/net/links/local_network.hpp"
 
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <mutex>
 

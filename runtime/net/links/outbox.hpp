@@ -5,7 +5,7 @@
 /// Heartbeats overtake everything and are never refused for lack of room (there are at most a
 /// few): a full queue must not make this node look dead.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/net/links/frame_stager.hpp"
 
 #include <deque>

@@ -27,7 +27,7 @@
 /// Invariant: read_fault_plan(to_toml(plan)) gives the same plan, to the nanosecond and the bit.
 /// Errors: invalid_config, one line naming file, line and key.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/simulation/faults/fault_plan.hpp"
 
 #include <string>

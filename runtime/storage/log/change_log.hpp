@@ -18,7 +18,7 @@
 /// Source: Ongaro's thesis 3.5, 3.8; segments as LogCabin and Kafka keep them.
 
 #include "messages/ids.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/ports/clock.hpp"
 #include "runtime/ports/disk.hpp"
 #include "runtime/ports/executor.hpp"

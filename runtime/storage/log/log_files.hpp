@@ -5,7 +5,7 @@
 /// A job that runs is waited for when its gate is closed, one that is queued fails: so whoever
 /// opens the directory anew is alone with it.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/ports/disk.hpp"
 
 #include <memory>

@@ -4,7 +4,7 @@
 #include "messages/text.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/ports/whole_file.hpp"
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>

@@ -5,7 +5,7 @@
 /// A replica counts them, and now and then puts the list into a file beside its loss journal, where
 /// `losses` finds it. Bounded: of many records those with few conflicts are forgotten.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/ports/disk.hpp"
 
 #include <cstddef>

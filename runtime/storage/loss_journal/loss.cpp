@@ -2,7 +2,7 @@
 
 #include "messages/frame.hpp"
 #include "messages/text.hpp"
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>

@@ -6,7 +6,7 @@
 /// noted, and however often. Marks say later what became of it. Times are wall clocks in ms.
 
 #include "messages/ids.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/service/partition.hpp"
 
 #include <cstdint>

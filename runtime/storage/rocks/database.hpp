@@ -6,7 +6,7 @@
 /// the key, so that a slot is a range; what is said of all of them lies under the one key after
 /// that.
 
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/storage/state/persistent_state.hpp"
 
 #include <rocksdb/db.h>

@@ -19,7 +19,7 @@
 
 #include "messages/ids.hpp"
 #include "runtime/bytes.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/storage/state/persistent_state.hpp"
 
 #include <cstddef>

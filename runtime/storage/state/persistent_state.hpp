@@ -6,7 +6,7 @@
 /// that entry (state::ready).
 
 #include "messages/ids.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 
 #include <cstddef>
 #include <cstdint>

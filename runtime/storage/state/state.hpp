@@ -11,7 +11,7 @@
 /// be applied once ready() says so.
 
 #include "messages/ids.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/storage/state/record_bytes.hpp"
 #include "runtime/storage/state/scan_budget.hpp"
 

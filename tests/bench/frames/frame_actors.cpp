@@ -1,6 +1,6 @@
 #include "tests/bench/frames/frame_actors.hpp"
 
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 
 #include <cstring>
 

@@ -7,7 +7,7 @@
 #include "runtime/live/live_random.hpp"
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
-#include "runtime/node/node_actor.hpp"
+#include <understudy/actor.hpp>
 #include "tests/router/echo_service.hpp"
 
 #include <caf/send.hpp>

@@ -1,4 +1,4 @@
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/lab.hpp>
 #include "shop_service.hpp"
 
 int main(int argc, char** argv) {

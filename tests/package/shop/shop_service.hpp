@@ -1,6 +1,6 @@
 #pragma once
 /// A project of one's own, outside of Understudy's tree: docs/first-service.md, docs/lab.md.
 
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 understudy::service shop_service();

@@ -1,5 +1,5 @@
 // Mistakes of one's first hour: the compiler says what would be right.
-#include <runtime/service/service.hpp>
+#include <understudy/service.hpp>
 
 #include "shop.capnp.h"
 

@@ -2,9 +2,9 @@
 /// The state that a Redis client has built up on one connection: settings, names, the open
 /// transaction, and the position for session consistency.
 
-#include "actors/client/partitioned_client.hpp"
+#include <understudy/client.hpp>
 #include "apps/kv/commands/transaction.hpp"
-#include "runtime/service/submit_options.hpp"
+#include <understudy/options.hpp>
 
 #include <algorithm>
 #include <cstdint>

@@ -9,7 +9,7 @@
 
 #include "apps/lab/compare/clients/client_transport.hpp"
 #include "apps/lab/compare/combinations.hpp"
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/lab.hpp>
 
 #include <cstdint>
 #include <map>

@@ -6,7 +6,7 @@
 /// lost write and one that was executed twice show. Marks of a client grow by one from write to
 /// write about a key, so that runs of them stay short.
 
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include <kj/array.h>
 

@@ -2,7 +2,7 @@
 /// One combination under one fault plan, with a process for each node on this machine.
 
 #include "apps/lab/compare/combinations.hpp"
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/lab.hpp>
 
 #include <string>
 #include <vector>

@@ -5,7 +5,7 @@
 
 #include "apps/lab/compare/clients/client_transport.hpp"
 #include "apps/lab/compare/real/tcp_client.hpp"
-#include "runtime/config/config.hpp"
+#include <understudy/config.hpp>
 
 #include <cstddef>
 #include <cstdint>

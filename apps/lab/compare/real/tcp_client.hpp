@@ -6,8 +6,8 @@
 /// std::runtime_error when a signal asks this process to end: so all is cleaned up.
 
 #include "apps/cli/launcher/descriptors.hpp"
-#include "runtime/config/config.hpp"
-#include "runtime/error.hpp"
+#include <understudy/config.hpp>
+#include <understudy/error.hpp>
 #include "runtime/net/socket.hpp"
 #include "runtime/ports/clock.hpp"
 

@@ -2,8 +2,8 @@
 
 #include "actors/active_passive/address_follows_leader.hpp"
 #include "actors/node/admin/json.hpp"
-#include "actors/node/app.hpp"
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/app.hpp>
+#include <understudy/lab.hpp>
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>

@@ -5,7 +5,7 @@
 #include "apps/lab/compare/combinations.hpp"
 #include "apps/lab/compare/real/system_under_test.hpp"
 #include "runtime/net/http/message.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 namespace understudy::compare {
 

@@ -2,7 +2,7 @@
 /// Whether the simulation tells what processes do: longest outages and lost writes of both, side by
 /// side. Pure.
 
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/lab.hpp>
 
 #include <cstddef>
 #include <cstdint>

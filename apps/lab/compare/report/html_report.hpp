@@ -5,7 +5,7 @@
 /// page.html, page.css and page.js are its parts; this writes the data between them. A drawing has
 /// 200 steps however long the run was, so that a page stays under 1 MB.
 
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/lab.hpp>
 
 #include <string>
 #include <vector>

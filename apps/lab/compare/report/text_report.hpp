@@ -1,7 +1,7 @@
 #pragma once
 /// A comparison as tables for a terminal.
 
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/lab.hpp>
 
 #include <string>
 

@@ -2,7 +2,7 @@
 /// One combination under one fault plan, simulated.
 
 #include "apps/lab/compare/combinations.hpp"
-#include "apps/lab/compare/compare.hpp"
+#include <understudy/lab.hpp>
 
 namespace understudy::compare {
 

@@ -9,7 +9,7 @@
 
 #include "apps/lab/compare/clients/client_transport.hpp"
 #include "apps/lab/compare/combinations.hpp"
-#include "actors/testkit/simulated_cluster.hpp"
+#include <understudy/simulated_cluster.hpp>
 #include "runtime/simulation/ports/sim_vip_manager.hpp"
 
 #include <map>

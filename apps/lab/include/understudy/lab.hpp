@@ -20,7 +20,7 @@
 #include "apps/lab/compare/named_plans.hpp"
 #include "apps/lab/compare/results.hpp"
 #include "runtime/ports/random.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include <capnp/any.h>
 

@@ -15,7 +15,7 @@
 /// end of the timeline.
 /// Limits given to functions are virtual time.
 
-#include "actors/node/app.hpp"
+#include <understudy/app.hpp>
 #include "actors/testkit/cluster_invariants.hpp"
 #include "actors/testkit/simulated_client.hpp"
 #include "runtime/simulation/simulation.hpp"

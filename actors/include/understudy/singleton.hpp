@@ -18,7 +18,7 @@
 
 #include "actors/singleton/instance.hpp"
 #include "runtime/config/singleton_config.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 #include "runtime/supervision/supervision_rules.hpp"
 
 #include <caf/actor.hpp>

@@ -7,7 +7,7 @@
 #include "runtime/config/address_config.hpp"
 #include "runtime/config/patterns.hpp"
 #include "runtime/config/singleton_config.hpp"
-#include "runtime/error.hpp"
+#include <understudy/error.hpp>
 #include "runtime/node/timing.hpp"
 #include "runtime/service/conflict_policy.hpp"
 #include "runtime/service/partition.hpp"

@@ -20,7 +20,7 @@
 
 #include "runtime/service/handler_traits.hpp"
 #include "runtime/service/key.hpp"
-#include "runtime/service/record.hpp"
+#include <understudy/record.hpp>
 #include "runtime/service/record_kinds.hpp"
 #include "runtime/service/key_set.hpp"
 

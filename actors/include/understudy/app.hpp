@@ -1,11 +1,11 @@
 #pragma once
 /// A program made of services and edges: what understudy::main runs.
 
-#include "actors/singleton/singleton.hpp"
-#include "runtime/config/config.hpp"
+#include <understudy/singleton.hpp>
+#include <understudy/config.hpp>
 #include "runtime/node/program.hpp"
 #include "runtime/ports/vip_manager.hpp"
-#include "runtime/service/service.hpp"
+#include <understudy/service.hpp>
 
 #include <caf/actor.hpp>
 #include <caf/fwd.hpp>

@@ -1,5 +1,5 @@
-understudy_schemas(TARGET versions_test_schemas FILES merges.capnp)
-understudy_test(versions_test LABEL unit
+understudy_schemas(TARGET crdt_test_schemas FILES merges.capnp)
+understudy_test(crdt_test LABEL unit
                 SOURCES hybrid_clock_test.cpp entry_test.cpp records_test.cpp request_view_test.cpp convergence_test.cpp
                         cells_test.cpp formats_test.cpp merging_test.cpp merging_convergence_test.cpp counter_convergence_test.cpp
-                LINK understudy::crdt versions_test_schemas)
+                LINK understudy::crdt crdt_test_schemas)

@@ -9,7 +9,7 @@ seeds=${2:-60}
 [ $# -ge 2 ] && shift 2 || shift
 here=$(dirname "$0")
 simulation="$build/tests/leader_follower_sim_test"
-tests="leader_follower_rules_test client_test loss_test log_test simulated_cluster_test log_property_test multi_writer_test versions_test leader_leader_test leaderless_test leader_follower_sim_test"
+tests="leader_follower_rules_test client_test loss_test log_test simulated_cluster_test log_property_test multi_writer_test crdt_test leader_leader_test leaderless_test leader_follower_sim_test"
 
 # True: something notices; prints the row.
 notices() {

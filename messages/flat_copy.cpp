@@ -13,7 +13,9 @@ namespace {
 /// A pointer as it lies in a message.
 class wire_pointer {
  public:
-  explicit wire_pointer(const capnp::word* position) { std::memcpy(&bits_, position, sizeof bits_); }
+  explicit wire_pointer(const capnp::word* position) {
+    std::memcpy(&bits_, position, sizeof bits_);
+  }
 
   bool is_null() const { return bits_ == 0; }
   bool is_struct() const { return (bits_ & 3) == 0; }
@@ -24,7 +26,9 @@ class wire_pointer {
   std::size_t data_words() const { return (bits_ >> 32) & 0xffff; }
   std::size_t pointer_count() const { return bits_ >> 48; }
   // -- of a list
-  capnp::ElementSize element_size() const { return static_cast<capnp::ElementSize>((bits_ >> 32) & 7); }
+  capnp::ElementSize element_size() const {
+    return static_cast<capnp::ElementSize>((bits_ >> 32) & 7);
+  }
   std::size_t count() const { return bits_ >> 35; }  ///< of elements; of structs: their words
 
  private:
@@ -58,11 +62,13 @@ class contiguity_checker {
     return pointer.is_list() && skip_list(pointer);
   }
   bool skip_list(wire_pointer pointer) {
-    if (pointer.element_size() == capnp::ElementSize::POINTER) return skip_structs(1, 0, pointer.count());
+    if (pointer.element_size() == capnp::ElementSize::POINTER)
+      return skip_structs(1, 0, pointer.count());
     if (pointer.element_size() == capnp::ElementSize::INLINE_COMPOSITE) {
       const wire_pointer tag{end_++};
       const auto count = static_cast<std::size_t>(tag.offset());
-      return tag.offset() >= 0 && count * (tag.data_words() + tag.pointer_count()) == pointer.count() &&
+      return tag.offset() >= 0 &&
+             count * (tag.data_words() + tag.pointer_count()) == pointer.count() &&
              skip_structs(count, tag.data_words(), tag.pointer_count());
     }
     static constexpr std::array<std::size_t, 6> bits{0, 1, 8, 16, 32, 64};
@@ -85,7 +91,8 @@ bool flat_copy(capnp::AnyStruct::Reader source, std::string& out) {
   if (!checker.skip_structs(1, data_words, pointer_count)) return false;
   const auto words = static_cast<std::uint64_t>(checker.end() - begin);
   // The table of the only segment, and the pointer to the root.
-  const std::array<std::uint64_t, 2> header{(words + 1) << 32, data_words << 32 | pointer_count << 48};
+  const std::array<std::uint64_t, 2> header{(words + 1) << 32,
+                                            data_words << 32 | pointer_count << 48};
   const auto bytes = sizeof header + words * sizeof(capnp::word);
   out.reserve(bytes);
   advise_bulk_write(out.data(), bytes);

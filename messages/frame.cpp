@@ -92,7 +92,8 @@ void frame::release(block* storage) noexcept {
 
 std::span<const std::byte> frame::payload() const {
   const auto all_words = words();
-  return {reinterpret_cast<const std::byte*>(all_words.begin()), all_words.size() * sizeof(capnp::word)};
+  return {reinterpret_cast<const std::byte*>(all_words.begin()),
+          all_words.size() * sizeof(capnp::word)};
 }
 
 kj::ArrayPtr<const capnp::word> frame::words() const {
@@ -141,7 +142,7 @@ frame_error frame::validate(frame raw, const frame_limits& limits, frame& result
 }
 
 void frame::adopt_segments(kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>> segments,
-                  std::vector<std::shared_ptr<const void>> owners) {
+                           std::vector<std::shared_ptr<const void>> owners) {
   auto shared = std::make_unique<shared_segments>();
   shared->table.push_back(static_cast<std::uint32_t>(segments.size() - 1));
   for (const auto segment : segments)
@@ -186,7 +187,8 @@ kj::ArrayPtr<capnp::word> frame_builder::allocateSegment(unsigned words_min) {
     first_segment_ = frame{frame::allocate(count + 1, true)};
     return {first_segment_.block_->words() + 1, count};
   }
-  const auto previous_words = extra_segments_.empty() ? first_segment_.block_->word_count : extra_segments_.back().count;
+  const auto previous_words =
+      extra_segments_.empty() ? first_segment_.block_->word_count : extra_segments_.back().count;
   const auto count = std::max<std::size_t>(previous_words * 2, words_min);
   extra_segments_.push_back({std::make_unique<capnp::word[]>(count), count});
   return {extra_segments_.back().words.get(), count};

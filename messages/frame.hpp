@@ -79,8 +79,8 @@ class frame {
   std::span<const std::byte> payload() const;
   kj::ArrayPtr<const capnp::word> words() const;
   bool is_contiguous() const { return block_ == nullptr || !block_->shared; }
-  /// Calls f(std::span<const std::byte>) for the bytes [from, to) of it, in the pieces that they lie
-  /// in. `to`: at most size().
+  /// Calls f(std::span<const std::byte>) for the bytes [from, to) of it, in the pieces that they
+  /// lie in. `to`: at most size().
   template <class F>
   void for_each_fragment(std::size_t from, std::size_t to, F&& f) const {
     while (from < to) {
@@ -107,7 +107,7 @@ class frame {
     /// Built here, in one segment: its pointers need no checks when it is read.
     bool built_locally = false;
     envelope head;
-    std::size_t word_count = 0;  ///< words of the payload
+    std::size_t word_count = 0;                     ///< words of the payload
     std::unique_ptr<const shared_segments> shared;  ///< null: the payload lies behind this
 
     capnp::word* words() { return reinterpret_cast<capnp::word*>(this + 1); }
@@ -122,7 +122,7 @@ class frame {
   static frame_error validate(frame raw, const frame_limits& limits, frame& result);
   /// From now on the payload is these segments, of which the first lies in this frame's memory.
   void adopt_segments(kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>> segments,
-             std::vector<std::shared_ptr<const void>> owners);
+                      std::vector<std::shared_ptr<const void>> owners);
   /// The payload from byte `at` on, as far as it lies in one piece.
   std::span<const std::byte> fragment_at(std::size_t offset) const;
 
@@ -163,7 +163,8 @@ class frame_builder final : private capnp::MessageBuilder {
   }
 
   /// Ends building. Call once. `owners`: of the memory that the message refers to (as
-  /// capnp::Orphanage::referenceExternalData() does). They are kept, and their bytes are not copied.
+  /// capnp::Orphanage::referenceExternalData() does). They are kept, and their bytes are not
+  /// copied.
   frame finish(std::vector<std::shared_ptr<const void>> owners = {});
 
  private:
@@ -176,7 +177,7 @@ class frame_builder final : private capnp::MessageBuilder {
 
   envelope head_;
   std::size_t words_hint_;
-  frame first_segment_;                 ///< the first segment lies in it
+  frame first_segment_;                  ///< the first segment lies in it
   std::vector<segment> extra_segments_;  ///< when the hint was too small
   message::Envelope::Builder root_{nullptr};
 };

@@ -102,7 +102,8 @@ void advise_huge_pages(void* begin, std::size_t bytes) {
     bytes += huge_page_bytes;
   }
   // Where the kernel refuses, the pages are small.
-  (void)::madvise(first, (bytes + huge_page_bytes - 1) / huge_page_bytes * huge_page_bytes, MADV_HUGEPAGE);
+  (void)::madvise(first, (bytes + huge_page_bytes - 1) / huge_page_bytes * huge_page_bytes,
+                  MADV_HUGEPAGE);
 }
 
 }  // namespace understudy

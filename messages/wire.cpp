@@ -53,12 +53,13 @@ std::array<std::byte, wire_header_bytes> wire_header(const frame& f) {
   if (f.is_contiguous()) return wire_header(f.payload());
   // The frame shares segments with other frames, so the checksum is computed incrementally.
   const std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> hash_state{XXH3_createState(),
-                                                                     &XXH3_freeState};
+                                                                            &XXH3_freeState};
   XXH3_64bits_reset(hash_state.get());
-  f.for_each_fragment(0, f.size(),
-               [&](auto fragment) { XXH3_64bits_update(hash_state.get(), fragment.data(), fragment.size()); });
+  f.for_each_fragment(0, f.size(), [&](auto fragment) {
+    XXH3_64bits_update(hash_state.get(), fragment.data(), fragment.size());
+  });
   const header prefix{static_cast<std::uint32_t>(f.size()),
-                    static_cast<std::uint32_t>(XXH3_64bits_digest(hash_state.get()))};
+                      static_cast<std::uint32_t>(XXH3_64bits_digest(hash_state.get()))};
   return std::bit_cast<std::array<std::byte, wire_header_bytes>>(prefix);
 }
 
@@ -73,16 +74,17 @@ void append_frame(std::vector<char>& stream, const frame& f) {
 }
 
 std::size_t append_fragment(std::vector<char>& stream, const frame& f, std::size_t offset,
-                         std::size_t bytes) {
+                            std::size_t bytes) {
   const auto end = std::min(offset + bytes, f.size());
-  const fragment_header position{static_cast<std::uint32_t>(f.size()), static_cast<std::uint32_t>(offset)};
+  const fragment_header position{static_cast<std::uint32_t>(f.size()),
+                                 static_cast<std::uint32_t>(offset)};
   const auto begin = stream.size();
   stream.resize(begin + wire_header_bytes);
   append_bytes(stream, std::as_bytes(std::span{&position, 1}));
   f.for_each_fragment(offset, end, [&stream](auto fragment) { append_bytes(stream, fragment); });
   const auto payload = std::as_bytes(std::span{stream}.subspan(begin + wire_header_bytes));
   const header prefix{static_cast<std::uint32_t>(payload.size()) | fragment_bit,
-                    checksum(payload, fragment_bit)};
+                      checksum(payload, fragment_bit)};
   std::memcpy(stream.data() + begin, &prefix, sizeof prefix);
   return end;
 }
@@ -161,7 +163,8 @@ frame_error wire_reader::add_fragment(std::span<const std::byte> fragment, frame
     return fatal_error_ = frame_error::corrupted;
   if (!reassembler_) reassembler_.emplace(position.frame_size);
   auto& reassembler = *reassembler_;
-  if (bytes.empty() || reassembler.size() != position.frame_size || reassembler.received() != position.offset ||
+  if (bytes.empty() || reassembler.size() != position.frame_size ||
+      reassembler.received() != position.offset ||
       bytes.size() > reassembler.size() - reassembler.received())
     return fatal_error_ = frame_error::corrupted;
   reassembler.append(bytes);

@@ -32,7 +32,7 @@ void append_frame(std::vector<char>& stream, const frame& f);
 /// Appends a piece of f's payload, from byte `at` on, with its header; `bytes` of it at most, a
 /// multiple of 8. Returns where the next one begins: f.size() after the last.
 std::size_t append_fragment(std::vector<char>& stream, const frame& f, std::size_t offset,
-                         std::size_t bytes);
+                            std::size_t bytes);
 
 /// Splits a stream of bytes into frames. Frames that lie whole in what is consumed are read
 /// in place; at most one partial frame is buffered, and one that comes in pieces. Memory is used
@@ -57,7 +57,9 @@ class wire_reader {
   }
 
   /// Of a frame in pieces: all that it will take.
-  std::size_t buffered() const { return partial_.size() + (reassembler_ ? reassembler_->size() : 0); }
+  std::size_t buffered() const {
+    return partial_.size() + (reassembler_ ? reassembler_->size() : 0);
+  }
 
  private:
   bool next(std::span<const std::byte>& bytes, frame& f, frame_error& error);

@@ -26,4 +26,6 @@ template <class... Operands>
 }  // namespace understudy
 
 #define ensure(condition, ...) \
-  ((condition) ? void() : ::understudy::fail_ensure(#condition, __FILE__, __LINE__ __VA_OPT__(, ) __VA_ARGS__))
+  ((condition)                 \
+       ? void()                \
+       : ::understudy::fail_ensure(#condition, __FILE__, __LINE__ __VA_OPT__(, ) __VA_ARGS__))

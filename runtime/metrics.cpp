@@ -47,7 +47,8 @@ metrics::counter metrics::make_counter(const std::string& name, const std::strin
                                        const labels& label_values) {
   std::lock_guard lock{impl_->mutex};
   counter metric;
-  metric.handle_ = &impl_->family(impl_->counters, name, help, prometheus::BuildCounter).Add(label_values);
+  metric.handle_ =
+      &impl_->family(impl_->counters, name, help, prometheus::BuildCounter).Add(label_values);
   return metric;
 }
 
@@ -55,7 +56,8 @@ metrics::gauge metrics::make_gauge(const std::string& name, const std::string& h
                                    const labels& label_values) {
   std::lock_guard lock{impl_->mutex};
   gauge metric;
-  metric.handle_ = &impl_->family(impl_->gauges, name, help, prometheus::BuildGauge).Add(label_values);
+  metric.handle_ =
+      &impl_->family(impl_->gauges, name, help, prometheus::BuildGauge).Add(label_values);
   return metric;
 }
 

@@ -21,7 +21,8 @@ constexpr milliseconds announce_burst_duration{5000};
 
 void schedule_announcement(active_actor* self, std::uint64_t generation, milliseconds delay) {
   self->after(delay, [self, generation] {
-    if (!self->is_exiting() && self->state.announce_generation == generation) self->vip().announce();
+    if (!self->is_exiting() && self->state.announce_generation == generation)
+      self->vip().announce();
   });
 }
 
@@ -50,7 +51,8 @@ bool has_local_fault(active_actor* self) {
 
 /// The addresses off, then the next role. Says so to the others at once: they need not wait.
 /// `planned`: it has time, and goes on renewing meanwhile.
-void release_and_step_down(active_actor* self, role next, std::string reason, bool planned = false) {
+void release_and_step_down(active_actor* self, role next, std::string reason,
+                           bool planned = false) {
   if (self->is_exiting() || self->state.draining) return;
   if (planned)
     self->state.draining = true;
@@ -63,16 +65,19 @@ void release_and_step_down(active_actor* self, role next, std::string reason, bo
         view.last_active_period = active_period{self->epoch(), self->state.started_at, self->now()};
         // Who still has them must not let others believe that they are free.
         if (!released)
-          self->log_event(self->node().name + " cannot let go of the address: " + released.error().text);
+          self->log_event(self->node().name +
+                          " cannot let go of the address: " + released.error().text);
         else if (self->state.tally)
           self->broadcast<message::LeaseRelease>(
               self->epoch(), [](auto) {}, true);
         for (const auto& [node, peer] : view.peers)
-          if (peer.role == message::FailoverRole::ACTIVE && peer.epoch >= self->epoch() && !peer.left_at &&
-              self->state.successor != node)
+          if (peer.role == message::FailoverRole::ACTIVE && peer.epoch >= self->epoch() &&
+              !peer.left_at && self->state.successor != node)
             self->report_overlap(node, peer);
-        if (!self->state.successor.is_none() && view.last_active_period) view.last_active_period.reset();
-        if (next == role::ineligible || !view.local.selection.selected) self->broadcast_heartbeat(true);
+        if (!self->state.successor.is_none() && view.last_active_period)
+          view.last_active_period.reset();
+        if (next == role::ineligible || !view.local.selection.selected)
+          self->broadcast_heartbeat(true);
         self->transition_to(next, reason);
       });
 }
@@ -83,8 +88,8 @@ bool step_down_if_expired(active_actor* self) {
   if (self->is_exiting() || self->state.draining) return true;
   if (self->now() < self->state.held_until) return false;
   release_and_step_down(self, role::passive,
-         self->state.tally ? "no majority renewed the lease in time"
-                           : "it was itself not scheduled in time");
+                        self->state.tally ? "no majority renewed the lease in time"
+                                          : "it was itself not scheduled in time");
   return true;
 }
 
@@ -98,8 +103,8 @@ void extend_hold(active_actor* self, time_point until) {
 /// Safety "heartbeat": as long as the others would wait; longer when nobody is there to take over.
 time_point heartbeat_hold_deadline(active_actor* self) {
   const auto timeout = self->timing().heartbeat_timeout();
-  const bool alone =
-      self->group().selector_name.empty() && self->view().contenders(self->now(), timeout * 10).empty();
+  const bool alone = self->group().selector_name.empty() &&
+                     self->view().contenders(self->now(), timeout * 10).empty();
   return self->now() + timeout * (alone ? 10 : 1);
 }
 
@@ -120,18 +125,19 @@ void hand_over_to(active_actor* self, node_id successor, role next, const std::s
   if (s.tally || self->group().release_before_handover) {
     // Never two: the addresses go before the other may have them.
     s.draining = true;
-    self->vip().release(self->handle(), [self, next, reason, send_handover](const status& released) {
-      if (released) {
-        self->view().previous.graceful = !has_local_fault(self);
-        if (self->state.tally)
-          self->broadcast<message::LeaseRelease>(
-              self->epoch(), [](auto) {}, true);
-        send_handover(true);
-      }
-      self->view().last_active_period.reset();
-      if (next == role::ineligible) self->broadcast_heartbeat(true);
-      self->transition_to(next, reason);
-    });
+    self->vip().release(self->handle(),
+                        [self, next, reason, send_handover](const status& released) {
+                          if (released) {
+                            self->view().previous.graceful = !has_local_fault(self);
+                            if (self->state.tally)
+                              self->broadcast<message::LeaseRelease>(
+                                  self->epoch(), [](auto) {}, true);
+                            send_handover(true);
+                          }
+                          self->view().last_active_period.reset();
+                          if (next == role::ineligible) self->broadcast_heartbeat(true);
+                          self->transition_to(next, reason);
+                        });
     return;
   }
   // The successor's first beat as active ends this one; until then it goes on answering.
@@ -154,9 +160,12 @@ void step_down_gracefully(active_actor* self, role next, const std::string& reas
 }
 
 void on_handover_request(active_actor* self, const understudy::sender& from) {
-  if (step_down_if_expired(self) || !self->state.successor.is_none() || !self->node().has_node(from.node)) return;
+  if (step_down_if_expired(self) || !self->state.successor.is_none() ||
+      !self->node().has_node(from.node))
+    return;
   const auto& peer = self->view().peers[from.node];
-  if (peer.role != message::FailoverRole::PASSIVE || peer.priority <= self->group().priority) return;
+  if (peer.role != message::FailoverRole::PASSIVE || peer.priority <= self->group().priority)
+    return;
   hand_over_to(self, from.node, role::passive, self->node().name_of(from.node) + " is preferred");
 }
 
@@ -185,7 +194,8 @@ void on_heartbeat(active_actor* self, node_id from, const peer_view& peer) {
   if (step_down_if_expired(self)) return;
   // Possible when a majority has forgotten what it promised: disks were lost.
   if (self->view().previous.epoch > self->epoch() && peer.role != message::FailoverRole::ACTIVE)
-    return release_and_step_down(self, role::passive, previous_active_name(self) + " was active with a newer epoch");
+    return release_and_step_down(self, role::passive,
+                                 previous_active_name(self) + " was active with a newer epoch");
   if (peer.role != message::FailoverRole::ACTIVE || peer.left_at) {
     if (s.rival != from) return;
     // It has let go: whoever learned that the address is there must learn anew.
@@ -198,8 +208,9 @@ void on_heartbeat(active_actor* self, node_id from, const peer_view& peer) {
   if (rules::outranks({peer.epoch, peer.priority, from}, own_claim)) {
     const auto problem = self->view().ineligible_reason();
     const bool planned = s.successor == from;
-    return release_and_step_down(self, problem.empty() ? role::passive : role::ineligible,
-                  planned ? s.handover_reason : name + " is active with a newer claim");
+    return release_and_step_down(
+        self, problem.empty() ? role::passive : role::ineligible,
+        planned ? s.handover_reason : name + " is active with a newer claim");
   }
   if (std::exchange(s.rival, from) != from)
     self->log_event(name + " is active too, and will let go: the claim of " + self->node().name +
@@ -216,7 +227,7 @@ void on_tick(active_actor* self) {
 }
 
 void on_renewal_reply(active_actor* self, message::LeaseReply::Reader reply,
-                     const understudy::sender& from) {
+                      const understudy::sender& from) {
   auto& s = self->state;
   if (s.draining ? self->now() >= s.held_until : step_down_if_expired(self)) return;
   if (!s.tally || from.epoch != self->epoch() || !reply.getGranted()) return;
@@ -273,7 +284,8 @@ caf::behavior active(active_actor* self) {
   } else {
     s.held_until = heartbeat_hold_deadline(self);
   }
-  if (self->group().on_activation) self->group().on_activation({self->epoch(), self->view().previous});
+  if (self->group().on_activation)
+    self->group().on_activation({self->epoch(), self->view().previous});
   self->view().previous = {self->node().id, self->epoch(), false};
   acquire_addresses(self);
   dispatch_table table{{on<message::HandoverRequest>([self](auto, const understudy::sender& from) {
@@ -281,7 +293,8 @@ caf::behavior active(active_actor* self) {
                         }),
                         on<message::LeaseReply>(std::bind_front(on_renewal_reply, self))}};
   auto behavior = self->serve_role(
-      {.on_heartbeat = [self](node_id from, const peer_view& peer) { on_heartbeat(self, from, peer); },
+      {.on_heartbeat = [self](node_id from,
+                              const peer_view& peer) { on_heartbeat(self, from, peer); },
        .on_tick = [self](duration) { on_tick(self); },
        .on_conditions_changed = [self] { check_eligibility(self); },
        .on_handover =

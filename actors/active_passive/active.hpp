@@ -16,13 +16,13 @@ namespace understudy::active_passive {
 
 struct active_state {
   time_point started_at{};
-  time_point held_until{};                       ///< as the owner was told
+  time_point held_until{};                  ///< as the owner was told
   std::optional<rules::lease_tally> tally;  ///< safety "lease"
   node_id successor;                        ///< that was asked to take over; none
-  std::string handover_reason;                  ///< that it was asked for
-  std::uint64_t handover_generation = 0;             ///< tells the present one's timer from former ones
+  std::string handover_reason;              ///< that it was asked for
+  std::uint64_t handover_generation = 0;    ///< tells the present one's timer from former ones
   node_id rival;                            ///< heard as active with a lesser claim; none
-  std::uint64_t announce_generation = 0;          ///< tells the present series from former ones
+  std::uint64_t announce_generation = 0;    ///< tells the present series from former ones
   bool draining = false;  ///< the addresses are being let go of in order, and are held meanwhile
 };
 

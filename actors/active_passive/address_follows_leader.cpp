@@ -14,9 +14,9 @@ namespace understudy {
 
 namespace {
 
+using active_passive::role_changed;
 using active_passive::selection;
 using active_passive::selection_changed;
-using active_passive::role_changed;
 
 /// Lets a node hold a service's addresses only while its replica of the service leads. Watches the
 /// service's seat on this node, and tells the seat of the group that holds the addresses who is to
@@ -25,7 +25,7 @@ using active_passive::role_changed;
 class leader_watcher final : public node_actor {
  public:
   leader_watcher(caf::actor_config& config, node_ptr node, std::string service, std::string group,
-               duration interval)
+                 duration interval)
       : node_actor(config, std::move(node)),
         service_(std::move(service)),
         group_(std::move(group)),
@@ -85,7 +85,8 @@ class leader_watcher final : public node_actor {
   }
 
   void notify_supervisor() {
-    if (auto group_supervisor = node().registry->find(replica_key(group_))) post(group_supervisor, selection_changed{selection_});
+    if (auto group_supervisor = node().registry->find(replica_key(group_)))
+      post(group_supervisor, selection_changed{selection_});
   }
 
   std::string service_;
@@ -117,7 +118,7 @@ caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
                     .start =
                         [node, group, service](caf::actor_system& actors) {
                           group->listener = actors.spawn<leader_watcher>(node, service, group->name,
-                                                                     group->timing.heartbeat);
+                                                                         group->timing.heartbeat);
                           return group->listener;
                         }},
                    {.name = "seat", .start = [node, group](caf::actor_system& actors) {

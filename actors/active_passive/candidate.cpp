@@ -37,12 +37,14 @@ void abandon_candidacy(candidate_actor* self, std::string reason) {
     self->broadcast<message::LeaseRelease>(
         self->epoch(), [](auto) {}, true);
   const auto problem = self->view().ineligible_reason();
-  self->transition_to(problem.empty() ? role::passive : role::ineligible, problem.empty() ? reason : problem);
+  self->transition_to(problem.empty() ? role::passive : role::ineligible,
+                      problem.empty() ? reason : problem);
 }
 
 void check_eligibility(candidate_actor* self) {
   const auto& selection = self->view().local.selection;
-  if (!self->view().ineligible_reason().empty() || !selection.selected) abandon_candidacy(self, selection.reason);
+  if (!self->view().ineligible_reason().empty() || !selection.selected)
+    abandon_candidacy(self, selection.reason);
 }
 
 void become_active(candidate_actor* self) {
@@ -55,14 +57,17 @@ void become_active(candidate_actor* self) {
 void fence_previous_active(candidate_actor* self) {
   if (std::exchange(self->state.fencing, true)) return;
   const auto& handoff = self->handoff();
-  if (!self->group().fence || handoff.handed_over || handoff.previous.is_none()) return become_active(self);
+  if (!self->group().fence || handoff.handed_over || handoff.previous.is_none())
+    return become_active(self);
   const auto& victim = self->node().name_of(handoff.previous);
   self->log_event(self->node().name + " has " + victim + " fenced, epoch " +
                   to_string(self->epoch()));
-  self->group().fence({self->group().name, victim, self->epoch(), self->transition_reason()}, self->handle(),
-                      [self, victim](bool succeeded, const std::string& reason) {
+  self->group().fence({self->group().name, victim, self->epoch(), self->transition_reason()},
+                      self->handle(), [self, victim](bool succeeded, const std::string& reason) {
                         if (self->is_exiting()) return;
-                        if (!succeeded) return abandon_candidacy(self, "fencing " + victim + " failed: " + reason);
+                        if (!succeeded)
+                          return abandon_candidacy(self,
+                                                   "fencing " + victim + " failed: " + reason);
                         // It may have taken longer than the lease that was there before it.
                         if (self->state.tally && self->state.tally->held_until() <= self->now())
                           return abandon_candidacy(self, "the lease ended while fencing " + victim);
@@ -70,16 +75,20 @@ void fence_previous_active(candidate_actor* self) {
                       });
 }
 
-void on_lease_reply(candidate_actor* self, message::LeaseReply::Reader reply, const understudy::sender& from) {
+void on_lease_reply(candidate_actor* self, message::LeaseReply::Reader reply,
+                    const understudy::sender& from) {
   auto& s = self->state;
   if (!s.tally || !self->node().has_node(from.node)) return;
   if (reply.getGranted()) {
-    if (from.epoch == self->epoch() && s.tally->record_grant(reply.getRound(), from.node)) fence_previous_active(self);
+    if (from.epoch == self->epoch() && s.tally->record_grant(reply.getRound(), from.node))
+      fence_previous_active(self);
     return;
   }
   if (reply.getLeaseMicros() != 0)
-    return abandon_candidacy(self, self->node().name_of(from.node) + " has a shorter lease configured");
-  if (const understudy::epoch granted_epoch{reply.getGrantedEpoch()}; granted_epoch > self->epoch()) {
+    return abandon_candidacy(self,
+                             self->node().name_of(from.node) + " has a shorter lease configured");
+  if (const understudy::epoch granted_epoch{reply.getGrantedEpoch()};
+      granted_epoch > self->epoch()) {
     self->view().highest_epoch = std::max(self->view().highest_epoch, granted_epoch);
     abandon_candidacy(self, self->node().name_of(from.node) + " has promised a newer epoch");
   }
@@ -116,7 +125,8 @@ caf::behavior candidate(candidate_actor* self) {
        on_frame<message::Handover>(
            [self](const frame& f, const understudy::sender&) { self->defer_to_next_role(f); })}};
   auto behavior = self->serve_role(
-      {.on_heartbeat = [self](node_id from, const peer_view& peer) { on_heartbeat(self, from, peer); },
+      {.on_heartbeat = [self](node_id from,
+                              const peer_view& peer) { on_heartbeat(self, from, peer); },
        .on_tick = [self](duration lateness) { on_tick(self, lateness); },
        .on_conditions_changed = [self] { check_eligibility(self); },
        .on_handover = [self] { self->defer_to_next_role(handover_command{}); },

@@ -18,13 +18,15 @@ std::size_t rank(const contender& own, const std::vector<contender>& others) {
       }));
 }
 
-time_point takeover_deadline(const active_observation& observed, const takeover_timing& timing, std::size_t rank) {
+time_point takeover_deadline(const active_observation& observed, const takeover_timing& timing,
+                             std::size_t rank) {
   if (observed.left_at) return *observed.left_at + timing.skew(rank);
   const auto last_contact = observed.last_contact.value_or(observed.listening_since);
   return std::max(last_contact, observed.listening_since) + timing.timeout() + timing.skew(rank);
 }
 
-duration overlap_duration(duration own_active_for, duration own_ended_ago, duration other_active_for) {
+duration overlap_duration(duration own_active_for, duration own_ended_ago,
+                          duration other_active_for) {
   return std::max(std::min(own_active_for, other_active_for - own_ended_ago), duration{0});
 }
 
@@ -34,7 +36,8 @@ void flap_damper::record_activation(time_point now) {
 }
 
 bool flap_damper::is_damped(time_point now) const {
-  return activations_max_ > 0 && activations_.size() >= activations_max_ && now - activations_.front() < window_;
+  return activations_max_ > 0 && activations_.size() >= activations_max_ &&
+         now - activations_.front() < window_;
 }
 
 }  // namespace understudy::active_passive::rules

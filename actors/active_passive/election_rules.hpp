@@ -49,20 +49,23 @@ struct takeover_timing {
 struct active_observation {
   time_point listening_since{};            ///< it heard nothing, or was not scheduled, before
   std::optional<time_point> last_contact;  ///< the last beat of an active
-  std::optional<time_point> left_at;   ///< it said goodbye, or its machine refuses it
+  std::optional<time_point> left_at;       ///< it said goodbye, or its machine refuses it
 };
 /// When to take over if nothing more is heard until then.
-time_point takeover_deadline(const active_observation& observed, const takeover_timing& timing, std::size_t rank);
+time_point takeover_deadline(const active_observation& observed, const takeover_timing& timing,
+                             std::size_t rank);
 
 /// How long two were active at once, when the other's claim reaches the one that yields: both have
 /// been since the later of their starts, and the one that yields until `own_ended_ago` before now.
-duration overlap_duration(duration own_active_for, duration own_ended_ago, duration other_active_for);
+duration overlap_duration(duration own_active_for, duration own_ended_ago,
+                          duration other_active_for);
 
 /// Stops a node from preempting after it became active `most` times within the window. It still
 /// takes over when nobody is active.
 class flap_damper {
  public:
-  flap_damper(unsigned activations_max, duration window) : activations_max_(activations_max), window_(window) {}
+  flap_damper(unsigned activations_max, duration window)
+      : activations_max_(activations_max), window_(window) {}
   void record_activation(time_point now);
   bool is_damped(time_point now) const;
 

@@ -2,8 +2,8 @@
 /// The nodes that keep one set of virtual addresses, as each of them sees it. Immutable.
 
 #include "messages/ids.hpp"
-#include "runtime/config/group_config.hpp"
 #include "runtime/cluster/node_status.hpp"
+#include "runtime/config/group_config.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/vip_manager.hpp"
 
@@ -40,8 +40,8 @@ struct group_timing {
 /// that did not let go by itself.
 struct fence_request {
   std::string group;
-  std::string victim;  ///< a node's name
-  understudy::epoch epoch;     ///< of the one that takes over
+  std::string victim;       ///< a node's name
+  understudy::epoch epoch;  ///< of the one that takes over
   std::string reason;
 };
 using fence_callback = std::function<void(bool succeeded, const std::string& reason)>;
@@ -78,12 +78,12 @@ struct group {
   /// Hands over only once the addresses are off, with heartbeats too: nobody holds them meanwhile.
   bool release_before_handover = false;
   std::shared_ptr<vip_manager> vip;  ///< null: witness
-  fence_function fence;                  ///< null: none
+  fence_function fence;              ///< null: none
   /// Called by an active before it assumes the addresses; may be null.
   std::function<void(const activation&)> on_activation;
   std::shared_ptr<node_status_table> node_table;  ///< gets who is heard; may be null
-  caf::actor listener;                    ///< hears duty_changed; may be null
-  std::string directory;                  ///< of its promises, on the node's disk
+  caf::actor listener;                            ///< hears duty_changed; may be null
+  std::string directory;                          ///< of its promises, on the node's disk
   actor_key supervisor_key;
 };
 using group_ptr = std::shared_ptr<const group>;

@@ -58,7 +58,8 @@ node_id group_view::current_active(time_point now, duration timeout) const {
 std::vector<rules::contender> group_view::contenders(time_point now, duration timeout) const {
   std::vector<rules::contender> eligible;
   for (const auto& [node, peer] : peers) {
-    const bool is_eligible = peer.role == message::FailoverRole::PASSIVE || peer.role == message::FailoverRole::CANDIDATE;
+    const bool is_eligible = peer.role == message::FailoverRole::PASSIVE ||
+                             peer.role == message::FailoverRole::CANDIDATE;
     if (is_eligible && !peer.left_at && peer.last_contact && now - *peer.last_contact < timeout)
       eligible.push_back({peer.priority, node});
   }

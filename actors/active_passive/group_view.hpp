@@ -19,7 +19,7 @@ struct peer_view {
   unsigned priority = 0;
   std::optional<time_point> last_contact;
   std::optional<time_point> active_since;  ///< first heard as active, without a break
-  std::optional<time_point> left_at;          ///< said goodbye, or refused
+  std::optional<time_point> left_at;       ///< said goodbye, or refused
   hardware_address mac_address{};
 };
 
@@ -34,9 +34,11 @@ struct group_view {
   understudy::epoch highest_epoch;  ///< heard or used
   std::map<node_id, peer_view> peers;
   node_conditions local;
-  std::string address_conflict;  ///< who has the address and is no member, as a probe found; empty: nobody
+  std::string
+      address_conflict;  ///< who has the address and is no member, as a probe found; empty: nobody
   time_point listening_since{};
-  time_point campaign_not_before{};  ///< not before: a claim failed, or an address could not be added
+  time_point
+      campaign_not_before{};  ///< not before: a claim failed, or an address could not be added
   /// When one that was heard as active was first heard as something else: it holds them no more.
   time_point peer_released_at{};
   bool conflict_probe_done = false;  ///< whether somebody has the address was found out

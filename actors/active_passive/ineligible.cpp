@@ -15,7 +15,8 @@ void check_eligibility(ineligible_actor* self) {
     self->broadcast_heartbeat(true);
     return self->quit();  // no role follows
   }
-  if (self->view().ineligible_reason().empty()) self->transition_to(role::passive, "nothing is wrong any more");
+  if (self->view().ineligible_reason().empty())
+    self->transition_to(role::passive, "nothing is wrong any more");
 }
 
 void schedule_conflict_probe(ineligible_actor* self) {
@@ -34,15 +35,16 @@ void schedule_conflict_probe(ineligible_actor* self) {
 }  // namespace
 
 caf::behavior ineligible(ineligible_actor* self) {
-  auto behavior = self->serve_role({.on_heartbeat =
-                                        [self](node_id from, const peer_view& peer) {
-                                          if (peer.role == message::FailoverRole::ACTIVE && !peer.left_at)
-                                            self->report_overlap(from, peer);
-                                        },
-                                    .on_tick = {},
-                                    .on_conditions_changed = [self] { check_eligibility(self); },
-                                    .on_handover = {},
-                                    .on_address_event = {}});
+  auto behavior =
+      self->serve_role({.on_heartbeat =
+                            [self](node_id from, const peer_view& peer) {
+                              if (peer.role == message::FailoverRole::ACTIVE && !peer.left_at)
+                                self->report_overlap(from, peer);
+                            },
+                        .on_tick = {},
+                        .on_conditions_changed = [self] { check_eligibility(self); },
+                        .on_handover = {},
+                        .on_address_event = {}});
   check_eligibility(self);  // what was wrong may have passed while the role before this one ended
   if (!self->is_exiting()) schedule_conflict_probe(self);
   return behavior;

@@ -42,8 +42,8 @@ std::optional<lease_record> read_slot(const slot& bytes, const file& handle) {
         opened_frame opened{f};
         auto encoded = opened.body<message::LeaseRecord>();
         record = lease_record{encoded.getSequence(),
-                            {{encoded.getEpoch()}, {encoded.getHolder()}},
-                            encoded.getMaintenance()};
+                              {{encoded.getEpoch()}, {encoded.getHolder()}},
+                              encoded.getMaintenance()};
         if (is_copy(handle, encoded.getFileId())) record->grant.holder = {};
       },
       [](frame_error) {});
@@ -92,7 +92,8 @@ status save_lease_record(disk& to, const std::string& directory, const lease_rec
   if (auto synced = (*file)->sync(); !synced) return synced;
   if (record.sequence > 2) return done{};
   // Until the second is kept, the names themselves may not be.
-  if (auto directory_synced = to.sync_directory(directory); !directory_synced) return directory_synced;
+  if (auto directory_synced = to.sync_directory(directory); !directory_synced)
+    return directory_synced;
   return to.sync_directory("");
 }
 

@@ -14,11 +14,13 @@ lease_granter::lease_granter(node_actor& host, group_ptr group, const lease_reco
       ledger_(record.grant, host.now(), group_->timing.lease),
       maintenance_(record.maintenance) {}
 
-void lease_granter::handle_request(message::LeaseRequest::Reader request, const understudy::sender& from) {
+void lease_granter::handle_request(message::LeaseRequest::Reader request,
+                                   const understudy::sender& from) {
   const grant_request pending{from.reply_address(), {from.epoch, from.node}, request.getRound()};
   const auto requested_lease = microseconds{request.getLeaseMicros()};
   // It would rely on more than is granted here.
-  if (requested_lease > group_->timing.lease) return send_reply(pending, false, group_->timing.lease);
+  if (requested_lease > group_->timing.lease)
+    return send_reply(pending, false, group_->timing.lease);
   // What is being written may be somebody's promise; a grant meanwhile would not be remembered.
   if (writing_) return send_reply(pending, false);
   evaluate(pending);

@@ -6,9 +6,10 @@
 /// Errors: a promise that cannot be written throws: the seat ends and is started anew from what the
 /// disk holds.
 
+#include <understudy/actor.hpp>
+
 #include "actors/active_passive/group.hpp"
 #include "actors/active_passive/lease_file.hpp"
-#include <understudy/actor.hpp>
 
 #include <optional>
 
@@ -48,7 +49,7 @@ class lease_granter {
   bool maintenance_;
   bool writing_ = false;
   std::optional<rules::lease_grant> unsaved_grant_;  ///< to be written
-  std::optional<grant_request> waiting_request_;       ///< for what is being written
+  std::optional<grant_request> waiting_request_;     ///< for what is being written
 };
 
 }  // namespace understudy::active_passive

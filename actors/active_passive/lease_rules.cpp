@@ -6,7 +6,8 @@ namespace understudy::active_passive::rules {
 
 grant_decision lease_ledger::evaluate(const lease_grant& requested, time_point now) {
   if (requested.epoch < durable_.epoch) return grant_decision::rejected;
-  if (requested.epoch == durable_.epoch && requested.holder != durable_.holder) return grant_decision::rejected;
+  if (requested.epoch == durable_.epoch && requested.holder != durable_.holder)
+    return grant_decision::rejected;
   // Another may rely on this node's grant; so may, after a start, the one it promised to last.
   if (now < expires_at_ && requested.holder != current_.holder) return grant_decision::rejected;
   if (requested != durable_) return grant_decision::persist_first;

@@ -47,13 +47,15 @@ time_point takeover_deadline(passive_actor* self) {
   if (const auto* active = last_active(view)) {
     observed.last_contact = active->second.last_contact;
     observed.left_at = active->second.left_at;
-  } else if (const auto left_at = latest_departure(view); left_at && *left_at > view.listening_since) {
+  } else if (const auto left_at = latest_departure(view);
+             left_at && *left_at > view.listening_since) {
     observed.left_at = left_at;
   } else if (!self->group().selector_name.empty() && view.peer_released_at > view.listening_since) {
-    observed.left_at = view.peer_released_at;  // only this node may stand: there is nobody to leave time to
+    observed.left_at =
+        view.peer_released_at;  // only this node may stand: there is nobody to leave time to
   }
-  return std::max({rules::takeover_deadline(observed, self->takeover_timing(), self->own_rank()), view.campaign_not_before,
-                   defer_to_candidates_until(self)});
+  return std::max({rules::takeover_deadline(observed, self->takeover_timing(), self->own_rank()),
+                   view.campaign_not_before, defer_to_candidates_until(self)});
 }
 
 void check_takeover(passive_actor* self);
@@ -77,15 +79,17 @@ void become_candidate(passive_actor* self) {
     const auto& [node, peer] = *active;
     const auto& name = self->node().name_of(node);
     handoff.previous = node;
-    reason = peer.left_at ? name + " is gone"
-                    : name + " was not heard for " + format_ms(self->now() - *peer.last_contact);
+    reason = peer.left_at
+                 ? name + " is gone"
+                 : name + " was not heard for " + format_ms(self->now() - *peer.last_contact);
   }
   self->transition_to(role::candidate, self->takeover_reason(reason), handoff);
 }
 
 void check_takeover(passive_actor* self) {
   if (!self->view().local.selection.selected) return;
-  if (!self->current_active().is_none() || self->state.probing || self->now() < takeover_deadline(self))
+  if (!self->current_active().is_none() || self->state.probing ||
+      self->now() < takeover_deadline(self))
     return schedule_takeover_check(self);
   become_candidate(self);
 }
@@ -100,7 +104,9 @@ void maybe_preempt(passive_actor* self) {
   const auto& peer = self->view().peers[active];
   if (peer.priority >= self->group().priority || self->view().damper.is_damped(now)) return;
   const auto since = std::max(s.started_at, peer.active_since.value_or(now));
-  if (now - since < timing.preempt_delay || now - s.handover_requested_at < timing.heartbeat_timeout()) return;
+  if (now - since < timing.preempt_delay ||
+      now - s.handover_requested_at < timing.heartbeat_timeout())
+    return;
   s.handover_requested_at = now;
   self->send_to<message::HandoverRequest>(active, self->view().highest_epoch, [](auto) {});
 }
@@ -131,7 +137,9 @@ void on_handover(passive_actor* self, bool graceful, const understudy::sender& f
   handoff.epoch = from.epoch;
   handoff.handed_over = true;
   handoff.previous = from.node;
-  self->transition_to(role::candidate, self->takeover_reason(self->node().name_of(from.node) + " hands over"), handoff);
+  self->transition_to(role::candidate,
+                      self->takeover_reason(self->node().name_of(from.node) + " hands over"),
+                      handoff);
 }
 
 /// A machine outside of the group may have the addresses. Taking them would only make two holders.
@@ -149,7 +157,8 @@ void probe_for_conflict(passive_actor* self) {
   const auto timeout = self->takeover_timing().timeout();
   self->vip().probe(timeout, self->handle(), [self, timeout](const auto& holders) {
     if (self->is_exiting()) return;
-    if (self->find_address_conflict(holders).empty()) return on_conflict_probe_result(self, holders);
+    if (self->find_address_conflict(holders).empty())
+      return on_conflict_probe_result(self, holders);
     // A member's interface may have a new hardware address: its next beats tell.
     self->after(timeout, [self, holders] {
       if (!self->is_exiting()) on_conflict_probe_result(self, holders);
@@ -166,17 +175,20 @@ caf::behavior passive(passive_actor* self) {
     if (const auto problem = self->view().ineligible_reason(); !problem.empty())
       self->transition_to(role::ineligible, problem);
   };
-  dispatch_table table{{on<message::Handover>([self](auto handover, const understudy::sender& from) {
-    on_handover(self, handover.getGraceful(), from);
-  })}};
+  dispatch_table table{
+      {on<message::Handover>([self](auto handover, const understudy::sender& from) {
+        on_handover(self, handover.getGraceful(), from);
+      })}};
   auto behavior = self->serve_role(
-      {.on_heartbeat = [self](node_id from, const peer_view& peer) { on_heartbeat(self, from, peer); },
+      {.on_heartbeat = [self](node_id from,
+                              const peer_view& peer) { on_heartbeat(self, from, peer); },
        .on_tick = [self](duration lateness) { on_tick(self, lateness); },
        .on_conditions_changed =
            [self, check_eligibility] {
              check_eligibility();
              if (self->is_exiting()) return;
-             if (!self->group().selector_name.empty()) self->broadcast_heartbeat();  // it may be the one now
+             if (!self->group().selector_name.empty())
+               self->broadcast_heartbeat();  // it may be the one now
              schedule_takeover_check(self);
            },
        .on_handover = {},

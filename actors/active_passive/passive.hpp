@@ -12,7 +12,7 @@ namespace understudy::active_passive {
 
 struct passive_state {
   time_point started_at{};
-  time_point handover_requested_at{};       ///< the active to hand over
+  time_point handover_requested_at{};  ///< the active to hand over
   std::uint64_t timer_generation = 0;  ///< tells the present timer from former ones
   bool probing = false;
 };

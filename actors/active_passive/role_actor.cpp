@@ -10,7 +10,8 @@ namespace understudy::active_passive {
 using std::chrono::duration_cast;
 using std::chrono::microseconds;
 
-role_base::role_base(caf::actor_config& config, role_args args, message::FailoverRole advertised_role)
+role_base::role_base(caf::actor_config& config, role_args args,
+                     message::FailoverRole advertised_role)
     : node_actor(config, args.node),
       args_(std::move(args)),
       group_(args_.group),
@@ -28,7 +29,8 @@ void role_base::on_exit() {
 }
 
 std::size_t role_base::own_rank() {
-  return rules::rank({group_->priority, node().id}, view().contenders(now(), timing().heartbeat_timeout()));
+  return rules::rank({group_->priority, node().id},
+                     view().contenders(now(), timing().heartbeat_timeout()));
 }
 
 node_id role_base::best_successor() {
@@ -46,7 +48,8 @@ std::string role_base::takeover_reason(const std::string& reason) const {
 std::string role_base::find_address_conflict(const std::vector<hardware_address>& holders) {
   for (const auto& mac : holders) {
     if (mac == vip().mac_address()) return "another program has set the address on this machine";
-    if (!view().is_member_mac(mac)) return "the address is in use by a stranger, " + understudy::to_string(mac);
+    if (!view().is_member_mac(mac))
+      return "the address is in use by a stranger, " + understudy::to_string(mac);
   }
   return {};
 }
@@ -56,8 +59,10 @@ void role_base::log_event(const std::string& text) {
 }
 
 void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bool leaving) {
-  const bool is_unselected = advertised_role_ == message::FailoverRole::PASSIVE && !view_->local.selection.selected;
-  heartbeat.setRole(leaving || is_unselected ? message::FailoverRole::INELIGIBLE : advertised_role_);
+  const bool is_unselected =
+      advertised_role_ == message::FailoverRole::PASSIVE && !view_->local.selection.selected;
+  heartbeat.setRole(leaving || is_unselected ? message::FailoverRole::INELIGIBLE
+                                             : advertised_role_);
   heartbeat.setPriority(static_cast<std::uint16_t>(group_->priority));
   heartbeat.setLeaving(leaving);
   if (active_since_ && !leaving)
@@ -79,14 +84,17 @@ understudy::epoch role_base::heartbeat_epoch() const {
 }
 
 void role_base::send_heartbeat(node_id to) {
-  send_to<message::FailoverHeartbeat>(to, heartbeat_epoch(), [this](auto heartbeat) { fill_heartbeat(heartbeat, false); });
+  send_to<message::FailoverHeartbeat>(to, heartbeat_epoch(),
+                                      [this](auto heartbeat) { fill_heartbeat(heartbeat, false); });
 }
 
 void role_base::broadcast_heartbeat(bool leaving) {
-  broadcast<message::FailoverHeartbeat>(heartbeat_epoch(), [&](auto heartbeat) { fill_heartbeat(heartbeat, leaving); });
+  broadcast<message::FailoverHeartbeat>(
+      heartbeat_epoch(), [&](auto heartbeat) { fill_heartbeat(heartbeat, leaving); });
 }
 
-void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat, const understudy::sender& from) {
+void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
+                                 const understudy::sender& from) {
   if (from.node == node().id || !node().has_node(from.node)) return;
   auto& peer = view().peers[from.node];
   const bool was_active = peer.role == message::FailoverRole::ACTIVE && !peer.left_at;
@@ -107,7 +115,9 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat, c
   else if (!was_active || !peer.active_since)
     peer.active_since = now() - microseconds{heartbeat.getActiveMicros()};
   view().highest_epoch = std::max(view().highest_epoch, from.epoch);
-  view().previous.merge({{heartbeat.getLastActiveNode()}, {heartbeat.getLastActiveEpoch()}, heartbeat.getLastActiveGraceful()});
+  view().previous.merge({{heartbeat.getLastActiveNode()},
+                         {heartbeat.getLastActiveEpoch()},
+                         heartbeat.getLastActiveGraceful()});
   view().highest_epoch = std::max(view().highest_epoch, view().previous.epoch);
   const auto peer_state = peer;  // what is done about it may change the view
   if (callbacks_.on_heartbeat) callbacks_.on_heartbeat(from.node, peer_state);
@@ -127,15 +137,16 @@ void role_base::tick() {
   const auto lateness = now() - next_tick_at_;
   next_tick_at_ = std::max(next_tick_at_ + timing().heartbeat, now());
   after(next_tick_at_ - now(), [this] { tick(); });
-  if (callbacks_.on_tick) callbacks_.on_tick(lateness > takeover_timing().pause_max() ? lateness : duration{0});
+  if (callbacks_.on_tick)
+    callbacks_.on_tick(lateness > takeover_timing().pause_max() ? lateness : duration{0});
   if (!exiting_) broadcast_heartbeat();
 }
 
 void role_base::report_overlap(node_id rival, const peer_view& peer_state) {
   auto& last = view().last_active_period;
   if (!last || !peer_state.active_since || peer_state.epoch < last->epoch) return;
-  const auto length =
-      rules::overlap_duration(last->ended_at - last->started_at, now() - last->ended_at, now() - *peer_state.active_since);
+  const auto length = rules::overlap_duration(
+      last->ended_at - last->started_at, now() - last->ended_at, now() - *peer_state.active_since);
   last.reset();
   if (length <= duration{0}) return;
   const auto ms = std::to_string(duration_cast<microseconds>(length).count() / 1000);
@@ -151,11 +162,13 @@ void role_base::report_overlap(node_id rival, const peer_view& peer_state) {
       .add();
 }
 
-void role_base::transition_to(role next, std::string reason, understudy::active_passive::role_handoff next_handoff) {
+void role_base::transition_to(role next, std::string reason,
+                              understudy::active_passive::role_handoff next_handoff) {
   if (!view_) return;
   begin_exit();
   auto box = std::make_shared<std::unique_ptr<group_view>>(std::move(view_));
-  post(args_.supervisor, role_finished{next, std::move(reason), next_handoff, std::move(box), deferred_});
+  post(args_.supervisor,
+       role_finished{next, std::move(reason), next_handoff, std::move(box), deferred_});
 }
 
 void role_base::begin_exit() {
@@ -179,22 +192,24 @@ caf::behavior role_base::serve_role(role_callbacks callbacks, dispatch_table ext
   callbacks_ = std::move(callbacks);
   next_tick_at_ = now();
   tick();
-  extra_handlers.add(on<message::FailoverHeartbeat>(std::bind_front(&role_base::handle_heartbeat, this)));
+  extra_handlers.add(
+      on<message::FailoverHeartbeat>(std::bind_front(&role_base::handle_heartbeat, this)));
   const auto invoke_if_set = [](const std::function<void()>& f) {
     if (f) f();
   };
-  return serve(std::move(extra_handlers),
-               {[this](const frame& f) { receive(f); },
-                [this, invoke_if_set](const node_conditions& current) {
-                  view().local = current;
-                  invoke_if_set(callbacks_.on_conditions_changed);
-                },
-                [this, invoke_if_set](handover_command) { invoke_if_set(callbacks_.on_handover); },
-                [this](const address_notification& notice) {
-                  if (callbacks_.on_address_event) callbacks_.on_address_event(notice.event);
-                },
-                [this](const peer_connection_refused& notice) { on_connection_refused(notice.node); }},
-               [](const frame&) {});  // for a role that has ended, or is yet to come
+  return serve(
+      std::move(extra_handlers),
+      {[this](const frame& f) { receive(f); },
+       [this, invoke_if_set](const node_conditions& current) {
+         view().local = current;
+         invoke_if_set(callbacks_.on_conditions_changed);
+       },
+       [this, invoke_if_set](handover_command) { invoke_if_set(callbacks_.on_handover); },
+       [this](const address_notification& notice) {
+         if (callbacks_.on_address_event) callbacks_.on_address_event(notice.event);
+       },
+       [this](const peer_connection_refused& notice) { on_connection_refused(notice.node); }},
+      [](const frame&) {});  // for a role that has ended, or is yet to come
 }
 
 }  // namespace understudy::active_passive

@@ -6,8 +6,9 @@
 /// this node was not scheduled: then it listens again before it judges others. From begin_ending()
 /// on it handles no more messages; the next role gets them. So none is lost.
 
-#include "actors/active_passive/group_view.hpp"
 #include <understudy/actor.hpp>
+
+#include "actors/active_passive/group_view.hpp"
 
 #include <functional>
 #include <memory>
@@ -45,7 +46,9 @@ class role_base : public node_actor {
   vip_manager& vip() { return *group_->vip; }
   const std::string& transition_reason() const { return args_.reason; }
   const understudy::active_passive::role_handoff& handoff() const { return args_.handoff; }
-  rules::takeover_timing takeover_timing() const { return {timing().heartbeat, timing().missed_heartbeats}; }
+  rules::takeover_timing takeover_timing() const {
+    return {timing().heartbeat, timing().missed_heartbeats};
+  }
   bool is_exiting() const { return exiting_; }
   /// The epoch that this role's frames carry.
   understudy::epoch epoch() const { return epoch_; }
@@ -64,7 +67,8 @@ class role_base : public node_actor {
   /// To every other member and, when `self`, to this node's own seat.
   template <class Body, class Fill>
   void broadcast(understudy::epoch frame_epoch, Fill&& fill, bool include_self = false) {
-    const auto f = make_frame<Body>({0, {node().id, key()}, group_->supervisor_key, frame_epoch}, fill, 16);
+    const auto f =
+        make_frame<Body>({0, {node().id, key()}, group_->supervisor_key, frame_epoch}, fill, 16);
     for (const auto& member : node().nodes)
       if (include_self || member.id != node().id) (void)node().send(member.id, f);
   }
@@ -83,7 +87,8 @@ class role_base : public node_actor {
   void report_overlap(node_id rival, const peer_view& peer_state);
 
   /// Gives the view back, and ends once the seat sends nothing more. No role speaks after it.
-  void transition_to(role next, std::string reason, understudy::active_passive::role_handoff next_handoff = {});
+  void transition_to(role next, std::string reason,
+                     understudy::active_passive::role_handoff next_handoff = {});
   /// No further ticks, and no messages but the answers to what is under way.
   void begin_exit();
   /// The next role handles this first.
@@ -100,7 +105,8 @@ class role_base : public node_actor {
   caf::behavior exiting_behavior();
 
  private:
-  void handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat, const understudy::sender& from);
+  void handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
+                        const understudy::sender& from);
   void tick();
   void on_connection_refused(node_id node);
   void fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bool leaving);

@@ -1,8 +1,8 @@
 #include "actors/active_passive/role_supervisor.hpp"
 
 #include "actors/active_passive/active.hpp"
-#include "actors/active_passive/ineligible.hpp"
 #include "actors/active_passive/candidate.hpp"
+#include "actors/active_passive/ineligible.hpp"
 #include "actors/active_passive/passive.hpp"
 #include "runtime/service/partition.hpp"
 
@@ -44,36 +44,41 @@ void role_supervisor::on_exit() {
 caf::behavior role_supervisor::make_behavior() {
   register_as(group_->supervisor_key);
   conditions_.witness = group_->witness;
-  if (!group_->selector_name.empty()) conditions_.selection = {false, group_->selector_name + " is not known yet"};
+  if (!group_->selector_name.empty())
+    conditions_.selection = {false, group_->selector_name + " is not known yet"};
   if (group_->vip) {
     group_->vip->watch(handle(), [this](const vip_event& event) { on_address_event(event); });
     if (!group_->vip->is_link_up()) conditions_.link_error = "its link is down";
   }
   load_lease_file();
-  dispatch_table table{
-      {on<message::LeaseRequest>(
-           [this](message::LeaseRequest::Reader request, const understudy::sender& from) {
-             if (granter_ && node().has_node(from.node)) granter_->handle_request(request, from);
-           }),
-       on<message::LeaseRelease>([this](auto, const understudy::sender& from) {
-         if (granter_ && node().has_node(from.node)) granter_->handle_release(from);
-       }),
-       on<message::StatusRequest>([this](auto, const understudy::sender& from) { send_status(from); })}};
-  return serve(std::move(table),
-               {[this](const role_finished& finished) { on_role_finished(finished); },
-                [this](const health_changed& health) {
-                  update_conditions([&](node_conditions& c) { c.health_error = health.health_error; });
-                },
-                [this](const maintenance_changed& update) {
-                  if (granter_) granter_->set_maintenance(update.enabled);
-                  update_conditions([&](node_conditions& c) { c.maintenance = update.enabled; });
-                },
-                [this](const selection_changed& update) {
-                  if (update.current != conditions_.selection) update_conditions([&](node_conditions& c) { c.selection = update.current; });
-                },
-                [this](const peer_connection_refused& notice) { send_to_role(local_message{notice}); },
-                [this](handover_command command) { send_to_role(local_message{command}); }},
-               [this](const frame& f) { forward_frame(f); });
+  dispatch_table table{{on<message::LeaseRequest>([this](message::LeaseRequest::Reader request,
+                                                         const understudy::sender& from) {
+                          if (granter_ && node().has_node(from.node))
+                            granter_->handle_request(request, from);
+                        }),
+                        on<message::LeaseRelease>([this](auto, const understudy::sender& from) {
+                          if (granter_ && node().has_node(from.node))
+                            granter_->handle_release(from);
+                        }),
+                        on<message::StatusRequest>(
+                            [this](auto, const understudy::sender& from) { send_status(from); })}};
+  return serve(
+      std::move(table),
+      {[this](const role_finished& finished) { on_role_finished(finished); },
+       [this](const health_changed& health) {
+         update_conditions([&](node_conditions& c) { c.health_error = health.health_error; });
+       },
+       [this](const maintenance_changed& update) {
+         if (granter_) granter_->set_maintenance(update.enabled);
+         update_conditions([&](node_conditions& c) { c.maintenance = update.enabled; });
+       },
+       [this](const selection_changed& update) {
+         if (update.current != conditions_.selection)
+           update_conditions([&](node_conditions& c) { c.selection = update.current; });
+       },
+       [this](const peer_connection_refused& notice) { send_to_role(local_message{notice}); },
+       [this](handover_command command) { send_to_role(local_message{command}); }},
+      [this](const frame& f) { forward_frame(f); });
 }
 
 void role_supervisor::load_lease_file() {
@@ -98,11 +103,12 @@ void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
   view->highest_epoch = (*record).grant.epoch;
   view->damper = rules::flap_damper{group_->timing.flap_max, group_->timing.flap_window};
   const auto first = conditions_.ineligible_reason().empty() ? role::passive : role::ineligible;
-  start_role(first, std::make_shared<std::unique_ptr<group_view>>(std::move(view)), "the node started",
-        {});
+  start_role(first, std::make_shared<std::unique_ptr<group_view>>(std::move(view)),
+             "the node started", {});
 }
 
-void role_supervisor::start_role(role next, view_box view, std::string reason, const role_handoff& handoff) {
+void role_supervisor::start_role(role next, view_box view, std::string reason,
+                                 const role_handoff& handoff) {
   (*view)->local = conditions_;
   epoch_ = std::max((*view)->highest_epoch, handoff.epoch);
   role_args args{shared_node(), group_, handle(), std::move(view), reason, handoff};
@@ -111,8 +117,12 @@ void role_supervisor::start_role(role next, view_box view, std::string reason, c
   node().ports.log->write(severity::info, "role_started",
                           {{"group", group_->name}, {"role", to_string(next)}, {"why", reason}});
   switch (next) {
-    case role::passive: role_actor_ = system().spawn<passive_actor>(std::move(args), passive); break;
-    case role::candidate: role_actor_ = system().spawn<candidate_actor>(std::move(args), candidate); break;
+    case role::passive:
+      role_actor_ = system().spawn<passive_actor>(std::move(args), passive);
+      break;
+    case role::candidate:
+      role_actor_ = system().spawn<candidate_actor>(std::move(args), candidate);
+      break;
     case role::active:
       if (group_->safety == safety::heartbeat) granter_->persist_epoch(epoch_);
       node().ports.log->write(severity::event, group_->name + ": " + node().name +
@@ -133,12 +143,14 @@ void role_supervisor::start_role(role next, view_box view, std::string reason, c
 }
 
 void role_supervisor::notify_listener(const std::string& reason) {
-  if (group_->listener) post(group_->listener, role_changed{group_->name, current_role_, epoch_, reason});
+  if (group_->listener)
+    post(group_->listener, role_changed{group_->name, current_role_, epoch_, reason});
 }
 
 void role_supervisor::on_role_finished(const role_finished& finished) {
   if (!is_legal_transition(current_role_, finished.next))
-    return fail("no transition from " + to_string(current_role_) + " to " + to_string(finished.next));
+    return fail("no transition from " + to_string(current_role_) + " to " +
+                to_string(finished.next));
   pending_transition_ = finished;
   post(role_actor_, exit_permitted{});
 }
@@ -153,10 +165,11 @@ void role_supervisor::on_role_down(const caf::down_msg& down) {
   }
   auto finished = std::move(*pending_transition_);
   pending_transition_.reset();
-  for (auto& msg : std::exchange(deferred_, std::move(*finished.deferred))) append_bounded(deferred_, std::move(msg));
+  for (auto& msg : std::exchange(deferred_, std::move(*finished.deferred)))
+    append_bounded(deferred_, std::move(msg));
   if (current_role_ == role::active)
-    node().ports.log->write(
-        severity::event, group_->name + ": " + node().name + " is no longer active: " + finished.reason);
+    node().ports.log->write(severity::event, group_->name + ": " + node().name +
+                                                 " is no longer active: " + finished.reason);
   start_role(finished.next, std::move(finished.view), std::move(finished.reason), finished.handoff);
 }
 
@@ -226,7 +239,9 @@ void role_supervisor::send_status(const understudy::sender& from) {
         status.setEpoch(epoch_.value);
         const auto active = current_role_ == role::active ? node().id : active_node_;
         if (!active.is_none()) status.setLeader(node().name_of(active));
-        status.setReason(conditions_.selection.reason.empty() || current_role_ == role::ineligible ? transition_reason_ : conditions_.selection.reason);
+        status.setReason(conditions_.selection.reason.empty() || current_role_ == role::ineligible
+                             ? transition_reason_
+                             : conditions_.selection.reason);
         if (!group_->vip || group_->vip->addresses().empty()) return;
         const auto& held = group_->vip->addresses();
         auto addresses = status.initAddresses(static_cast<unsigned>(held.size()));

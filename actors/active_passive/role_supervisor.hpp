@@ -10,10 +10,11 @@
 /// released: its supervisor starts it anew, with backoff. On user_shutdown the role winds down
 /// first (an active hands over), then the seat ends.
 
+#include <understudy/actor.hpp>
+
 #include "actors/active_passive/group.hpp"
 #include "actors/active_passive/lease_granter.hpp"
 #include "actors/active_passive/roles.hpp"
-#include <understudy/actor.hpp>
 
 #include <map>
 #include <optional>
@@ -55,7 +56,7 @@ class role_supervisor final : public node_actor {
   caf::actor role_actor_;
   understudy::active_passive::role current_role_ = role::passive;
   understudy::epoch epoch_;  ///< of the present term as active, else the newest known
-  node_id active_node_;   ///< as last heard from beats that passed here
+  node_id active_node_;      ///< as last heard from beats that passed here
   std::string transition_reason_;
   std::map<node_id, node_status> nodes_;
   std::optional<role_finished> pending_transition_;

@@ -49,9 +49,9 @@ using view_box = std::shared_ptr<std::unique_ptr<group_view>>;
 
 /// What a role tells the one that it asks for.
 struct role_handoff {
-  understudy::epoch epoch;           ///< that it stands for or has; 0: the next one
+  understudy::epoch epoch;   ///< that it stands for or has; 0: the next one
   bool handed_over = false;  ///< by the active, in order
-  node_id previous;            ///< the active before
+  node_id previous;          ///< the active before
   time_point held_until{};   ///< lease: the claimant's
 };
 
@@ -88,8 +88,8 @@ struct node_conditions {
   bool stopping = false;  ///< the node ends in order: an active hands over, then says goodbye
   bool witness = false;
   bool maintenance = false;
-  std::string health_error;    ///< what a health check says
-  std::string link_error;  ///< what the interface says
+  std::string health_error;  ///< what a health check says
+  std::string link_error;    ///< what the interface says
   /// Another is to be active: no problem, but a passive does not stand meanwhile.
   active_passive::selection selection;
 
@@ -98,7 +98,7 @@ struct node_conditions {
 };
 
 // From the seat to its role.
-struct exit_permitted {};      ///< to one that has retired: nothing more will come, it may end
+struct exit_permitted {};    ///< to one that has retired: nothing more will come, it may end
 struct handover_command {};  ///< an operator wants another to be active
 struct address_notification {
   vip_event event;

@@ -81,7 +81,8 @@ frame reencode_batch(const pending_batch& batch, request_sequence first_open,
     out.setAcknowledge(previous.getAcknowledge());
     out.setReadOnly(previous.getReadOnly());
     if (previous.hasMinVector()) out.setMinVector(previous.getMinVector());
-    out.setFirstSentAt(batch.session.value == previous.getSession() ? previous.getFirstSentAt() : timestamp);
+    out.setFirstSentAt(batch.session.value == previous.getSession() ? previous.getFirstSentAt()
+                                                                    : timestamp);
     out.setExecutor(batch.frame_executor.value);
     out.setLastSequence(last);
     auto requests = out.initRequests(static_cast<unsigned>(pending.size()));

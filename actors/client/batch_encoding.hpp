@@ -1,8 +1,9 @@
 #pragma once
 /// Pure functions that build the SubmitBatch frame of a pending batch.
 
-#include "actors/client/pending_batches.hpp"
 #include <understudy/options.hpp>
+
+#include "actors/client/pending_batches.hpp"
 
 #include <chrono>
 #include <cstddef>

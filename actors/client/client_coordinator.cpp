@@ -51,7 +51,8 @@ errc client_coordinator::execute_standby_copy(fanout& state, node_id executor, s
 bool client_coordinator::acknowledge(message::ReplyBatch::Reader replies,
                                      message::Reply::Reader reply, node_id replica) {
   return replies.getAcksRequired() <= 1 || reply.getEntryId() == 0 ||
-         acks_.record_ack({reply.getSequence()}, reply.getEntryId(), replica, replies.getAcksRequired());
+         acks_.record_ack({reply.getSequence()}, reply.getEntryId(), replica,
+                          replies.getAcksRequired());
 }
 
 }  // namespace understudy

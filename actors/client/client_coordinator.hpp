@@ -58,7 +58,9 @@ class client_coordinator {
 
   /// Describes the incomplete quorum of `request` for an error message. Returns an empty string if
   /// no replica has acknowledged the request.
-  std::string describe_quorum(request_sequence request) const { return acks_.describe_progress(request); }
+  std::string describe_quorum(request_sequence request) const {
+    return acks_.describe_progress(request);
+  }
 
   /// Drops the acknowledgements of a completed request.
   void forget(request_sequence request) { acks_.erase(request); }

@@ -26,7 +26,8 @@ void client_session::on_expired(session_id expired) {
 
 std::uint64_t client_session::timestamp_now() const {
   // The upper 48 bits of a timestamp are milliseconds since 1970.
-  return std::max(newest_timestamp_, static_cast<std::uint64_t>(channel_.node().cluster_time_ms()) << 16);
+  return std::max(newest_timestamp_, static_cast<std::uint64_t>(channel_.node().cluster_time_ms())
+                                         << 16);
 }
 
 }  // namespace understudy

@@ -25,7 +25,8 @@ typed_handler members_client::handler() {
 
 void members_client::submit(change_request change, milliseconds timeout, callback on_done) {
   const auto id = ++last_nonce_;
-  pending_[id] = {std::move(change), node_->ports.clock->now() + timeout, std::move(on_done), {}, {}};
+  pending_[id] = {
+      std::move(change), node_->ports.clock->now() + timeout, std::move(on_done), {}, {}};
   send_attempt(id);
 }
 
@@ -35,12 +36,13 @@ void members_client::send_attempt(std::uint64_t id) {
   if (it == pending_.end()) return;
   auto& pending = it->second;
   if (node_->ports.clock->now() >= pending.deadline) {
-    const auto reason = pending.last_reply_text.empty() ? std::string{"nobody has answered"} : pending.last_reply_text;
+    const auto reason = pending.last_reply_text.empty() ? std::string{"nobody has answered"}
+                                                        : pending.last_reply_text;
     if (pending.outstanding_nonces.empty())
       return finish(id, {change_outcome::kind::rejected, "not done in time: " + reason});
     return finish(id, {change_outcome::kind::unknown,
-                        "it may or may not have been done, or be done later (" + reason +
-                            "): list the members, or ask for the same again"});
+                       "it may or may not have been done, or be done later (" + reason +
+                           "): list the members, or ask for the same again"});
   }
   const auto nonce = ++last_nonce_;
   pending.outstanding_nonces.insert(nonce);
@@ -68,7 +70,8 @@ void members_client::handle_reply(message::ConfChangeReply::Reader reply, const 
     if (outcome == message::ConfChangeReply::Outcome::DONE)
       return finish(id, {change_outcome::kind::done, pending.last_reply_text});
     // A copy that was taken is in force by now, or another leader's: this answer is about neither.
-    if (outcome == message::ConfChangeReply::Outcome::REJECTED && pending.outstanding_nonces.empty())
+    if (outcome == message::ConfChangeReply::Outcome::REJECTED &&
+        pending.outstanding_nonces.empty())
       return finish(id, {change_outcome::kind::rejected, pending.last_reply_text});
     return;
   }

@@ -56,7 +56,7 @@ class members_client : public std::enable_shared_from_this<members_client> {
     time_point deadline;
     callback on_done;
     std::set<std::uint64_t> outstanding_nonces;  ///< copies under way
-    std::string last_reply_text;                    ///< the newest answer's text
+    std::string last_reply_text;                 ///< the newest answer's text
   };
 
   members_client(node_ptr node, caf::actor host, actor_key key)

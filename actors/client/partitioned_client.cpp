@@ -1,7 +1,7 @@
 #include <understudy/client.hpp>
 
-#include "runtime/mutants.hpp"
 #include "runtime/crdt/version_vector.hpp"
+#include "runtime/mutants.hpp"
 
 #include <kj/exception.h>
 
@@ -36,7 +36,7 @@ std::string tag_with_partition(std::string_view seen, std::uint32_t partition) {
 /// Empty: it is another partition's.
 std::string untag_for_partition(std::uint32_t partition, const std::string& tagged) {
   return tagged.starts_with(tag_with_partition("-", partition).substr(0, 2)) ? tagged.substr(2)
-                                                                      : std::string{};
+                                                                             : std::string{};
 }
 
 }  // namespace
@@ -62,8 +62,9 @@ std::shared_ptr<partitioned_client> partitioned_client::make(node_ptr node, caf:
                                                              service_client::options settings,
                                                              std::uint32_t partitions,
                                                              outcome_callback on_outcome) {
-  std::shared_ptr<partitioned_client> client{new partitioned_client{
-      std::move(node), std::move(host), key, std::move(settings), partitions, std::move(on_outcome)}};
+  std::shared_ptr<partitioned_client> client{
+      new partitioned_client{std::move(node), std::move(host), key, std::move(settings), partitions,
+                             std::move(on_outcome)}};
   // Its session is open by the time that it is needed; those of many partitions open when they are.
   if (partitions <= 1) (void)client->get_or_create_partition(0);
   return client;
@@ -79,12 +80,14 @@ partitioned_client::partitioned_client(node_ptr node, caf::actor host, actor_key
       partitions_(std::max(partitions, 1u)),
       on_outcome_(std::move(f)) {}
 
-partitioned_client::partition_state& partitioned_client::get_or_create_partition(std::uint32_t partition) {
+partitioned_client::partition_state& partitioned_client::get_or_create_partition(
+    std::uint32_t partition) {
   auto [it, inserted] = partition_states_.try_emplace(partition);
   auto& found = it->second;
   if (!inserted) return found;
   auto settings = options_;
-  if (settings.target.is_none()) settings.target = replica_key(settings.service, {partition, partitions_});
+  if (settings.target.is_none())
+    settings.target = replica_key(settings.service, {partition, partitions_});
   partition_by_replica_.emplace(settings.target, partition);
   found.client = service_client::make(
       node_, host_, key_, settings,
@@ -152,44 +155,55 @@ request_sequence partitioned_client::submit(std::size_t count, const fill_functi
     copies += end - begin;
   }
   for (const auto& [partition, positions] : batches)
-    submit_to_partition(partition, positions, first, fill, proportional_words(words_hint, positions.size(), copies),
-              request_options);
+    submit_to_partition(partition, positions, first, fill,
+                        proportional_words(words_hint, positions.size(), copies), request_options);
   return first;
 }
 
 /// Its client numbers the requests, and bounds them, as this one would.
-request_sequence partitioned_client::submit_unpartitioned(std::size_t count, const fill_function& fill,
-                                                    std::size_t words_hint, submit_options request_options) {
+request_sequence partitioned_client::submit_unpartitioned(std::size_t count,
+                                                          const fill_function& fill,
+                                                          std::size_t words_hint,
+                                                          submit_options request_options) {
   request_options.reads.min_vector = untag_for_partition(0, request_options.reads.min_vector);
-  return get_or_create_partition(0).client->submit(count, fill, proportional_words(words_hint, 1, 1), request_options);
+  return get_or_create_partition(0).client->submit(
+      count, fill, proportional_words(words_hint, 1, 1), request_options);
 }
 
-void partitioned_client::submit_to_partition(std::uint32_t partition, const std::vector<std::size_t>& positions,
-                                   request_sequence first, const fill_function& fill,
-                                   std::size_t words_hint, submit_options request_options) {
+void partitioned_client::submit_to_partition(std::uint32_t partition,
+                                             const std::vector<std::size_t>& positions,
+                                             request_sequence first, const fill_function& fill,
+                                             std::size_t words_hint,
+                                             submit_options request_options) {
   auto& to = get_or_create_partition(partition);
-  request_options.reads.min_vector = untag_for_partition(partition, request_options.reads.min_vector);
+  request_options.reads.min_vector =
+      untag_for_partition(partition, request_options.reads.min_vector);
   auto& after = request_options.reads.min_index;
   if (!after.is_none()) {
-    const auto requested_index = partition_of_token(after) == partition ? index_of_token(after) : log_index{};
+    const auto requested_index =
+        partition_of_token(after) == partition ? index_of_token(after) : log_index{};
     after = std::max(requested_index, to.highest_index);
   }
   const auto inner_sequence = to.client->next_sequence();
   for (std::size_t i = 0; i < positions.size(); ++i)
-    to.sequence_map.emplace(request_sequence{inner_sequence.value + i}, request_sequence{first.value + positions[i]});
+    to.sequence_map.emplace(request_sequence{inner_sequence.value + i},
+                            request_sequence{first.value + positions[i]});
   (void)to.client->submit(
       positions.size(),
       [&](std::size_t i, message::Request::Builder request) { fill(positions[i], request); },
       words_hint, request_options);
 }
 
-void partitioned_client::reject(request_sequence sequence, message::Reason reason, std::string text) {
+void partitioned_client::reject(request_sequence sequence, message::Reason reason,
+                                std::string text) {
   on_outcome_(
       sequence,
       {.kind = outcome_kind::rejected, .reason = reason, .text = std::move(text), .reply = {}});
 }
 
-void partitioned_client::on_partition_outcome(std::uint32_t partition, request_sequence inner_sequence, const outcome& result) {
+void partitioned_client::on_partition_outcome(std::uint32_t partition,
+                                              request_sequence inner_sequence,
+                                              const outcome& result) {
   if (partitions_ == 1) return report_outcome(inner_sequence, result, partition);
   auto& from = partition_states_.at(partition);
   const auto it = from.sequence_map.find(inner_sequence);
@@ -212,7 +226,7 @@ void partitioned_client::on_partition_outcome(std::uint32_t partition, request_s
 
 /// What the answer has seen is marked with its partition.
 void partitioned_client::report_outcome(request_sequence sequence, const outcome& result,
-                              std::uint32_t partition) {
+                                        std::uint32_t partition) {
   const bool indexed = partitions_ > 1 && !result.index.is_none();
   if (!indexed && result.session_token.empty()) return on_outcome_(sequence, result);
   auto tagged = result;
@@ -222,12 +236,14 @@ void partitioned_client::report_outcome(request_sequence sequence, const outcome
   on_outcome_(sequence, tagged);
 }
 
-void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t partition, const outcome& result) {
+void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t partition,
+                                       const outcome& result) {
   --scatter.outstanding;
   if (result.kind == outcome_kind::done) {
     ++scatter.succeeded;
     scatter.replies[partition] = result.reply;
-    scatter.age = scatter.age && result.age ? std::optional{std::max(*scatter.age, *result.age)} : std::nullopt;
+    scatter.age = scatter.age && result.age ? std::optional{std::max(*scatter.age, *result.age)}
+                                            : std::nullopt;
     return;
   }
   if (scatter.worst_outcome == outcome_kind::unknown) return;
@@ -247,11 +263,14 @@ void partitioned_client::finish_scatter(request_sequence sequence, scatter_reque
     }
   outcome combined{.kind = outcome_kind::done, .text = {}, .reply = merged, .age = scatter.age};
   if (scatter.worst_outcome) {
-    combined = {.kind = *scatter.worst_outcome, .reason = scatter.reason, .text = scatter.text, .reply = {}};
+    combined = {.kind = *scatter.worst_outcome,
+                .reason = scatter.reason,
+                .text = scatter.text,
+                .reply = {}};
     if (scatter.succeeded > 0) {
       combined.kind = outcome_kind::unknown;
       combined.text = std::to_string(scatter.succeeded) + " of " + std::to_string(partitions_) +
-                  " partitions have executed it; " + scatter.text;
+                      " partitions have executed it; " + scatter.text;
     }
   }
   on_outcome_(sequence, combined);

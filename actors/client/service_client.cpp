@@ -3,8 +3,8 @@
 #include "actors/client/batch_encoding.hpp"
 #include "actors/replica/transfer_time.hpp"
 #include "messages/text.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 
@@ -21,16 +21,17 @@ outcome failure_outcome(outcome_kind kind, message::Reason reason, std::string t
 outcome reply_outcome(outcome_kind kind, message::ReplyBatch::Reader replies,
                       message::Reply::Reader reply) {
   auto body = reply.getBody();
-  return {.kind = kind,
-          .reason = reply.getReason(),
-          .text = reply.hasText() ? reply.getText().cStr() : "",
-          .reply = {reinterpret_cast<const char*>(body.begin()), body.size()},
-          .index = {replies.getIndex()},
-          .age = replies.getStalenessKnown()
-                     ? std::optional<duration>{std::chrono::microseconds{replies.getStalenessMicros()}}
-                     : std::nullopt,
-          .session_token = text_of(replies.getSeenVector()),
-          .etag = reply.getEtag()};
+  return {
+      .kind = kind,
+      .reason = reply.getReason(),
+      .text = reply.hasText() ? reply.getText().cStr() : "",
+      .reply = {reinterpret_cast<const char*>(body.begin()), body.size()},
+      .index = {replies.getIndex()},
+      .age = replies.getStalenessKnown()
+                 ? std::optional<duration>{std::chrono::microseconds{replies.getStalenessMicros()}}
+                 : std::nullopt,
+      .session_token = text_of(replies.getSeenVector()),
+      .etag = reply.getEtag()};
 }
 
 /// Returns true if the rejection of one attempt proves that the batch has no effect. Otherwise
@@ -136,7 +137,8 @@ errc service_client::transmit(pending_batch& batch) {
     batch.frame_executor = executor;
     rebuild_frame(batch);
   }
-  if (!executor.is_none()) return coordinator_.send_to_replicas(batch.fanout, executor, batch.encoded);
+  if (!executor.is_none())
+    return coordinator_.send_to_replicas(batch.fanout, executor, batch.encoded);
   batch.fanout = {};
   return channel_.node().send(channel_.node().id, batch.encoded);
 }
@@ -290,8 +292,10 @@ void service_client::tick() {
 
 void service_client::time_out(pending_batch& batch) {
   if (batch.is_complete()) return;
-  const bool not_executed = !batch.attempts.any_in_doubt() || mutant(bug::expiry_reported_as_rejected);
-  coverage_mark(not_executed ? coverage_point::client_found_no_leader : coverage_point::client_timed_out);
+  const bool not_executed =
+      !batch.attempts.any_in_doubt() || mutant(bug::expiry_reported_as_rejected);
+  coverage_mark(not_executed ? coverage_point::client_found_no_leader
+                             : coverage_point::client_timed_out);
   const auto details = describe_timeout(batch);
   if (not_executed)
     complete_remaining(

@@ -24,6 +24,8 @@
 ///
 /// Sends WatchLeader and SubmitBatch. Receives SessionOpened, LeaderChanged and ReplyBatch.
 
+#include <understudy/options.hpp>
+
 #include "actors/client/client_channel.hpp"
 #include "actors/client/client_coordinator.hpp"
 #include "actors/client/client_session.hpp"
@@ -31,7 +33,6 @@
 #include "messages/handlers.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/partition.hpp"
-#include <understudy/options.hpp>
 
 #include <caf/actor.hpp>
 #include <capnp/any.h>
@@ -91,7 +92,8 @@ class service_client : public std::enable_shared_from_this<service_client> {
   using outcome_callback = std::function<void(request_sequence, const outcome&)>;
 
   /// Creates a client and starts to open its session. `key` is the host's key in the node's actor
-  /// registry. The host must dispatch frames to `handlers()` and must run `understudy::task` messages.
+  /// registry. The host must dispatch frames to `handlers()` and must run `understudy::task`
+  /// messages.
   static std::shared_ptr<service_client> make(node_ptr node, caf::actor host, actor_key key,
                                               options config, outcome_callback on_outcome);
 

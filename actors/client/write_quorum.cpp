@@ -27,13 +27,14 @@ bool write_quorum::was_serving_at(node_id node, time_point sent_at) const {
 }
 
 bool write_quorum::record_ack(request_sequence request, std::uint64_t entry, node_id replica_id,
-                         std::size_t needed) {
+                              std::size_t needed) {
   if (mutant(bug::first_ack_is_enough)) return true;
   if (std::ranges::find(replicas_, replica_id, &replica::node) == replicas_.end()) return false;
   auto& progress = requests_[request];
   progress.needed = needed;
   const ack received{entry, replica_id};
-  if (std::ranges::find(progress.acks, received) == progress.acks.end()) progress.acks.push_back(received);
+  if (std::ranges::find(progress.acks, received) == progress.acks.end())
+    progress.acks.push_back(received);
   return progress.count_for_entry(entry) >= needed;
 }
 
@@ -46,7 +47,8 @@ std::string write_quorum::describe_progress(request_sequence request) const {
   const auto it = requests_.find(request);
   std::size_t best_count = 0;
   if (it != requests_.end())
-    for (const auto& each : it->second.acks) best_count = std::max(best_count, it->second.count_for_entry(each.entry));
+    for (const auto& each : it->second.acks)
+      best_count = std::max(best_count, it->second.count_for_entry(each.entry));
   if (best_count == 0) return {};
   return replica_acks_text(best_count, it->second.needed);
 }

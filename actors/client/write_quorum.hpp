@@ -31,7 +31,8 @@ class write_quorum {
   bool was_serving_at(node_id node, time_point sent_at) const;
 
   /// `by` has the request's entry on its disk. True: so have `needed` owners.
-  bool record_ack(request_sequence request, std::uint64_t entry, node_id replica_id, std::size_t needed);
+  bool record_ack(request_sequence request, std::uint64_t entry, node_id replica_id,
+                  std::size_t needed);
   /// The request has its outcome.
   void erase(request_sequence request) { requests_.erase(request); }
   /// "1 of 2 owners have it on their disks"; empty: none has told so.

@@ -8,7 +8,9 @@ namespace understudy::dns {
 bool health_view::merge(node_id from, view_version version, check_states states, time_point now) {
   auto& [newest, past_incarnations] = history_[from];
   const bool restarted = version.incarnation != newest.incarnation;
-  if (restarted ? past_incarnations.contains(version.incarnation) : version.sequence <= newest.sequence) return false;
+  if (restarted ? past_incarnations.contains(version.incarnation)
+                : version.sequence <= newest.sequence)
+    return false;
   if (restarted) past_incarnations.insert(newest.incarnation);
   newest = version;
   states.resize(local_.size(), check_state::unknown);

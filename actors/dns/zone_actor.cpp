@@ -1,6 +1,7 @@
 #include "actors/dns/zone_actor.hpp"
 
 #include <understudy/actor.hpp>
+
 #include "runtime/ports/whole_file.hpp"
 
 #include <caf/actor_system.hpp>
@@ -72,9 +73,9 @@ zone_actor::zone_actor(caf::actor_config& config, node_ptr context, zone_actor_s
   std::chrono::milliseconds longest{0};
   for (const auto& target : setup_.targets) {
     longest = std::max(longest, target.check.timeout);
-    alive_gauges_.push_back(node().metrics->make_gauge("understudy_backend_alive",
-                                                "1 while the nodes' checks say that it lives",
-                                                {{"backend", target.name}}));
+    alive_gauges_.push_back(node().metrics->make_gauge(
+        "understudy_backend_alive", "1 while the nodes' checks say that it lives",
+        {{"backend", target.name}}));
     alive_gauges_.back().set(1);
   }
   startup_deadline_ = now() + longest + node().timing.heartbeat;
@@ -88,8 +89,11 @@ caf::behavior zone_actor::make_behavior() {
   after(startup_deadline_ - now(), [this] { update_zone(); });
   tick();
   dispatch_table table{{on<message::HealthReport>(
-      [this](message::HealthReport::Reader view, const understudy::sender& from) { handle_check_view(view, from); })}};
-  return serve(std::move(table), {[this](const check_changed& change) { on_check_changed(change); }});
+      [this](message::HealthReport::Reader view, const understudy::sender& from) {
+        handle_check_view(view, from);
+      })}};
+  return serve(std::move(table),
+               {[this](const check_changed& change) { on_check_changed(change); }});
 }
 
 void zone_actor::on_exit() {
@@ -113,7 +117,8 @@ void zone_actor::on_check_changed(const check_changed& change) {
   update_zone();
 }
 
-void zone_actor::handle_check_view(message::HealthReport::Reader view, const understudy::sender& from) {
+void zone_actor::handle_check_view(message::HealthReport::Reader view,
+                                   const understudy::sender& from) {
   if (from.node == node().id || !node().has_node(from.node)) return;
   check_states states(setup_.targets.size(), check_state::unknown);
   for (auto target : view.getTargets()) {
@@ -152,7 +157,8 @@ void zone_actor::broadcast_view() {
 
 bool zone_actor::can_start_serving(const std::vector<health_votes>& votes) const {
   return now() >= startup_deadline_ ||
-         std::all_of(votes.begin(), votes.end(), [](const health_votes& t) { return t.has_votes(); });
+         std::all_of(votes.begin(), votes.end(),
+                     [](const health_votes& t) { return t.has_votes(); });
 }
 
 void zone_actor::update_zone() {
@@ -191,25 +197,27 @@ std::uint32_t zone_actor::next_serial() const {
 
 void zone_actor::log_backend_change(std::size_t backend, const health_votes& votes) const {
   const auto total = votes.up + votes.down;
-  auto text = "backend " + setup_.targets[backend].name + " is " + (votes.is_healthy() ? "up" : "down") +
-              ": " + std::to_string(votes.is_healthy() ? votes.up : votes.down) + " of " +
+  auto text = "backend " + setup_.targets[backend].name + " is " +
+              (votes.is_healthy() ? "up" : "down") + ": " +
+              std::to_string(votes.is_healthy() ? votes.up : votes.down) + " of " +
               std::to_string(total) + (total == 1 ? " node says so" : " nodes say so");
-  if (!votes.is_healthy() && !down_reasons_[backend].empty()) text += " (" + down_reasons_[backend] + ")";
+  if (!votes.is_healthy() && !down_reasons_[backend].empty())
+    text += " (" + down_reasons_[backend] + ")";
   node().ports.log->write(severity::event, text);
 }
 
 void zone_actor::update_backend_table(const std::vector<health_votes>& votes) const {
   std::vector<backend_info> backends;
   for (std::size_t i = 0; i < votes.size(); ++i)
-    backends.push_back(
-        {setup_.targets[i].name, votes[i].is_healthy(), view_.local()[i], votes[i], down_reasons_[i]});
+    backends.push_back({setup_.targets[i].name, votes[i].is_healthy(), view_.local()[i], votes[i],
+                        down_reasons_[i]});
   setup_.table->put(std::move(backends));
 }
 
 std::size_t zone_actor::index_of(std::string_view backend) const {
   const auto& targets = setup_.targets;
   const auto index = std::find_if(targets.begin(), targets.end(),
-                               [&](const check_target& t) { return t.name == backend; });
+                                  [&](const check_target& t) { return t.name == backend; });
   return static_cast<std::size_t>(index - targets.begin());
 }
 

@@ -10,8 +10,8 @@
 /// results of all own checks, or with another node's view, at the latest after the longest timeout.
 
 #include "actors/dns/health_view.hpp"
-#include "runtime/dns/answer_table.hpp"
 #include "actors/node/health/health_checker.hpp"
+#include "runtime/dns/answer_table.hpp"
 #include "runtime/node/context.hpp"
 
 #include <caf/actor.hpp>

@@ -1,11 +1,11 @@
 #include "actors/leader_follower/candidate.hpp"
 
-#include "actors/leader_follower/recovery/rollback_detector.hpp"
-#include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
 #include "actors/leader_follower/election/vote_messages.hpp"
+#include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
+#include "actors/leader_follower/recovery/rollback_detector.hpp"
+#include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/coverage.hpp"
 
 #include "messages/members.capnp.h"
 
@@ -29,15 +29,15 @@ void schedule_retry(candidate_actor* self) {
 void request_votes(candidate_actor* self, bool pre_vote) {
   self->state.requested_at = self->now();
   const auto end = self->log_end();
-  self->broadcast<message::VoteRequest>(self->configuration().voters(),
-                                        [&](message::VoteRequest::Builder request) {
-                                          request.setLastIndex(end.index.value);
-                                          request.setLastEpoch(end.epoch.value);
-                                          request.setPreVote(pre_vote);
-                                          request.setTransfer(self->state.by_transfer);
-                                          request.setDiskId(self->store().recovery.disk_id);
-                                          rollback_detector::fill_positions(rollback_detector::positions_from_log(*self), request);
-                                        });
+  self->broadcast<message::VoteRequest>(
+      self->configuration().voters(), [&](message::VoteRequest::Builder request) {
+        request.setLastIndex(end.index.value);
+        request.setLastEpoch(end.epoch.value);
+        request.setPreVote(pre_vote);
+        request.setTransfer(self->state.by_transfer);
+        request.setDiskId(self->store().recovery.disk_id);
+        rollback_detector::fill_positions(rollback_detector::positions_from_log(*self), request);
+      });
 }
 
 bool is_vote_certain(candidate_actor* self) {
@@ -50,17 +50,19 @@ void become_leader(candidate_actor* self) {
   if (votes.has_certain_majority()) return self->transition_to(role::leader, self->start_reason());
   coverage_mark(coverage_point::majority_lost_power);
   self->store().lossy_election_epoch = self->epoch();
-  self->transition_to(role::leader, self->start_reason() +
-                                 "; too many replicas have lost power, or were put back from a "
-                                 "copy, at once: acknowledged writes that none of them has any "
-                                 "more are lost");
+  self->transition_to(role::leader,
+                      self->start_reason() +
+                          "; too many replicas have lost power, or were put back from a "
+                          "copy, at once: acknowledged writes that none of them has any "
+                          "more are lost");
 }
 
 /// A vote does not outlive its attempt, however late this node is scheduled: the voter may have
 /// lost its disk since, and been admitted again (see recovery_state.hpp).
 bool are_votes_current(candidate_actor* self) {
   const auto& requested_at = self->state.requested_at;
-  return requested_at && self->now() - *requested_at <= duration{self->node().timing.election_timeout_min};
+  return requested_at &&
+         self->now() - *requested_at <= duration{self->node().timing.election_timeout_min};
 }
 
 /// Votes for itself in the next epoch; asks the others once that is durable, however long that
@@ -117,11 +119,13 @@ void handle_vote_reply(candidate_actor* self, message::VoteReply::Reader reply,
     self->store_vote({from.epoch, {}}, [] {});
     return self->transition_to(role::follower, self->name_of(from.node) + " has a newer epoch");
   }
-  const bool for_previous_disk = reply.getCandidateDiskId() != 0 && reply.getCandidateDiskId() != self->store().recovery.disk_id;
+  const bool for_previous_disk = reply.getCandidateDiskId() != 0 &&
+                                 reply.getCandidateDiskId() != self->store().recovery.disk_id;
   if (for_previous_disk) return;  // that stood with another log, perhaps in this very epoch
   const bool in_pre_vote = s.current_phase == candidate_state::phase::pre_vote;
   const auto expected = in_pre_vote ? self->epoch().next() : self->epoch();
-  if (!reply.getGranted() || reply.getPreVote() != in_pre_vote || reply.getForEpoch() != expected.value)
+  if (!reply.getGranted() || reply.getPreVote() != in_pre_vote ||
+      reply.getForEpoch() != expected.value)
     return;
   if (!are_votes_current(self) || !self->configuration().is_voter(from.node)) return;
   self->store().clock.advance_to(reply.getTimeMillis(), self->now());
@@ -148,18 +152,19 @@ caf::behavior candidate(candidate_actor* self) {
   self->announce_leader({});
   dispatch_table table{rival_handlers(self)};
   table.add(on<message::VoteReply>(std::bind_front(handle_vote_reply, self)));
-  table.add(on<message::RecoveryStateReply>(std::bind_front(quorum_loss_detector::handle_reply, self)));
+  table.add(
+      on<message::RecoveryStateReply>(std::bind_front(quorum_loss_detector::handle_reply, self)));
   table.add(on_frame<message::SubmitBatch>(std::bind_front(handle_submit, self)));
   self->state.by_transfer = self->started_by_transfer();
   if (self->started_by_transfer())
     campaign(self);
   else
     campaign_after_lease(self);
-  return self->serve_role(std::move(table),
-                          {.on_status = [self](message::ServiceStatus::Builder status) {
-                            if (const auto reason = quorum_loss_detector::no_leader_reason(*self); !reason.empty())
-                              status.setReason(reason);
-                          }});
+  return self->serve_role(
+      std::move(table), {.on_status = [self](message::ServiceStatus::Builder status) {
+        if (const auto reason = quorum_loss_detector::no_leader_reason(*self); !reason.empty())
+          status.setReason(reason);
+      }});
 }
 
 }  // namespace understudy

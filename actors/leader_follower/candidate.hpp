@@ -10,8 +10,8 @@
 /// follower when a leader or a newer epoch shows.
 /// Source: Ongaro's thesis 3.4, 9.6; leadership transfer 3.10 (no pre-vote).
 
-#include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
 #include "actors/leader_follower/reads/follower_reads.hpp"
+#include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 
 namespace understudy {
@@ -24,8 +24,8 @@ struct candidate_state {
   phase current_phase = phase::pre_vote;
   rules::vote_tally tally{std::vector<node_id>{}};
   std::optional<time_point> requested_at;  ///< for the votes that are counted now
-  bool by_transfer = false;         ///< this attempt is what the leader asked for
-  bool own_vote_durable = false;    ///< voting: and so far nobody is led
+  bool by_transfer = false;                ///< this attempt is what the leader asked for
+  bool own_vote_durable = false;           ///< voting: and so far nobody is led
   pending_reads reads;
   std::uint64_t attempt = 0;  ///< tells a timer of an earlier attempt from the present one's
   quorum_loss_state quorum_loss;

@@ -1,16 +1,16 @@
 #include "actors/leader_follower/follower.hpp"
 
-#include "actors/leader_follower/recovery/rollback_detector.hpp"
-#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/election/election_timer.hpp"
 #include "actors/leader_follower/election/vote_messages.hpp"
 #include "actors/leader_follower/membership/witness.hpp"
+#include "actors/leader_follower/recovery/rollback_detector.hpp"
+#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/replication/log_appender.hpp"
 #include "actors/leader_follower/replication/log_matching.hpp"
 #include "actors/leader_follower/snapshots/snapshot_receiver.hpp"
+#include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/coverage.hpp"
 
 #include "messages/leader_follower.capnp.h"
 #include "messages/members.capnp.h"
@@ -61,14 +61,15 @@ void grant_lease(follower_actor* self) {
 }
 
 /// It has all that the leader has, committed and durable, and the leader's node is heard.
-bool can_quiesce(follower_actor* self, const log_appender::append_request& content, log_index verified) {
+bool can_quiesce(follower_actor* self, const log_appender::append_request& content,
+                 log_index verified) {
   const auto& store = self->store();
   const auto last = store.log->last_index();
   const bool committed = content.commit == last && store.commit == last && store.applied == last &&
                          store.log->durable_index() == last;
   return content.quiesce && content.entries.empty() && verified == last &&
-         (committed || mutant(bug::quiesces_with_uncommitted)) && store.recovery.counts_for_quorum() &&
-         election_timer::can_quiesce(self);
+         (committed || mutant(bug::quiesces_with_uncommitted)) &&
+         store.recovery.counts_for_quorum() && election_timer::can_quiesce(self);
 }
 
 /// Writes the vote of the log that was set aside into the new log. A replica that forgets its vote
@@ -115,13 +116,16 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   // The snapshot that is being installed would drop new entries, which the loss journal does not
   // have.
   if (!content->entries.empty() && s.incoming_snapshot && s.incoming_snapshot->installing)
-    return log_appender::send_rejection(self, from.node, store.log->last_index().next(), content->round,
-                             false);
-  if (!content->entries.empty() && !store.log->has_room(log_appender::log_bytes_of(content->entries)))
-    return log_appender::send_rejection(self, from.node, store.log->last_index().next(), content->round, true);
+    return log_appender::send_rejection(self, from.node, store.log->last_index().next(),
+                                        content->round, false);
+  if (!content->entries.empty() &&
+      !store.log->has_room(log_appender::log_bytes_of(content->entries)))
+    return log_appender::send_rejection(self, from.node, store.log->last_index().next(),
+                                        content->round, true);
   auto verdict =
       rules::match_previous(*store.log, content->previous, content->previous_epoch, store.commit);
-  if (verdict.diverged) return truncation_journal::handle_divergence(self, store.log->first_index());
+  if (verdict.diverged)
+    return truncation_journal::handle_divergence(self, store.log->first_index());
   if (!verdict.accepted)
     return log_appender::send_rejection(self, from.node, verdict.hint, content->round, false);
   const auto last_matched = log_appender::append_entries(self, *content);
@@ -151,9 +155,11 @@ void on_durable(follower_actor* self) {
   log_appender::send_ack(self, self->leader(), log_appender::durable_match(self), s.round);
 }
 
-void handle_vote_request(follower_actor* self, message::VoteRequest::Reader request, const sender& from) {
+void handle_vote_request(follower_actor* self, message::VoteRequest::Reader request,
+                         const sender& from) {
   const auto ballot = read_ballot(request, from);
-  if (self->state.diverged || !can_vote(self) || !rollback_detector::check_local_disk(self, request.getDurablePositions())) {
+  if (self->state.diverged || !can_vote(self) ||
+      !rollback_detector::check_local_disk(self, request.getDurablePositions())) {
     coverage_mark(coverage_point::vote_rejected_recovering);
     return send_vote_reply(self, ballot, request.getPreVote(), false);
   }
@@ -161,11 +167,13 @@ void handle_vote_request(follower_actor* self, message::VoteRequest::Reader requ
   if (request.getPreVote())
     return send_vote_reply(
         self, ballot, true,
-        rules::should_grant_pre_vote(self->epoch(), self->log_end(),
-                               election_timer::is_leader_alive(self, from.node) || lease_granted, ballot));
+        rules::should_grant_pre_vote(
+            self->epoch(), self->log_end(),
+            election_timer::is_leader_alive(self, from.node) || lease_granted, ballot));
   election_timer::unquiesce(self);
   if (lease_granted) coverage_mark(coverage_point::vote_rejected_by_lease);
-  if (ballot.epoch < self->epoch() || lease_granted) return send_vote_reply(self, ballot, false, false);
+  if (ballot.epoch < self->epoch() || lease_granted)
+    return send_vote_reply(self, ballot, false, false);
   const auto is_newer_epoch = ballot.epoch > self->epoch();
   if (!rules::should_grant_vote(self->log().vote(), self->log_end(), ballot)) {
     if (is_newer_epoch) adopt_epoch(self, {ballot.epoch, {}});
@@ -211,7 +219,7 @@ void handle_submit(follower_actor* self, const frame& f, const sender& from) {
 
 /// What the leader says is committed is so here, too, as far as this log is known to equal its.
 void handle_read_index_reply(follower_actor* self, message::ReadIndexReply::Reader reply,
-                       const sender& from) {
+                             const sender& from) {
   auto& s = self->state;
   if (from.node == self->leader() && from.epoch == self->epoch() && s.log_matched) {
     self->store().commit_up_to(std::min(log_index{reply.getIndex()}, s.verified_index));
@@ -221,14 +229,15 @@ void handle_read_index_reply(follower_actor* self, message::ReadIndexReply::Read
 }
 
 void handle_snapshot_chunk(follower_actor* self, message::SnapshotChunk::Reader chunk,
-                     const sender& from) {
+                           const sender& from) {
   if (is_restoring_vote(self)) return;
   if (from.epoch < self->epoch())  // its sender leads no more; the reply's epoch tells it
     return log_appender::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
   follow(self, from.node);
   election_timer::unquiesce(self);
-  if (witness::check_directory_kind(self, chunk.getWitness())) snapshot_receiver::handle_chunk(self, chunk, from);
+  if (witness::check_directory_kind(self, chunk.getWitness()))
+    snapshot_receiver::handle_chunk(self, chunk, from);
 }
 
 /// The leader has seen that this replica has caught up. Its vote in this epoch may have been given
@@ -237,7 +246,7 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
   auto& s = self->state;
   auto next = self->store().recovery;
   const bool applies = from.epoch == self->epoch() && from.node == self->leader() &&
-                    admitted.getDiskId() == next.disk_id && !next.counts_for_quorum();
+                       admitted.getDiskId() == next.disk_id && !next.counts_for_quorum();
   if (!applies || s.admission_pending || s.stopping) return;
   s.admission_pending = true;
   // One that went back in time may have voted for another in this epoch.
@@ -251,8 +260,10 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
   });
 }
 
-void handle_timeout_now(follower_actor* self, message::TimeoutNow::Reader request, const sender& from) {
-  if (!counts_for_quorum(self) || !election_timer::can_campaign(self) || self->state.stopping) return;
+void handle_timeout_now(follower_actor* self, message::TimeoutNow::Reader request,
+                        const sender& from) {
+  if (!counts_for_quorum(self) || !election_timer::can_campaign(self) || self->state.stopping)
+    return;
   const bool from_leader = from.epoch == self->epoch() && from.node == self->leader();
   if (!from_leader && !mutant(bug::stale_timeout_now_accepted)) return;
   if (request.getPinned()) self->store().pinned_epoch = self->store().next_epoch();
@@ -281,7 +292,8 @@ caf::behavior follower(follower_actor* self) {
       forwarding_handler<message::OpenSession>(self),
       forwarding_handler<message::ConfChangeRequest>(self),
   }};
-  return self->serve_role(std::move(table), {.on_node_status = [self](const node_status_changed& m) {
+  return self->serve_role(std::move(table),
+                          {.on_node_status = [self](const node_status_changed& m) {
                             election_timer::on_node_status(self, m);
                           }});
 }

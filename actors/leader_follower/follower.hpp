@@ -24,11 +24,11 @@ struct follower_state {
 
   bool leader_suspected = false;
   std::string suspicion_reason;
-  time_point last_contact;          ///< the leader, or the start of this role
-  time_point election_deadline;       ///< stands when it passes in silence
-  bool timer_armed = false;  ///< for the deadline
-  bool quiescent = false;        ///< it has agreed to hear no beats, see quiescence.hpp
-  std::set<node_id> alive_nodes;   ///< nodes, by the heartbeat monitor
+  time_point last_contact;        ///< the leader, or the start of this role
+  time_point election_deadline;   ///< stands when it passes in silence
+  bool timer_armed = false;       ///< for the deadline
+  bool quiescent = false;         ///< it has agreed to hear no beats, see quiescence.hpp
+  std::set<node_id> alive_nodes;  ///< nodes, by the heartbeat monitor
   /// What the leader's last append request let us verify, acknowledged as it becomes durable.
   log_index verified_index;
   std::uint64_t round = 0;
@@ -38,11 +38,12 @@ struct follower_state {
   pending_reads reads;
   time_point started_at;
   bool admission_pending = false;
-  bool witness_flag_pending = false;   ///< its directory is being marked as that of a witness, or of none
+  bool witness_flag_pending =
+      false;  ///< its directory is being marked as that of a witness, or of none
   bool witness_mismatch_reported = false;  ///< which it is not, and that was reported
-  bool rollback_pending = false;  ///< its disk lacks what it has had, which is being noted
-  bool diverged = false;  ///< the leader lacks what is committed here, see lost_write_tracker.hpp
-  bool journaling = false;     ///< a tail is on its way into the loss journal
+  bool rollback_pending = false;           ///< its disk lacks what it has had, which is being noted
+  bool diverged = false;    ///< the leader lacks what is committed here, see lost_write_tracker.hpp
+  bool journaling = false;  ///< a tail is on its way into the loss journal
   std::vector<std::function<void(bool journaled)>> journal_waiters;
 };
 

@@ -1,12 +1,13 @@
 #pragma once
 /// The replicas of one partition of one service, as each of them sees it. Immutable.
 
+#include <understudy/service.hpp>
+
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/replica/reporting.hpp"
-#include "runtime/storage/log/change_log.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/acknowledgement.hpp"
-#include <understudy/service.hpp>
+#include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/state/state_engine.hpp"
 
 #include <caf/actor.hpp>
@@ -21,18 +22,18 @@ namespace understudy {
 
 struct group_limits {
   std::size_t window_bytes = 4u << 20;        ///< to one follower without its acknowledgement
-  std::size_t append_bytes = 1u << 20;       ///< entries in one append request
+  std::size_t append_bytes = 1u << 20;        ///< entries in one append request
   std::size_t uncommitted_bytes = 64u << 20;  ///< beyond it requests are refused as overloaded
   /// A snapshot is taken after this many bytes of entries, and after no fewer than the last one
   /// has.
   std::uint64_t snapshot_bytes = 128u << 20;
   std::uint64_t snapshot_rate = 64u << 20;  ///< bytes a second, written or sent to one follower
   std::size_t snapshot_chunk_bytes = 256u << 10;  ///< written, or sent, at a time
-  std::size_t snapshot_transfers_max = 1;                  ///< snapshots that a leader sends at once
-  log_retention retention{};                         ///< entries kept although a snapshot covers them
+  std::size_t snapshot_transfers_max = 1;         ///< snapshots that a leader sends at once
+  log_retention retention{};                      ///< entries kept although a snapshot covers them
   log_options log{};
   std::uint64_t loss_journal_bytes = 64u << 20;  ///< of the loss journal
-  std::size_t frame_bytes = 64u << 20;     ///< the longest frame that links carry
+  std::size_t frame_bytes = 64u << 20;           ///< the longest frame that links carry
   /// An entry, or a message of answers, that has so much is ended, and the next one begun.
   std::size_t entry_bytes = 16u << 20;
 
@@ -78,10 +79,10 @@ struct group {
   acknowledge_policy acknowledge{};
   engine_ptr engine = memory_engine();            ///< of the state
   std::vector<node_id> witnesses = {};            ///< of the founders
-  rules::priority_map priorities = {};              ///< to lead, by this node's configuration file
+  rules::priority_map priorities = {};            ///< to lead, by this node's configuration file
   std::map<node_id, std::string> addresses = {};  ///< of nodes, by the same
   bool existing = false;                          ///< it is never founded: it has data
-  bool is_only_service = true;                              ///< the program has no other service
+  bool is_only_service = true;                    ///< the program has no other service
 
   /// Of its metrics, with more.
   metrics::labels labels(metrics::labels extra = {}) const {
@@ -90,9 +91,13 @@ struct group {
   unsigned priority(node_id node) const { return rules::priority_of(node, priorities); }
   /// Of what each partition goes through by itself, such as a new leader. With many partitions such
   /// events would flood what people read.
-  severity partition_event_severity() const { return partition.is_sole() ? severity::event : severity::info; }
+  severity partition_event_severity() const {
+    return partition.is_sole() ? severity::event : severity::info;
+  }
   /// Of what all partitions of a node find at the same time: the first one tells people.
-  severity node_event_severity() const { return partition.index == 0 ? severity::event : severity::info; }
+  severity node_event_severity() const {
+    return partition.index == 0 ? severity::event : severity::info;
+  }
 };
 
 using group_ptr = std::shared_ptr<const group>;

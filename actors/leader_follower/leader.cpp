@@ -1,20 +1,20 @@
 #include "actors/leader_follower/leader.hpp"
 
-#include "actors/leader_follower/recovery/rollback_detector.hpp"
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/leader_follower/election/leadership_transfer.hpp"
 #include "actors/leader_follower/election/vote_messages.hpp"
 #include "actors/leader_follower/membership/conf_change.hpp"
+#include "actors/leader_follower/reads/follower_reads.hpp"
+#include "actors/leader_follower/recovery/rollback_detector.hpp"
 #include "actors/leader_follower/replication/commit_pipeline.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/replication/quiescence.hpp"
 #include "actors/leader_follower/replication/replicator.hpp"
-#include "actors/leader_follower/reads/follower_reads.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
 #include "actors/replica/periodic_tasks.hpp"
+#include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/coverage.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -32,18 +32,23 @@ using namespace std::chrono_literals;
 void handle_reads(leader_actor* self, message::SubmitBatch::Reader batch, const sender& from) {
   auto& s = self->state;
   const auto& store = self->store();
-  const bool has_applied = store.applied.value >= batch.getMinIndex() && store.applied >= store.consistent_index;
+  const bool has_applied =
+      store.applied.value >= batch.getMinIndex() && store.applied >= store.consistent_index;
   if (batch.getReads() == message::ReadMode::LOCAL && has_applied) {
     const auto as_of = store.staleness.as_of();
     const auto age = as_of ? std::optional{self->now() - *as_of} : std::nullopt;
     return commit_pipeline::enqueue_reply(
-        self, {{}, 0, from.reply_address(), follower_reads::execute_reads(self, batch, from, age, self->group_time_ms())});
+        self, {{},
+               0,
+               from.reply_address(),
+               follower_reads::execute_reads(self, batch, from, age, self->group_time_ms())});
   }
   const auto last = self->log().last_index();
   const auto index = s.batch->empty() ? last : last.next();
-  commit_pipeline::enqueue_reply(self,
-                   {index, 0, from.reply_address(), follower_reads::execute_reads(self, *s.uncommitted, batch, from, index),
-                    acknowledgement::quorum});
+  commit_pipeline::enqueue_reply(
+      self, {index, 0, from.reply_address(),
+             follower_reads::execute_reads(self, *s.uncommitted, batch, from, index),
+             acknowledgement::quorum});
 }
 
 /// What was acknowledged before the question is committed, or of an epoch before this one's.
@@ -59,10 +64,12 @@ void handle_read_index(leader_actor* self, message::ReadIndex::Reader request, c
       },
       8);
   if (mutant(bug::read_index_unconfirmed)) return (void)self->node().send(from.node, reply_frame);
-  commit_pipeline::enqueue_reply(self, {index, 0, from.reply_address(), {reply_frame}, acknowledgement::quorum});
+  commit_pipeline::enqueue_reply(
+      self, {index, 0, from.reply_address(), {reply_frame}, acknowledgement::quorum});
 }
 
-void handle_submit_batch(leader_actor* self, message::SubmitBatch::Reader batch, const sender& from) {
+void handle_submit_batch(leader_actor* self, message::SubmitBatch::Reader batch,
+                         const sender& from) {
   if (batch.getReads() != message::ReadMode::LEADER) return handle_reads(self, batch, from);
   const auto flush_entry = [self] {
     coverage_mark(coverage_point::batch_split);
@@ -71,15 +78,16 @@ void handle_submit_batch(leader_actor* self, message::SubmitBatch::Reader batch,
   };
   commit_pipeline::enqueue_reply(
       self, self->state.batch->execute(batch, from, self->epoch(), self->log().last_index().next(),
-                                      commit_pipeline::current_limits(self), flush_entry));
+                                       commit_pipeline::current_limits(self), flush_entry));
 }
 
 void handle_open_session(leader_actor* self, message::OpenSession::Reader request,
                          const sender& from) {
   const auto limits = commit_pipeline::current_limits(self);
   if (limits.stopping || limits.is_overloaded()) return;  // its client asks again
-  commit_pipeline::enqueue_reply(self, self->state.batch->open_session(request, from, self->epoch(),
-                                                        self->log().last_index().next()));
+  commit_pipeline::enqueue_reply(self,
+                                 self->state.batch->open_session(request, from, self->epoch(),
+                                                                 self->log().last_index().next()));
 }
 
 /// One that is in force already is answered when it is committed and this leadership confirmed,
@@ -93,27 +101,31 @@ void handle_conf_change(leader_actor* self, conf_change_request request) {
   const auto reply_frame = conf_change::make_reply(self, request, decision);
   if (decision.verdict == conf_change_verdict::propose) {
     auto& batch = *self->state.batch;
-    if (!batch.empty()) commit_pipeline::propose(self, batch.seal());  // it counts on the next index
+    if (!batch.empty())
+      commit_pipeline::propose(self, batch.seal());  // it counts on the next index
     entry_content content;
     content.created_ms = self->group_time_ms();
     content.leader = self->node().id;
     content.members = decision.new_members;
     commit_pipeline::propose(self, content);
   }
-  const bool done =
-      decision.verdict == conf_change_verdict::propose || decision.verdict == conf_change_verdict::already_applied;
+  const bool done = decision.verdict == conf_change_verdict::propose ||
+                    decision.verdict == conf_change_verdict::already_applied;
   if (done)
-    return commit_pipeline::enqueue_reply(self, {std::max(self->configuration().index(), self->state.epoch_start_index),
-                                   0,
-                                   request.from,
-                                   {reply_frame},
-                                   acknowledgement::quorum});
+    return commit_pipeline::enqueue_reply(
+        self, {std::max(self->configuration().index(), self->state.epoch_start_index),
+               0,
+               request.from,
+               {reply_frame},
+               acknowledgement::quorum});
   (void)self->node().send(request.from.node, reply_frame);
-  if (decision.verdict == conf_change_verdict::transfer_leadership) leadership_transfer::start_to_any(self);
+  if (decision.verdict == conf_change_verdict::transfer_leadership)
+    leadership_transfer::start_to_any(self);
 }
 
 void resume_conf_change(leader_actor* self) {
-  if (auto request = conf_change::take_confirmed(self)) handle_conf_change(self, std::move(*request));
+  if (auto request = conf_change::take_confirmed(self))
+    handle_conf_change(self, std::move(*request));
 }
 
 void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
@@ -150,8 +162,8 @@ void schedule_heartbeat(leader_actor* self) {
     const duration quorum_timeout = 2 * self->node().timing.election_timeout_min;
     if (!replicator::has_quorum_contact(self, quorum_timeout)) {
       coverage_mark(coverage_point::quorum_lost);
-      return self->transition_to(role::follower,
-                          "a majority was not heard for " + std::to_string(quorum_timeout / 1ms) + " ms");
+      return self->transition_to(role::follower, "a majority was not heard for " +
+                                                     std::to_string(quorum_timeout / 1ms) + " ms");
     }
     auto& s = self->state;
     if (!leadership_transfer::tick(self)) return;
@@ -173,7 +185,8 @@ void schedule_heartbeat(leader_actor* self) {
   });
 }
 
-std::optional<periodic_task_result> run_periodic_task(leader_actor* self, const service::periodic_task& periodic) {
+std::optional<periodic_task_result> run_periodic_task(leader_actor* self,
+                                                      const service::periodic_task& periodic) {
   if (self->is_ending()) return std::nullopt;
   const auto limits = commit_pipeline::current_limits(self);
   if (limits.is_overloaded() || limits.disk_full || limits.stopping)
@@ -188,7 +201,7 @@ std::optional<periodic_task_result> run_periodic_task(leader_actor* self, const 
 }
 
 void handle_transfer_request(leader_actor* self, message::TransferRequest::Reader request,
-                     const sender& from) {
+                             const sender& from) {
   if (from.node != self->node().id) return;
   const node_id target{request.getNode()};
   const bool pins_self = target == self->node().id && leader_balancer::is_enabled(*self);
@@ -268,7 +281,8 @@ void leader_state::check_invariants(const replica_store& store) const {
   // Of those that this leader has proposed after its first entry.
   const auto changes = store.configurations.count_after(std::max(store.commit, epoch_start_index));
   ensure(changes <= 1, changes, store.commit.value);
-  ensure(changes == 0 || store.commit >= epoch_start_index, store.commit.value, epoch_start_index.value);
+  ensure(changes == 0 || store.commit >= epoch_start_index, store.commit.value,
+         epoch_start_index.value);
 }
 
 caf::behavior leader(leader_actor* self) {
@@ -284,11 +298,13 @@ caf::behavior leader(leader_actor* self) {
   in_sync::update_gauge(self);
   start_heartbeats(self);
   quiescence::subscribe(self);
-  start_periodic_tasks(*self, self->group().service, self->group().name,
-          [self](const service::periodic_task& periodic) { return run_periodic_task(self, periodic); });
+  start_periodic_tasks(
+      *self, self->group().service, self->group().name,
+      [self](const service::periodic_task& periodic) { return run_periodic_task(self, periodic); });
   return self->serve_role(
       quiescence::unquiescing_handlers(self, leader_handlers(self)),
-      {.on_node_status = [self](const node_status_changed& change) { quiescence::on_node_status(self, change); },
+      {.on_node_status =
+           [self](const node_status_changed& change) { quiescence::on_node_status(self, change); },
        .on_stop =
            [self] {
              quiescence::unquiesce(self);

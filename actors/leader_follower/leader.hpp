@@ -20,11 +20,11 @@
 /// committed by counting; answers of one mode leave in the order of their gates.
 /// Source: Ongaro's thesis 3.5, 3.6, 3.10, 6.2, 6.4, 10.2.
 
-#include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/leader_follower/election/leadership_transfer.hpp"
 #include "actors/leader_follower/election/lease.hpp"
 #include "actors/leader_follower/membership/conf_change.hpp"
+#include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
 #include "actors/leader_follower/replication/commit_pipeline.hpp"
 #include "actors/leader_follower/replication/progress.hpp"
 #include "actors/leader_follower/replication/quiescence.hpp"

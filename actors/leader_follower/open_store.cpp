@@ -3,11 +3,11 @@
 #include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
+#include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/recovery.hpp"
 #include "runtime/storage/log/segment_files.hpp"
-#include "runtime/mutants.hpp"
-#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -29,16 +29,19 @@ std::string service_directory_of(const std::string& log_directory) {
 class store_loader {
  public:
   store_loader(const ports& node_ports, std::string directory, const group_limits& limits,
-          const state_engine& engine)
+               const state_engine& engine)
       : ports_(node_ports), directory_(std::move(directory)), limits_(limits), engine_(engine) {}
 
   result<std::unique_ptr<replica_store>> run() {
-    auto log = open_segmented_log(ports_.disk, ports_.executor, ports_.clock, directory_, limits_.log);
+    auto log =
+        open_segmented_log(ports_.disk, ports_.executor, ports_.clock, directory_, limits_.log);
     if (!log) return log.error();
     store_->log = std::move(*log);
     auto files = acquire_directory(ports_.disk, snapshot_directory(directory_));
-    if (auto created = make_log_directory(*ports_.disk, files->directory); !created) return created.error();
-    auto losses = loss_journal::open(ports_, loss_directory(directory_), limits_.loss_journal_bytes);
+    if (auto created = make_log_directory(*ports_.disk, files->directory); !created)
+      return created.error();
+    auto losses =
+        loss_journal::open(ports_, loss_directory(directory_), limits_.loss_journal_bytes);
     if (!losses) return losses.error();
     store_->losses = std::move(*losses);
     snapshot_loader loader{
@@ -47,7 +50,8 @@ class store_loader {
     if (!snapshot) return snapshot.error();
     if (auto restored = restore(std::move(*snapshot)); !restored) return restored.error();
     if (auto cleaned = loader.clean_up(*store_->state); !cleaned) return cleaned.error();
-    store_->snapshots = std::make_unique<snapshot_manager>(ports_, std::move(files), loader.take_usable());
+    store_->snapshots =
+        std::make_unique<snapshot_manager>(ports_, std::move(files), loader.take_usable());
     return std::move(store_);
   }
 
@@ -61,7 +65,8 @@ class store_loader {
     store.history = std::move(snapshot.epochs);
     store.configurations.restore(std::move(snapshot.members));
     const auto& info = snapshot.info;
-    store.applied = mutant(bug::fuzzy_snapshot_skips_replay) ? info.consistent_index : info.id.index;
+    store.applied =
+        mutant(bug::fuzzy_snapshot_skips_replay) ? info.consistent_index : info.id.index;
     // What lies on the disk by itself was committed.
     store.consistent_index = std::max(info.consistent_index, store.state->applied().index);
     store.commit = std::max({store.commit, store.applied, store.state->applied().index});
@@ -81,11 +86,12 @@ class store_loader {
   void resolve_covered_losses() {
     auto& store = *store_;
     if (!store.losses || !store.losses->has_open_losses()) return;
-    store.losses->reevaluate([&](const loss_key& key, session_id session, request_sequence sequence) {
-      if (key.index > store.applied) return loss_state::LOST;
-      return rules::loss_state_from_snapshot(key, session, sequence, store.applied, store.history,
-                                      store.sessions);
-    });
+    store.losses->reevaluate(
+        [&](const loss_key& key, session_id session, request_sequence sequence) {
+          if (key.index > store.applied) return loss_state::LOST;
+          return rules::loss_state_from_snapshot(key, session, sequence, store.applied,
+                                                 store.history, store.sessions);
+        });
   }
 
   status restore(std::optional<loaded_snapshot> snapshot) {
@@ -110,8 +116,9 @@ class store_loader {
       store.apply(entry);
     });
     if (restored && last >= log.first_index())
-      restored =
-          log.replay(last, last, [&](const log_entry& entry) { store.clock.observe_entry(created_ms_of(entry)); });
+      restored = log.replay(last, last, [&](const log_entry& entry) {
+        store.clock.observe_entry(created_ms_of(entry));
+      });
     if (mutant(bug::sessions_not_restored)) store.sessions = client_sessions{};
     return restored;
   }
@@ -126,8 +133,8 @@ class store_loader {
 /// Decides by what is there, and what is not, what this replica may say of its past.
 class startup_recovery {
  public:
-  startup_recovery(const ports& node_ports, const std::string& directory, const group_limits& limits,
-             const state_engine& engine)
+  startup_recovery(const ports& node_ports, const std::string& directory,
+                   const group_limits& limits, const state_engine& engine)
       : ports_(node_ports),
         directory_(directory),
         limits_(limits),
@@ -138,8 +145,10 @@ class startup_recovery {
   }
 
   result<std::unique_ptr<replica_store>> run() {
-    if (auto created = make_log_directory(*ports_.disk, directory_); !created) return created.error();
-    auto recovery = retry_if_corrupted([this] { return load_recovery_state(*ports_.disk, recovery_path_); });
+    if (auto created = make_log_directory(*ports_.disk, directory_); !created)
+      return created.error();
+    auto recovery =
+        retry_if_corrupted([this] { return load_recovery_state(*ports_.disk, recovery_path_); });
     const auto load_error = recovery ? errc::none : recovery.error().code;
     if (load_error == errc::corrupted) return rebuild(recovery.error().text, false);
     if (load_error != errc::none && load_error != errc::not_found) return recovery.error();
@@ -160,7 +169,7 @@ class startup_recovery {
     // No newcomer takes an entry: only an older standing says that this is one.
     const bool recovery_is_stale =
         recovery && (recovery->is_copy || (recovery->kind == recovery_kind::fresh &&
-                                          !(*opened)->log->last_index().is_none()));
+                                           !(*opened)->log->last_index().is_none()));
     maybe_rolled_back_ = (*copied || recovery_is_stale) && !mutant(bug::rolled_back_disk_trusted);
     const bool empty = (*opened)->log->disk_bytes() == 0 && (*opened)->applied.is_none();
     if (!recovery) return initialize(std::move(*opened), empty);
@@ -174,13 +183,15 @@ class startup_recovery {
   unsynced_tail unsynced_tail_of(const understudy::recovery_state& previous) const {
     if (previous.boot_id == 0) return unsynced_tail::none;
     const auto boot_id = ports_.disk->boot_id();
-    return boot_id != 0 && previous.boot_id == boot_id ? unsynced_tail::cached : unsynced_tail::lost;
+    return boot_id != 0 && previous.boot_id == boot_id ? unsynced_tail::cached
+                                                       : unsynced_tail::lost;
   }
 
   /// What was found is synced now; what comes is marked before any of it is told.
   result<std::unique_ptr<replica_store>> resume(std::unique_ptr<replica_store> store,
-                                               understudy::recovery_state recovery) {
-    const bool lost_unsynced = limits_.log.tail_state == unsynced_tail::lost && !mutant(bug::boot_id_ignored);
+                                                understudy::recovery_state recovery) {
+    const bool lost_unsynced =
+        limits_.log.tail_state == unsynced_tail::lost && !mutant(bug::boot_id_ignored);
     if (!lost_unsynced && !maybe_rolled_back_ && recovery.boot_id == boot_id_)
       return with_recovery_state(std::move(store), recovery);
     recovery.boot_id = boot_id_;
@@ -192,11 +203,12 @@ class startup_recovery {
       recovery.kind = recovery_kind::recovering;
       recovery.disk_id = new_disk_id();
       ports_.log->write(severity::event,
-                       directory_ +
-                           ": the machine went down before everything was synced (durability = "
-                           "\"interval\"): this replica counts again once it has caught up");
+                        directory_ +
+                            ": the machine went down before everything was synced (durability = "
+                            "\"interval\"): this replica counts again once it has caught up");
     }
-    if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, recovery); !stored) return stored.error();
+    if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, recovery); !stored)
+      return stored.error();
     return with_recovery_state(std::move(store), std::move(recovery));
   }
 
@@ -205,9 +217,9 @@ class startup_recovery {
     coverage_mark(coverage_point::disk_rolled_back);
     recovery.mark_rolled_back(new_disk_id());
     ports_.log->write(severity::event,
-                     directory_ +
-                         ": these files are a copy, and may be older than what this replica has "
-                         "acknowledged: it counts again once it has caught up");
+                      directory_ +
+                          ": these files are a copy, and may be older than what this replica has "
+                          "acknowledged: it counts again once it has caught up");
   }
 
   result<std::unique_ptr<replica_store>> open() {
@@ -221,7 +233,7 @@ class startup_recovery {
   }
 
   result<std::unique_ptr<replica_store>> with_recovery_state(std::unique_ptr<replica_store> store,
-                                                       understudy::recovery_state recovery) {
+                                                             understudy::recovery_state recovery) {
     store->recovery = std::move(recovery);
     store->recovery_path = recovery_path_;
     return store;
@@ -229,24 +241,29 @@ class startup_recovery {
 
   /// Creates the standing file of a directory that has none. The directory is new if `empty` is
   /// true; otherwise only the standing file was lost.
-  result<std::unique_ptr<replica_store>> initialize(std::unique_ptr<replica_store> store, bool empty) {
+  result<std::unique_ptr<replica_store>> initialize(std::unique_ptr<replica_store> store,
+                                                    bool empty) {
     understudy::recovery_state initial{.kind = empty ? recovery_kind::fresh : recovery_kind::member,
-                       .disk_id = new_disk_id(),
-                       .initial_members = {},
-                       .boot_id = boot_id_};
+                                       .disk_id = new_disk_id(),
+                                       .initial_members = {},
+                                       .boot_id = boot_id_};
     if (mutant(bug::votes_after_disk_loss)) initial.kind = recovery_kind::member;
     if (maybe_rolled_back_) mark_rolled_back(initial);
-    if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, initial); !stored) return stored.error();
+    if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, initial); !stored)
+      return stored.error();
     return with_recovery_state(std::move(store), std::move(initial));
   }
 
   /// It votes for nobody before anything of the old is touched.
   result<std::unique_ptr<replica_store>> rebuild(const std::string& reason, bool quarantine) {
     coverage_mark(coverage_point::data_corrupted);
-    understudy::recovery_state next{
-        .kind = recovery_kind::recovering, .disk_id = new_disk_id(), .initial_members = {}, .boot_id = boot_id_};
+    understudy::recovery_state next{.kind = recovery_kind::recovering,
+                                    .disk_id = new_disk_id(),
+                                    .initial_members = {},
+                                    .boot_id = boot_id_};
     if (boot_id_ != 0) limits_.log.tail_state = unsynced_tail::lost;
-    if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored) return stored.error();
+    if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored)
+      return stored.error();
     ports_.log->write(
         severity::event,
         "data is damaged and will be rebuilt from the other replicas" +
@@ -254,7 +271,8 @@ class startup_recovery {
             ": " + reason);
     if (quarantine)
       for (const auto& name : {directory_, snapshot_directory(directory_)})
-        if (auto moved = understudy::quarantine_directory(*ports_.disk, name); !moved) return moved.error();
+        if (auto moved = understudy::quarantine_directory(*ports_.disk, name); !moved)
+          return moved.error();
     auto opened = open();
     if (!opened) return opened;
     return with_recovery_state(std::move(*opened), std::move(next));
@@ -269,8 +287,8 @@ class startup_recovery {
   group_limits limits_;
   const state_engine& engine_;
   std::string recovery_path_;
-  std::uint64_t boot_id_ = 0;  ///< of the standings that are stored now
-  bool maybe_rolled_back_ = false;      ///< what is here may be from an earlier time
+  std::uint64_t boot_id_ = 0;       ///< of the standings that are stored now
+  bool maybe_rolled_back_ = false;  ///< what is here may be from an earlier time
 };
 
 }  // namespace
@@ -280,12 +298,14 @@ std::string recovery_state_file(const std::string& log_directory) {
 }
 
 std::string snapshot_directory(const std::string& log_directory) {
-  if (mutant(bug::snapshots_shared_by_partitions)) return service_directory_of(log_directory) + "/snapshots";
+  if (mutant(bug::snapshots_shared_by_partitions))
+    return service_directory_of(log_directory) + "/snapshots";
   return sibling_path(log_directory, "snapshots");
 }
 
 std::string loss_directory(const std::string& log_directory) {
-  if (mutant(bug::losses_shared_by_partitions)) return service_directory_of(log_directory) + "/losses";
+  if (mutant(bug::losses_shared_by_partitions))
+    return service_directory_of(log_directory) + "/losses";
   return sibling_path(log_directory, "losses");
 }
 
@@ -293,7 +313,8 @@ std::string record_directory(const std::string& log_directory) {
   return sibling_path(log_directory, "records");
 }
 
-result<std::unique_ptr<replica_store>> open_store(const ports& node_ports, const std::string& directory,
+result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
+                                                  const std::string& directory,
                                                   const group_limits& limits,
                                                   const engine_ptr& engine) {
   return startup_recovery{node_ports, directory, limits, *engine}.run();

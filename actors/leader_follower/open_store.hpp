@@ -11,7 +11,8 @@
 
 namespace understudy {
 
-result<std::unique_ptr<replica_store>> open_store(const ports& node_ports, const std::string& directory,
+result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
+                                                  const std::string& directory,
                                                   const group_limits& limits = {},
                                                   const engine_ptr& engine = memory_engine());
 

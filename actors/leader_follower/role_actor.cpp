@@ -1,8 +1,8 @@
 #include "actors/leader_follower/role_actor.hpp"
 
 #include "actors/leader_follower/election/leadership_transfer.hpp"
-#include "runtime/ensure.hpp"
 #include "runtime/cluster/node_discovered.hpp"
+#include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/state/slot_table.hpp"
 
@@ -28,10 +28,12 @@ std::string_view name_of(role r) {
 
 namespace {
 
-constexpr int vote_latency_factor = 4;  ///< times of a vote's way to the disk that an election is given
+constexpr int vote_latency_factor =
+    4;  ///< times of a vote's way to the disk that an election is given
 
 /// Who began the group: as was written down then; else whom the configuration file names.
-group_configuration initial_configuration(const node_context& node, const group& spec, const recovery_state& recovery) {
+group_configuration initial_configuration(const node_context& node, const group& spec,
+                                          const recovery_state& recovery) {
   std::vector<group_member> members;
   const auto add = [&](node_id id) {
     const bool witness = std::ranges::find(spec.witnesses, id) != spec.witnesses.end();
@@ -48,11 +50,11 @@ group_configuration initial_configuration(const node_context& node, const group&
 /// Whether the members of a group send each other such messages.
 bool is_group_message(std::uint64_t type) {
   static const std::array types{
-      capnp::typeId<message::VoteRequest>(),   capnp::typeId<message::VoteReply>(),
-      capnp::typeId<message::AppendRequest>(), capnp::typeId<message::AppendReply>(),
-      capnp::typeId<message::SnapshotChunk>(), capnp::typeId<message::SnapshotReply>(),
-      capnp::typeId<message::TimeoutNow>(),       capnp::typeId<message::Admitted>(),
-      capnp::typeId<message::ReadIndex>(),     capnp::typeId<message::ReadIndexReply>(),
+      capnp::typeId<message::VoteRequest>(),        capnp::typeId<message::VoteReply>(),
+      capnp::typeId<message::AppendRequest>(),      capnp::typeId<message::AppendReply>(),
+      capnp::typeId<message::SnapshotChunk>(),      capnp::typeId<message::SnapshotReply>(),
+      capnp::typeId<message::TimeoutNow>(),         capnp::typeId<message::Admitted>(),
+      capnp::typeId<message::ReadIndex>(),          capnp::typeId<message::ReadIndexReply>(),
       capnp::typeId<message::RecoveryStateReply>(), capnp::typeId<message::ConfChangeRequest>(),
       capnp::typeId<message::OpenSession>()};
   return std::ranges::find(types, type) != types.end();
@@ -87,7 +89,8 @@ void role_base::on_exit() {
 }
 
 bool role_base::is_removed() const {
-  return store_->recovery.counts_for_quorum() && store_->configurations.is_removed(node().id, store_->commit);
+  return store_->recovery.counts_for_quorum() &&
+         store_->configurations.is_removed(node().id, store_->commit);
 }
 
 std::string role_base::removed_text() const {
@@ -101,8 +104,10 @@ bool role_base::has_granted_lease() const {
 
 duration role_base::election_timeout() {
   const auto min = static_cast<std::uint64_t>(duration{node().timing.election_timeout_min}.count());
-  const duration base_timeout{static_cast<duration::rep>(node().ports.random->between(min, 2 * min))};
-  return rules::election_backoff(epoch(), store_->last_leader_epoch) * base_timeout + vote_latency_factor * store_->vote_sync_latency;
+  const duration base_timeout{
+      static_cast<duration::rep>(node().ports.random->between(min, 2 * min))};
+  return rules::election_backoff(epoch(), store_->last_leader_epoch) * base_timeout +
+         vote_latency_factor * store_->vote_sync_latency;
 }
 
 void role_base::attach_log(std::function<void()> on_durable) {
@@ -112,7 +117,8 @@ void role_base::attach_log(std::function<void()> on_durable) {
 
 void role_base::store_vote(const vote& new_vote, std::function<void()> on_done) {
   // Epochs that a candidate skips are no elections in vain, after which everybody waits longer.
-  if (new_vote.epoch > epoch()) store_->last_leader_epoch.value += new_vote.epoch.value - epoch().next().value;
+  if (new_vote.epoch > epoch())
+    store_->last_leader_epoch.value += new_vote.epoch.value - epoch().next().value;
   log().store_vote(new_vote, [this, started_at = now(), on_done = std::move(on_done)] {
     if (leader_.is_none()) store_->vote_sync_latency = now() - started_at;
     on_done();
@@ -126,19 +132,21 @@ void role_base::transition_to(role next, std::string reason, frame pending, bool
   if (!pending.empty()) transition_->pending.push_back(std::move(pending));
   drain_pending(transition_->pending);
   attach_log([this] { finish_when_idle(); });
-  node().registry->cancel_redirect(group_->replica, handle());  // what is the seat's own goes there again
+  node().registry->cancel_redirect(group_->replica,
+                                   handle());  // what is the seat's own goes there again
   // The rest comes from there and is dropped, and its client asks again: kept for as long as the
   // disk may take, a request could be executed after its answer had been given and lost.
-  become(serve({}, {[](const node_status_changed&) {}, [](stop_request) {}}, [this](const frame& f) {
-    // The rival would ask again, but only after a while, in which nobody leads.
-    const bool is_vote_request = f.type() == capnp::typeId<message::VoteRequest>();
-    if (!is_vote_request || !transition_ || transition_->next != role::follower)
-      return report_dropped(node(), f, "no_actor");
-    std::erase_if(transition_->pending, [&f](const frame& older) {
-      return older.type() == f.type() && older.head().from.node == f.head().from.node;
-    });
-    transition_->pending.push_back(f);
-  }));
+  become(
+      serve({}, {[](const node_status_changed&) {}, [](stop_request) {}}, [this](const frame& f) {
+        // The rival would ask again, but only after a while, in which nobody leads.
+        const bool is_vote_request = f.type() == capnp::typeId<message::VoteRequest>();
+        if (!is_vote_request || !transition_ || transition_->next != role::follower)
+          return report_dropped(node(), f, "no_actor");
+        std::erase_if(transition_->pending, [&f](const frame& older) {
+          return older.type() == f.type() && older.head().from.node == f.head().from.node;
+        });
+        transition_->pending.push_back(f);
+      }));
   finish_when_idle();
 }
 
@@ -192,7 +200,9 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
   attach_loss_journal();
   // What is the seat's own goes back to it: frames for the seat come straight to its role.
   table.add(on_frame<message::WatchLeader>(
-      [supervisor = args_.supervisor](const frame& f, const understudy::sender&) { post(supervisor, f); }));
+      [supervisor = args_.supervisor](const frame& f, const understudy::sender&) {
+        post(supervisor, f);
+      }));
   table.add(recovery_state_handler(this));
   table.add(transfer_rejection_handler(this));  // unless the role has taken it already
   table.add(on<message::StatusRequest>(
@@ -293,17 +303,18 @@ void role_base::fill_members(message::ServiceStatus::Builder status) const {
     list[i].setPriority(group_->priority(member.node));
   }
   status.setMembersCommitted(current.index() <= store_->commit);
-  const bool is_waiting = !store_->recovery.counts_for_quorum() && (current.index().is_none() || leader_.is_none());
+  const bool is_waiting =
+      !store_->recovery.counts_for_quorum() && (current.index().is_none() || leader_.is_none());
   if (is_removed())
     status.setReason(removed_text());
   else if (current.find(node().id) == nullptr)
     status.setReason(node().name + " is no member of the group: add it with `members add`");
   else if (is_waiting)
     status.setReason(current.index().is_none()
-                      ? "no leader sends the log. If " + node().name +
-                            " is new, add it with `members add`; else start the other nodes"
-                      : "no leader sends " + node().name +
-                            " what its disk has lost: start the other nodes");
+                         ? "no leader sends the log. If " + node().name +
+                               " is new, add it with `members add`; else start the other nodes"
+                         : "no leader sends " + node().name +
+                               " what its disk has lost: start the other nodes");
 }
 
 void role_base::fill_status(message::ServiceStatus::Builder status) {
@@ -312,7 +323,7 @@ void role_base::fill_status(message::ServiceStatus::Builder status) {
   fill_disk_status(status, log(), store_->losses.get());
   const bool recovering = !store_->recovery.counts_for_quorum() && role_ == role::follower;
   const bool witness = store_->recovery.witness && role_ == role::follower;
-  status.setRole(is_removed()    ? "removed"
+  status.setRole(is_removed() ? "removed"
                  : recovering ? "recovering"
                  : witness    ? "witness"
                               : to_string(role_));

@@ -5,12 +5,13 @@
 /// A role whose handler throws (a broken invariant, a failed disk) ends with an error; its store
 /// dies with it and the replica is opened anew from the disk.
 
+#include <understudy/actor.hpp>
+
 #include "actors/leader_follower/election/voting_rules.hpp"
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/roles.hpp"
 #include "actors/leader_follower/store.hpp"
 #include "runtime/cluster/node_status.hpp"
-#include <understudy/actor.hpp>
 
 #include <memory>
 #include <string>
@@ -25,7 +26,7 @@ struct role_args {
   group_ptr group;
   caf::actor supervisor;
   std::shared_ptr<std::unique_ptr<replica_store>> store;
-  std::string reason;        ///< why the role before it ended
+  std::string reason;     ///< why the role before it ended
   bool transfer = false;  ///< candidate: the leader asked for this election
 };
 
@@ -58,7 +59,9 @@ class role_base : public node_actor, public inspectable {
   node_id leader() const { return leader_; }
   bool is_leader() const { return leader_ == node().id; }
   /// The members of the group, as this replica's log has it.
-  const understudy::group_configuration& configuration() const { return store_->configurations.latest(); }
+  const understudy::group_configuration& configuration() const {
+    return store_->configurations.latest();
+  }
   /// This node was removed from the group, and knows it: it no longer gets what is written. One
   /// that was never added has nothing that could be out of date.
   bool is_removed() const;
@@ -68,7 +71,9 @@ class role_base : public node_actor, public inspectable {
   void publish_member_addresses();
   /// A node's name, also of one that the configuration file does not have.
   std::string name_of(node_id node) const;
-  rules::log_position log_end() const { return {store_->log->last_epoch(), store_->log->last_index()}; }
+  rules::log_position log_end() const {
+    return {store_->log->last_epoch(), store_->log->last_index()};
+  }
 
   /// What time it is in the group; see group_clock.hpp.
   std::int64_t group_time_ms() { return store_->clock.now_ms(*node().ports.clock, *node().clocks); }
@@ -90,7 +95,8 @@ class role_base : public node_actor, public inspectable {
   /// wait until a large value is through.
   template <class Body, class Fill>
   void send_to(node_id to, Fill&& fill, std::size_t words_hint = 16) {
-    (void)node().send(to, make_frame<Body>(replica_envelope(true), std::forward<Fill>(fill), words_hint));
+    (void)node().send(
+        to, make_frame<Body>(replica_envelope(true), std::forward<Fill>(fill), words_hint));
   }
   template <class Body, class Fill>
   void broadcast(const std::vector<node_id>& to, Fill&& fill) {

@@ -52,7 +52,8 @@ caf::behavior role_supervisor::make_behavior() {
   register_as(group_->replica);
   start_opening();
   dispatch_table table{{on<message::WatchLeader>([this](auto, const understudy::sender& from) {
-    watchers_.add(from, {.leader = leader_.leader, .epoch = leader_.epoch, .reason = leader_.reason});
+    watchers_.add(from,
+                  {.leader = leader_.leader, .epoch = leader_.epoch, .reason = leader_.reason});
   })}};
   return serve(std::move(table),
                {[this](const role_ended& ended) { on_role_ended(ended); },
@@ -66,7 +67,8 @@ void role_supervisor::start_opening() {
       lane::log,
       [ports = node().ports, spec = group_]() -> result<std::unique_ptr<replica_store>> {
         try {
-          auto checked = ensure_partition_count(*ports.disk, spec->service.name(), spec->partition.count);
+          auto checked =
+              ensure_partition_count(*ports.disk, spec->service.name(), spec->partition.count);
           if (!checked) return checked.error();
           return open_store(ports, spec->directory, spec->limits, spec->engine);
         } catch (const std::exception& e) {
@@ -91,14 +93,15 @@ void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> sto
   // If a majority of the disks went back in time, nobody remembers which epochs there were since.
   // A second leader of one of these epochs would write other entries under the same index and
   // epoch.
-  if (!(*store)->epoch().is_none()) (*store)->epochs_to_skip = (*store)->incarnation >> 1 & epochs_skipped_max;
+  if (!(*store)->epoch().is_none())
+    (*store)->epochs_to_skip = (*store)->incarnation >> 1 & epochs_skipped_max;
   (*store)->last_leader_epoch = (*store)->epoch();
   // A restart forgets the lease promise, and whether there was one: assume the longest.
   if (!fresh && !mutant(bug::lease_grant_lost_on_restart))
     (*store)->lease_granted_until = now() + node().timing.election_timeout_min;
   start_role(fresh ? role::bootstrap : role::follower,
-        std::make_shared<std::unique_ptr<replica_store>>(std::move(*store)), "the node started",
-        false);
+             std::make_shared<std::unique_ptr<replica_store>>(std::move(*store)),
+             "the node started", false);
 }
 
 void role_supervisor::start_role(role next, store_box store, std::string reason, bool transfer) {
@@ -108,7 +111,9 @@ void role_supervisor::start_role(role next, store_box store, std::string reason,
       severity::info, "role_started",
       {{"service", group_->name}, {"role", to_string(next)}, {"why", args.reason}});
   switch (next) {
-    case role::bootstrap: role_ = system().spawn<bootstrap_actor>(std::move(args), bootstrap); break;
+    case role::bootstrap:
+      role_ = system().spawn<bootstrap_actor>(std::move(args), bootstrap);
+      break;
     case role::follower: role_ = system().spawn<follower_actor>(std::move(args), follower); break;
     case role::candidate:
       role_ = system().spawn<candidate_actor>(std::move(args), candidate);
@@ -117,7 +122,8 @@ void role_supervisor::start_role(role next, store_box store, std::string reason,
       node().ports.log->write(
           group_->partition_event_severity(),
           node().name + " is leader" +
-              (group_->partition.is_sole() && group_->is_only_service ? "" : " of " + group_->name) +
+              (group_->partition.is_sole() && group_->is_only_service ? ""
+                                                                      : " of " + group_->name) +
               ", epoch " + to_string((*args.store)->epoch()) + ": " + args.reason);
       role_ = system().spawn<leader_actor>(std::move(args), leader);
       break;
@@ -141,7 +147,8 @@ void role_supervisor::on_role_down(const caf::down_msg& down) {
   role_ = nullptr;
   if (!pending_transition_ || !pending_transition_->store) {
     if (is_stopping()) return quit();
-    if (pending_transition_) return fail("the replica is opened anew: " + pending_transition_->reason);
+    if (pending_transition_)
+      return fail("the replica is opened anew: " + pending_transition_->reason);
     node().ports.log->write(severity::error, "role_crashed",
                             {{"service", group_->name},
                              {"role", to_string(current_role_)},

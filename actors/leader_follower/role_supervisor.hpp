@@ -9,10 +9,11 @@
 /// from what the disk holds, with backoff. On user_shutdown the role winds down first (a leader
 /// hands over), then the seat syncs what was not and ends.
 
+#include <understudy/actor.hpp>
+
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/roles.hpp"
 #include "actors/replica/client_messages.hpp"
-#include <understudy/actor.hpp>
 
 #include <deque>
 

@@ -51,7 +51,7 @@ using leader_actor = role_actor<struct leader_state>;
 /// A role's last word to its seat.
 struct role_ended {
   role next;
-  std::string reason;        ///< plain words: "a was not heard for 412 ms"
+  std::string reason;     ///< plain words: "a was not heard for 412 ms"
   bool transfer = false;  ///< to candidate: the leader asked for it, stand without asking first
   std::vector<frame> pending;  ///< what made it retire, and reads that wait; for the next role
   std::shared_ptr<std::unique_ptr<replica_store>> store;

@@ -23,7 +23,7 @@ state_change view_of(message::Change::Reader change) {
 
 /// What was given up here may be committed after all.
 void resolve_losses(loss_journal& losses, const log_entry& entry,
-                   message::LogEntry::Reader content) {
+                    message::LogEntry::Reader content) {
   losses.on_entry_survived(entry.epoch, entry.index);
   const auto outcomes = content.getOutcomes();
   std::vector<bool> changed(outcomes.size(), false);  // a retry asks for the same mode

@@ -7,17 +7,17 @@
 /// (applied, log.last_index()]; the state is exact once applied >= complete (see
 /// runtime/storage/snapshot/snapshot_format.hpp).
 
+#include "actors/leader_follower/reads/staleness_bound.hpp"
 #include "actors/leader_follower/recovery/epoch_history.hpp"
 #include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/replication/entry.hpp"
-#include "actors/leader_follower/reads/staleness_bound.hpp"
+#include "actors/leader_follower/requests/client_sessions.hpp"
 #include "actors/leader_follower/requests/group_clock.hpp"
 #include "actors/leader_follower/requests/rejected_requests.hpp"
-#include "actors/leader_follower/requests/client_sessions.hpp"
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
+#include "runtime/node/context.hpp"
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/loss_journal/loss_journal.hpp"
-#include "runtime/node/context.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <algorithm>
@@ -36,24 +36,24 @@ struct replica_store {
   client_sessions sessions;
   rejected_requests rejected;  ///< not replicated
   staleness_bound staleness;   ///< not replicated
-  group_clock clock;   ///< counts on between what entries and leaders tell
+  group_clock clock;           ///< counts on between what entries and leaders tell
   epoch_history history;
-  configuration_history configurations;                    ///< by the log, down to its newest entry
-  durable_marks marks;                      ///< the same
-  std::uint64_t incarnation = 0;                 ///< another one each time that the store is opened
-  std::uint64_t epochs_to_skip = 0;               ///< epochs left out before the next that it stands for
+  configuration_history configurations;  ///< by the log, down to its newest entry
+  durable_marks marks;                   ///< the same
+  std::uint64_t incarnation = 0;         ///< another one each time that the store is opened
+  std::uint64_t epochs_to_skip = 0;      ///< epochs left out before the next that it stands for
   std::unique_ptr<loss_journal> losses;  ///< null in tests of rules
   log_index commit;
   log_index applied;
   std::deque<log_entry> unapplied;
   time_point opened_at{};
-  understudy::epoch last_leader_epoch;                             ///< from here on elections in vain are counted
-  duration vote_sync_latency{};                      ///< to be durable, the last one since it knew a leader
-  understudy::epoch pinned_epoch;                          ///< own epoch that an operator asked for
-  time_point lease_granted_until{};               ///< until then no vote for anybody: see lease.hpp
-  understudy::epoch lossy_election_epoch;              ///< newest own epoch that too few sure voters gave
-  log_index consistent_index;                        ///< of the snapshot that the state was loaded from
-  std::uint64_t bytes_since_snapshot = 0;    ///< of applied entries
+  understudy::epoch last_leader_epoch;     ///< from here on elections in vain are counted
+  duration vote_sync_latency{};            ///< to be durable, the last one since it knew a leader
+  understudy::epoch pinned_epoch;          ///< own epoch that an operator asked for
+  time_point lease_granted_until{};        ///< until then no vote for anybody: see lease.hpp
+  understudy::epoch lossy_election_epoch;  ///< newest own epoch that too few sure voters gave
+  log_index consistent_index;              ///< of the snapshot that the state was loaded from
+  std::uint64_t bytes_since_snapshot = 0;  ///< of applied entries
   std::unique_ptr<understudy::snapshot_manager> snapshots;  ///< null in tests of rules
   understudy::recovery_state recovery;
   /// What the log that was set aside said of votes. The follower writes it into the new log before
@@ -65,7 +65,7 @@ struct replica_store {
   };
   std::optional<salvaged_vote> salvaged;
   bool last_vote_intact = false;  ///< the vote of the log set aside is in this one
-  std::string recovery_path;       ///< empty in tests of rules
+  std::string recovery_path;      ///< empty in tests of rules
 
   understudy::epoch epoch() const { return log->vote().epoch; }
   /// That this replica stands for next.

@@ -6,7 +6,8 @@
 
 namespace understudy::leader_leader {
 
-caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group replica_group) {
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,
+                         multi_writer::group replica_group) {
   for (const auto& each : node->nodes) replica_group.replicas.push_back(each.id);
   return system.spawn<leader>(node, std::move(replica_group));
 }
@@ -14,11 +15,13 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_
 /// Clients ask again for what comes before this node may lead.
 void leader::handle_request(const frame& request_frame, const understudy::sender& from) {
   if (!is_serving()) return;
-  if (request_frame.type() != capnp::typeId<message::SubmitBatch>()) return execute(request_frame, from);
+  if (request_frame.type() != capnp::typeId<message::SubmitBatch>())
+    return execute(request_frame, from);
   if (!session_barrier_)
     session_barrier_ = std::make_unique<session_barrier>(
         *this, group_config(), local_store(), replication(),
-        [this](const frame& request, const understudy::sender& client, const std::optional<rejection>& rejection_reason) {
+        [this](const frame& request, const understudy::sender& client,
+               const std::optional<rejection>& rejection_reason) {
           if (is_serving()) execute(request, client, {.reject_with = rejection_reason});
         });
   session_barrier_->submit(request_frame, from);
@@ -47,7 +50,9 @@ void leader::check_for_foreign_nodes() {
     reason = std::move(one);
   }
   if (foreign_nodes == 0) return foreign_cluster_reason_.clear();
-  if (!foreign_cluster_reason_.empty() || foreign_nodes < (is_serving() ? group_config().majority() : 1)) return;
+  if (!foreign_cluster_reason_.empty() ||
+      foreign_nodes < (is_serving() ? group_config().majority() : 1))
+    return;
   foreign_cluster_reason_ = std::move(reason);
   if (is_serving()) stop_serving();
 }
@@ -61,8 +66,10 @@ node_id leader::current_leader() const {
   return is_serving() ? node().id : node_id{};
 }
 
-bool leader::can_start_serving(const multi_writer::anti_entropy::peer_summary& peers, duration waited) const {
-  return foreign_cluster_reason_.empty() && (waited >= catch_up_timeout || (peers.caught_up && peers.all_contacted));
+bool leader::can_start_serving(const multi_writer::anti_entropy::peer_summary& peers,
+                               duration waited) const {
+  return foreign_cluster_reason_.empty() &&
+         (waited >= catch_up_timeout || (peers.caught_up && peers.all_contacted));
 }
 
 bool leader::runs_periodic_tasks() const {

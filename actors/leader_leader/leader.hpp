@@ -13,7 +13,8 @@
 
 namespace understudy::leader_leader {
 
-caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group replica_group);
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,
+                         multi_writer::group replica_group);
 
 class leader final : public multi_writer::replica_base {
  public:
@@ -27,7 +28,8 @@ class leader final : public multi_writer::replica_base {
  private:
   void handle_request(const frame& request_frame, const understudy::sender& from) override;
   node_id current_leader() const override;
-  bool can_start_serving(const multi_writer::anti_entropy::peer_summary& peers, duration waited) const override;
+  bool can_start_serving(const multi_writer::anti_entropy::peer_summary& peers,
+                         duration waited) const override;
   bool runs_periodic_tasks() const override;
   std::string not_serving_reason() const override { return foreign_cluster_reason_; }
   void on_peer_progress() override;

@@ -30,9 +30,10 @@ void session_barrier::submit(const frame& request, const sender& from) {
   if (bytes_ + request.size() > group_.limits.pending_request_bytes)
     return execute_(request, from,
                     rejection{message::Reason::OVERLOADED,
-                            "too many requests wait for what other leaders have, try again"});
+                              "too many requests wait for what other leaders have, try again"});
   const duration timeout = std::chrono::milliseconds{batch.getTimeoutMillis()};
-  next.deadline += covers_client_vector(next) ? 2 * duration{self_.node().timing.leader_heartbeat} : timeout * 9 / 10;
+  next.deadline += covers_client_vector(next) ? 2 * duration{self_.node().timing.leader_heartbeat}
+                                              : timeout * 9 / 10;
   bytes_ += request.size();
   held_requests_.push_back(std::move(next));
   anti_entropy_.refresh_staleness();
@@ -54,10 +55,10 @@ void session_barrier::release_ready() {
     else
       execute_(each.request, each.from,
                rejection{message::Reason::UNREACHABLE,
-                       "this node has not got what its client has seen at another one"});
+                         "this node has not got what its client has seen at another one"});
   }
   held_requests_.insert(held_requests_.begin(), std::make_move_iterator(left.begin()),
-                  std::make_move_iterator(left.end()));
+                        std::make_move_iterator(left.end()));
   if (!held_requests_.empty()) anti_entropy_.unquiesce();  // they end in time
 }
 

@@ -19,11 +19,17 @@ namespace understudy::leader_leader {
 class session_barrier {
  public:
   /// Executes the request, or refuses it for the given reason.
-  using execute_callback = std::function<void(const frame&, const sender&, const std::optional<rejection>&)>;
+  using execute_callback =
+      std::function<void(const frame&, const sender&, const std::optional<rejection>&)>;
 
-  session_barrier(node_actor& self, const multi_writer::group& replica_group, const multi_writer::store& local_store,
-          multi_writer::anti_entropy& peers, execute_callback execute)
-      : self_(self), group_(replica_group), store_(local_store), anti_entropy_(peers), execute_(std::move(execute)) {}
+  session_barrier(node_actor& self, const multi_writer::group& replica_group,
+                  const multi_writer::store& local_store, multi_writer::anti_entropy& peers,
+                  execute_callback execute)
+      : self_(self),
+        group_(replica_group),
+        store_(local_store),
+        anti_entropy_(peers),
+        execute_(std::move(execute)) {}
 
   /// A SubmitBatch.
   void submit(const frame& request, const sender& from);
@@ -34,12 +40,14 @@ class session_barrier {
   struct held_request {
     frame request;
     sender from;
-    crdt::version_vector client_vector;          ///< by its client
+    crdt::version_vector client_vector;     ///< by its client
     std::optional<duration> staleness_max;  ///< of the answer's age
     time_point deadline;
   };
   bool is_fresh(const held_request& held) const;
-  bool covers_client_vector(const held_request& held) const { return store_.records().applied().covers(held.client_vector); }
+  bool covers_client_vector(const held_request& held) const {
+    return store_.records().applied().covers(held.client_vector);
+  }
 
   node_actor& self_;
   const multi_writer::group& group_;

@@ -7,10 +7,11 @@
 namespace understudy::leaderless {
 
 log_index first_divergent_index(const multi_writer::log_directory& log,
-                         const multi_writer::store::local_tail& tail,
-                         const std::vector<crdt::version_vector>& peer_vectors) {
+                                const multi_writer::store::local_tail& tail,
+                                const std::vector<crdt::version_vector>& peer_vectors) {
   const auto elsewhere = [&](const multi_writer::entry_range& what) {
-    return std::ranges::any_of(peer_vectors, [&](const auto& has) { return has.covers(what.last_dot()); });
+    return std::ranges::any_of(peer_vectors,
+                               [&](const auto& has) { return has.covers(what.last_dot()); });
   };
   if (mutant(bug::divergent_tail_kept)) return {};
   if (peer_vectors.empty() || tail.last < log.first() || elsewhere(log.at(tail.last))) return {};

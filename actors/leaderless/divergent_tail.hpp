@@ -16,7 +16,7 @@ namespace understudy::leaderless {
 
 /// From where on the log is to be cut: none: nowhere. `others`: what each other owner has.
 log_index first_divergent_index(const multi_writer::log_directory& log,
-                         const multi_writer::store::local_tail& tail,
-                         const std::vector<crdt::version_vector>& peer_vectors);
+                                const multi_writer::store::local_tail& tail,
+                                const std::vector<crdt::version_vector>& peer_vectors);
 
 }  // namespace understudy::leaderless

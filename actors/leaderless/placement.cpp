@@ -1,7 +1,7 @@
 #include "actors/leaderless/placement.hpp"
 
-#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 
 #include <xxhash.h>
 
@@ -71,7 +71,7 @@ std::string describe(const placement& table) {
 }  // namespace
 
 placement make_placement(std::vector<std::string> nodes, std::size_t replicas,
-                       std::uint32_t partitions) {
+                         std::uint32_t partitions) {
   std::ranges::sort(nodes);
   const auto count = replicas == 0 ? nodes.size() : std::min(replicas, nodes.size());
   return {1, partitions, count, std::move(nodes)};
@@ -82,7 +82,8 @@ std::uint64_t placement_hash(const placement& table) {
   return XXH3_64bits(text.data(), text.size());
 }
 
-status store_or_verify_placement(disk& storage, const std::string& directory, const placement& configured) {
+status store_or_verify_placement(disk& storage, const std::string& directory,
+                                 const placement& configured) {
   const auto path = directory + "/table";
   const auto stored = load(storage, path);
   if (!stored) return stored.error();

@@ -8,6 +8,7 @@
 /// configuration says something else than the file; corrupted; newer_format; what the disk reports.
 
 #include <understudy/error.hpp>
+
 #include "runtime/ports/disk.hpp"
 
 #include <cstddef>
@@ -28,13 +29,14 @@ struct placement {
 
 /// `replicas`: 0 or more than there are nodes: all of them. `nodes`: in any order.
 placement make_placement(std::vector<std::string> nodes, std::size_t replicas,
-                       std::uint32_t partitions);
+                         std::uint32_t partitions);
 
 /// Stands for it where nodes compare theirs.
 std::uint64_t placement_hash(const placement& table);
 
 /// Stores it in a directory that has none, and compares it with the one that is there. Blocks: a
 /// job for the executor, or before anything runs.
-status store_or_verify_placement(disk& storage, const std::string& directory, const placement& configured);
+status store_or_verify_placement(disk& storage, const std::string& directory,
+                                 const placement& configured);
 
 }  // namespace understudy::leaderless

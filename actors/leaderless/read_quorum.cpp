@@ -7,13 +7,15 @@
 
 namespace understudy::leaderless {
 
-std::string quorum_unavailable_text(std::size_t needed, const multi_writer::group& replica_group, std::size_t reached) {
-  return std::to_string(needed) + " of " + std::to_string(replica_group.replicas.size()) + " owners needed, " +
-         std::to_string(reached) + " reachable";
+std::string quorum_unavailable_text(std::size_t needed, const multi_writer::group& replica_group,
+                                    std::size_t reached) {
+  return std::to_string(needed) + " of " + std::to_string(replica_group.replicas.size()) +
+         " owners needed, " + std::to_string(reached) + " reachable";
 }
 
-read_quorum::read_quorum(node_actor& self, const multi_writer::group& replica_group, bool all_replicas,
-               multi_writer::anti_entropy& peers, execute_callback execute)
+read_quorum::read_quorum(node_actor& self, const multi_writer::group& replica_group,
+                         bool all_replicas, multi_writer::anti_entropy& peers,
+                         execute_callback execute)
     : self_(self),
       group_(replica_group),
       all_replicas_(all_replicas),
@@ -27,7 +29,7 @@ void read_quorum::submit(const frame& request, const sender& from) {
   if (bytes_ + request.size() > group_.limits.pending_request_bytes)
     return execute_(request, from,
                     rejection{message::Reason::OVERLOADED,
-                            "too many requests wait for the other owners, try again"});
+                              "too many requests wait for the other owners, try again"});
   if (const auto reason = check_quorum()) return execute_(request, from, reason);
   bytes_ += request.size();
   queue_.push_back({request, from, self_.now()});
@@ -125,7 +127,8 @@ void read_quorum::restart_rounds_after_pause() {
 
 /// The process may stand still between any two of them.
 void read_quorum::execute_completed_rounds() {
-  for (restart_rounds_after_pause(); !rounds_.empty() && is_complete(rounds_.front()); restart_rounds_after_pause()) {
+  for (restart_rounds_after_pause(); !rounds_.empty() && is_complete(rounds_.front());
+       restart_rounds_after_pause()) {
     auto& requests = rounds_.front().requests;
     if (requests.empty()) {
       rounds_.pop_front();
@@ -140,7 +143,8 @@ void read_quorum::execute_completed_rounds() {
 bool read_quorum::is_complete(const round& pending) {
   if (barrier_round_ != 0 && anti_entropy_.all_replied(barrier_round_)) barrier_round_ = 0;
   if (barrier_round_ != 0) return false;
-  return has_lease_quorum() || (pending.number != 0 && anti_entropy_.reply_count(pending.number) + 1 >= quorum_size_);
+  return has_lease_quorum() ||
+         (pending.number != 0 && anti_entropy_.reply_count(pending.number) + 1 >= quorum_size_);
 }
 
 void read_quorum::tick() {
@@ -170,7 +174,8 @@ std::vector<read_quorum::queued_request> read_quorum::release_all() {
   for (auto& each : std::exchange(rounds_, {}))
     std::ranges::move(each.requests, std::back_inserter(all));
   std::ranges::move(std::exchange(queue_, {}), std::back_inserter(all));
-  std::erase_if(all, [this](const queued_request& each) { return each.from.node == self_.node().id; });
+  std::erase_if(all,
+                [this](const queued_request& each) { return each.from.node == self_.node().id; });
   bytes_ = 0;
   return all;
 }
@@ -181,10 +186,12 @@ std::optional<rejection> read_quorum::check_quorum() const {
   const auto reached = anti_entropy_.serving_count() + 1;
   const duration timeout = self_.node().timing.heartbeat_timeout;
   if (reached >= quorum_size_ || self_.now() - last_quorum_at_ < timeout) return std::nullopt;
-  return rejection{message::Reason::UNREACHABLE, quorum_unavailable_text(quorum_size_, group_, reached)};
+  return rejection{message::Reason::UNREACHABLE,
+                   quorum_unavailable_text(quorum_size_, group_, reached)};
 }
 
-void read_quorum::dispatch(const queued_request& queued, const std::optional<rejection>& rejection_reason) {
+void read_quorum::dispatch(const queued_request& queued,
+                           const std::optional<rejection>& rejection_reason) {
   bytes_ -= queued.request.size();
   execute_(queued.request, queued.from, rejection_reason);
   last_round_wrote_ = anti_entropy_.has_unacknowledged_writes();

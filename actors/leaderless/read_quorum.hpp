@@ -33,7 +33,8 @@
 namespace understudy::leaderless {
 
 /// "2 of 3 owners needed, 1 reachable"
-std::string quorum_unavailable_text(std::size_t needed, const multi_writer::group& replica_group, std::size_t reached);
+std::string quorum_unavailable_text(std::size_t needed, const multi_writer::group& replica_group,
+                                    std::size_t reached);
 
 class read_quorum {
  public:
@@ -48,11 +49,12 @@ class read_quorum {
   static constexpr std::size_t linger_bytes = chunk_bytes / 2;
 
   /// Executes the request, or refuses it for the given reason.
-  using execute_callback = std::function<void(const frame&, const sender&, const std::optional<rejection>&)>;
+  using execute_callback =
+      std::function<void(const frame&, const sender&, const std::optional<rejection>&)>;
 
   /// `every`: asks every owner, not only a majority.
   read_quorum(node_actor& self, const multi_writer::group& replica_group, bool all_replicas,
-         multi_writer::anti_entropy& peers, execute_callback execute);
+              multi_writer::anti_entropy& peers, execute_callback execute);
 
   void submit(const frame& request, const sender& from);
   /// Another owner may have executed requests until now. It has heard of this one before it hears
@@ -96,16 +98,17 @@ class read_quorum {
   std::size_t quorum_size_;  ///< owners, with this one
   multi_writer::anti_entropy& anti_entropy_;
   execute_callback execute_;
-  time_point last_active_at_;              ///< last
-  time_point last_quorum_at_;             ///< last when not waiting for others to take requests
-  request_queue queue_;                      ///< wait for the next question
-  std::deque<round> rounds_;    ///< under way, the oldest first
-  time_point round_started_at_{};         ///< the newest
+  time_point last_active_at_;        ///< last
+  time_point last_quorum_at_;        ///< last when not waiting for others to take requests
+  request_queue queue_;              ///< wait for the next question
+  std::deque<round> rounds_;         ///< under way, the oldest first
+  time_point round_started_at_{};    ///< the newest
   std::uint64_t barrier_round_ = 0;  ///< this one, before anything is executed; 0: none
-  std::size_t bytes_ = 0;         ///< of all that wait
+  std::size_t bytes_ = 0;            ///< of all that wait
   duration linger_max_ = linger_remote;
   bool lingering_ = false;  ///< more requests may be in the mailbox, or in the sockets
-  bool last_round_wrote_ = false;     ///< the last ones did; reads cost no sync, and gain nothing by waiting
+  bool last_round_wrote_ =
+      false;  ///< the last ones did; reads cost no sync, and gain nothing by waiting
   bool timer_armed_ = false;
 };
 

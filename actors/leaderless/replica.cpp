@@ -35,14 +35,15 @@ node_id executor_named_by(const frame& request_frame) {
   return {opened.body<message::SubmitBatch>().getExecutor()};
 }
 
-std::vector<node_id> direct_targets_of(const multi_writer::group& replica_group, const replica_tracker& tracker) {
+std::vector<node_id> direct_targets_of(const multi_writer::group& replica_group,
+                                       const replica_tracker& tracker) {
   return replica_group.clients_coordinate ? tracker.responsive_replicas() : std::vector<node_id>{};
 }
 
 }  // namespace
 
-caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group replica_group,
-                      std::size_t replication_factor) {
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,
+                         multi_writer::group replica_group, std::size_t replication_factor) {
   std::vector<node_id> nodes;
   std::vector<std::string> names;
   for (const auto& each : node->nodes) {
@@ -51,7 +52,8 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_
   }
   replica_group.replicas = replicas_of(replica_group.partition, nodes, replication_factor);
   replica_group.strict = true;
-  replica_group.placement_hash = placement_hash(make_placement(std::move(names), replication_factor, replica_group.partition.count));
+  replica_group.placement_hash = placement_hash(
+      make_placement(std::move(names), replication_factor, replica_group.partition.count));
   if (std::ranges::find(replica_group.replicas, node->id) == replica_group.replicas.end())
     return system.spawn<proxy>(node, std::move(replica_group));
   return system.spawn<replica>(node, std::move(replica_group));
@@ -61,7 +63,8 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_
 
 replica::replica(caf::actor_config& config, node_ptr node, multi_writer::group replica_group)
     : multi_writer::replica_base(config, std::move(node), std::move(replica_group)),
-      tracker_(*this, group_config().replicas, group_config().placement_hash, [this] { on_executor_changed(); }),
+      tracker_(*this, group_config().replicas, group_config().placement_hash,
+               [this] { on_executor_changed(); }),
       forwarding_buffer_(group_config().limits.pending_request_bytes),
       standby_requests_(group_config().limits.pending_request_bytes) {}
 
@@ -96,7 +99,8 @@ std::vector<typed_handler> replica::extra_frame_handlers() {
             majority_quorum_->query_all_replicas();
           }),
           on<message::ExecuteStandby>([this](auto which, const understudy::sender&) {
-            const auto copy = standby_requests_.find({which.getSession()}, {which.getFirstSequence()});
+            const auto copy =
+                standby_requests_.find({which.getSession()}, {which.getFirstSequence()});
             if (!copy.batch.empty()) handle_locally(copy.batch, copy.from);
           })};
 }
@@ -118,7 +122,8 @@ void replica::handle_request(const frame& request_frame, const understudy::sende
   if (named.is_none() || named == node().id) return handle_locally(request_frame, from);
   if (!is_serving()) return;
   // Its entries may have come before it.
-  if (standby_requests_.add(request_frame, from, now(), local_store().requests())) execute(request_frame, from, {.entries_only = true});
+  if (standby_requests_.add(request_frame, from, now(), local_store().requests()))
+    execute(request_frame, from, {.entries_only = true});
 }
 
 /// Tells clients whose requests others have executed that the entries are on this disk, too.
@@ -147,7 +152,8 @@ void replica::handle_locally(const frame& request_frame, const understudy::sende
     return;
   }
   if (!is_serving()) return;
-  if (to == node().id || !forwarding_buffer_.hold(request_frame, from, now())) majority_quorum().submit(request_frame, from);
+  if (to == node().id || !forwarding_buffer_.hold(request_frame, from, now()))
+    majority_quorum().submit(request_frame, from);
 }
 
 /// The other owner may have executed some of them meanwhile.
@@ -182,7 +188,8 @@ replica::route replica::route_of(const frame& request_frame) const {
 std::unique_ptr<leaderless::read_quorum> replica::make_read_quorum(bool all_replicas) {
   return std::make_unique<leaderless::read_quorum>(
       *this, group_config(), all_replicas, replication(),
-      [this](const frame& request_frame, const understudy::sender& from, const std::optional<rejection>& rejection_reason) {
+      [this](const frame& request_frame, const understudy::sender& from,
+             const std::optional<rejection>& rejection_reason) {
         if (is_serving()) execute(request_frame, from, {rejection_reason, !rejection_reason});
       });
 }
@@ -206,15 +213,20 @@ void replica::advance_quorums() {
 /// is all only if so many of them are asked that one of each majority is left among them. One that
 /// has its disk begins when the others would have noticed that it is an older one; or alone, and
 /// then it can only say so.
-bool replica::can_start_serving(const multi_writer::anti_entropy::peer_summary& peers, duration waited) const {
+bool replica::can_start_serving(const multi_writer::anti_entropy::peer_summary& peers,
+                                duration waited) const {
   if (replication().peer_detected_rollback() || !tail_settled_) return false;
-  if (!local_store().is_initialized() && peers.initialized_peers == 0 && !tracker_.has_placement_quorum()) return false;
+  if (!local_store().is_initialized() && peers.initialized_peers == 0 &&
+      !tracker_.has_placement_quorum())
+    return false;
   if (!local_store().is_initialized())
-    return peers.all_contacted || peers.serving_peers >= group_config().majority() || mutant(bug::lost_disk_trusted);
+    return peers.all_contacted || peers.serving_peers >= group_config().majority() ||
+           mutant(bug::lost_disk_trusted);
   const bool timed_out = waited >= duration{node().timing.heartbeat_timeout};
   // Others that begin at the same time are heard within a few heartbeats: both would execute.
   const bool alone = !peers.all_contacted && waited < 3 * duration{node().timing.heartbeat};
-  if (replication().passed_rollback_check()) return peers.caught_up_with_reachable && ((tracker_.all_reported() && !alone) || timed_out);
+  if (replication().passed_rollback_check())
+    return peers.caught_up_with_reachable && ((tracker_.all_reported() && !alone) || timed_out);
   return replication().reachable_count() + 1 < group_config().majority() && timed_out;
 }
 
@@ -224,7 +236,8 @@ std::string replica::not_serving_reason() const {
     return "the configuration files of " + node().name + " and " + node().name_of(other) +
            " name other nodes, replicas or partitions";
   const auto peers = replication().summarize_peers();
-  if (!peers.all_contacted || peers.initialized_peers > 0 || tracker_.has_placement_quorum()) return {};
+  if (!peers.all_contacted || peers.initialized_peers > 0 || tracker_.has_placement_quorum())
+    return {};
   return "a new cluster begins once a majority of all nodes has the same nodes, replicas and "
          "partitions in its configuration";
 }
@@ -237,7 +250,8 @@ void replica::check_divergent_tail() {
   const auto all = replication().peer_vectors();
   const auto peers = replication().summarize_peers();
   if (!all) {
-    tail_settled_ = local_store().tail().last.is_none() || (peers.all_contacted && peers.serving_peers == 0) ||
+    tail_settled_ = local_store().tail().last.is_none() ||
+                    (peers.all_contacted && peers.serving_peers == 0) ||
                     now() - opened_at_ >= duration{node().timing.heartbeat_timeout};
     return;
   }
@@ -286,17 +300,21 @@ void replica::on_serving_changed() {
 replica_tracker::readiness replica::compute_readiness() const {
   if (!is_serving()) return replica_tracker::readiness::UNAVAILABLE;
   // It cannot take what it lacks, and without that it answers nothing: the next owner can.
-  if (local_store().log().is_full() && replication().is_behind()) return replica_tracker::readiness::UNAVAILABLE;
+  if (local_store().log().is_full() && replication().is_behind())
+    return replica_tracker::readiness::UNAVAILABLE;
   // While it lacks what the others had when it heard them again, the next owner is faster.
-  const bool current =
-      local_store().records().applied().covers(replication().reconnect_vector()) && now() >= yield_until_;
-  const bool can = current && replication().serving_count() + 1 >= group_config().majority() && !local_store().log().is_full();
+  const bool current = local_store().records().applied().covers(replication().reconnect_vector()) &&
+                       now() >= yield_until_;
+  const bool can = current && replication().serving_count() + 1 >= group_config().majority() &&
+                   !local_store().log().is_full();
   return can ? replica_tracker::readiness::READY : replica_tracker::readiness::REJECTING;
 }
 
 std::string replica::rejection_reason() const {
   const auto reached = replication().serving_count() + 1;
-  return reached < group_config().majority() ? quorum_unavailable_text(group_config().majority(), group_config(), reached) : std::string{};
+  return reached < group_config().majority()
+             ? quorum_unavailable_text(group_config().majority(), group_config(), reached)
+             : std::string{};
 }
 
 void replica::on_executor_changed() {
@@ -320,25 +338,31 @@ void replica::on_executor_changed() {
 proxy::proxy(caf::actor_config& config, node_ptr node, multi_writer::group replica_group)
     : node_actor(config, std::move(node)),
       group_(std::move(replica_group)),
-      tracker_(*this, group_.replicas, group_.placement_hash, [this] { watchers_.notify(make_leader_notice()); }) {}
+      tracker_(*this, group_.replicas, group_.placement_hash,
+               [this] { watchers_.notify(make_leader_notice()); }) {}
 
 caf::behavior proxy::make_behavior() {
   register_as(replica_key(group_.service.name(), group_.partition));
   watch_nodes(*this);
   after(proxy_tick_interval, [this] { tick(); });
-  const auto pass = [this](const frame& request_frame, const understudy::sender& from) { forward(request_frame, from); };
+  const auto pass = [this](const frame& request_frame, const understudy::sender& from) {
+    forward(request_frame, from);
+  };
   return serve(
       dispatch_table{
           {on_frame<message::SubmitBatch>(pass), on_frame<message::OpenSession>(pass),
-           on<message::ReplicaAvailability>(
-               [this](auto state, const understudy::sender& from) { tracker_.on_update(state, from); }),
-           on<message::WatchReplica>(
-               [this](auto, const understudy::sender& from) { tracker_.reply_to_watch(from.reply_address()); }),
+           on<message::ReplicaAvailability>([this](auto state, const understudy::sender& from) {
+             tracker_.on_update(state, from);
+           }),
+           on<message::WatchReplica>([this](auto, const understudy::sender& from) {
+             tracker_.reply_to_watch(from.reply_address());
+           }),
            on<message::WatchLeader>([this](auto, const understudy::sender& from) {
              tracker_.on_request();  // a client that waits asks now and then
              watchers_.add(from, make_leader_notice());
            }),
-           on<message::StatusRequest>([this](auto, const understudy::sender& from) { send_status(from); })}},
+           on<message::StatusRequest>(
+               [this](auto, const understudy::sender& from) { send_status(from); })}},
       {[this](const node_status_changed& change) { tracker_.on_update(change); }});
 }
 

@@ -1,27 +1,27 @@
 #pragma once
 /// The seat of a service with replication "leaderless" on one node, for one partition.
 ///
-/// An owner of the partition (preference_list.hpp) keeps a replica. Any owner may execute any request. All
-/// nodes go to the first one that says that it does (replica_tracker.hpp); when that one falls silent,
-/// to the next one, at once, with all that has no outcome yet: nobody is elected. A request is
-/// executed once the owner has what a majority had when it came (read_quorum.hpp), so it knows what was
-/// executed before, and answered once as many owners as `acknowledge` says have its changes on
-/// their disks, and a majority has what it was shown. With coordinator = "client" the clients send
-/// each request to all owners, and name the one that executes it: the others keep it (standby_requests.hpp),
-/// and each tells the client of its own disk. A node that is no owner keeps nothing and passes
-/// requests on. Besides what multi_writer::seat receives, both hear member_changed from the
-/// heartbeat monitor, and OwnerState from the owners.
+/// An owner of the partition (preference_list.hpp) keeps a replica. Any owner may execute any
+/// request. All nodes go to the first one that says that it does (replica_tracker.hpp); when that
+/// one falls silent, to the next one, at once, with all that has no outcome yet: nobody is elected.
+/// A request is executed once the owner has what a majority had when it came (read_quorum.hpp), so
+/// it knows what was executed before, and answered once as many owners as `acknowledge` says have
+/// its changes on their disks, and a majority has what it was shown. With coordinator = "client"
+/// the clients send each request to all owners, and name the one that executes it: the others keep
+/// it (standby_requests.hpp), and each tells the client of its own disk. A node that is no owner
+/// keeps nothing and passes requests on. Besides what multi_writer::seat receives, both hear
+/// member_changed from the heartbeat monitor, and OwnerState from the owners.
 ///
 /// An owner that comes back first takes back what only it has (divergent_tail.hpp). One whose
 /// directory is new, or lacks what it once had, takes part once it has what N/2+1 of the other
 /// owners have. One that was away takes requests back from the next one without both executing at
 /// once: that one ends when it hears of it, and answers the first question after that.
 
-#include "actors/leaderless/read_quorum.hpp"
-#include "actors/leaderless/standby_requests.hpp"
-#include "actors/leaderless/forwarding_buffer.hpp"
-#include "actors/leaderless/replica_tracker.hpp"
 #include "actors/leaderless/divergent_tail.hpp"
+#include "actors/leaderless/forwarding_buffer.hpp"
+#include "actors/leaderless/read_quorum.hpp"
+#include "actors/leaderless/replica_tracker.hpp"
+#include "actors/leaderless/standby_requests.hpp"
 #include "actors/multi_writer/replica_base.hpp"
 
 #include <memory>
@@ -31,8 +31,8 @@
 namespace understudy::leaderless {
 
 /// `replicas`: how many nodes own each partition; 0: all.
-caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, multi_writer::group replica_group,
-                      std::size_t replication_factor);
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,
+                         multi_writer::group replica_group, std::size_t replication_factor);
 
 class replica final : public multi_writer::replica_base {
  public:
@@ -48,7 +48,8 @@ class replica final : public multi_writer::replica_base {
   void handle_request(const frame& request_frame, const understudy::sender& from) override;
   node_id current_leader() const override { return tracker_.executor(); }
   std::vector<node_id> direct_targets() const override;
-  bool can_start_serving(const multi_writer::anti_entropy::peer_summary& peers, duration waited) const override;
+  bool can_start_serving(const multi_writer::anti_entropy::peer_summary& peers,
+                         duration waited) const override;
   std::string not_serving_reason() const override;
   std::string rejection_reason() const override;
   bool runs_periodic_tasks() const override { return current_leader() == node().id; }
@@ -77,11 +78,11 @@ class replica final : public multi_writer::replica_base {
   replica_tracker tracker_;
   forwarding_buffer forwarding_buffer_;
   standby_requests standby_requests_;
-  std::unique_ptr<leaderless::read_quorum> majority_quorum_;        ///< a majority
-  std::unique_ptr<leaderless::read_quorum> full_quorum_;  ///< owner, for reads that want that
-  bool is_executor_ = false;                             ///< this node is the one that all go to
+  std::unique_ptr<leaderless::read_quorum> majority_quorum_;  ///< a majority
+  std::unique_ptr<leaderless::read_quorum> full_quorum_;      ///< owner, for reads that want that
+  bool is_executor_ = false;  ///< this node is the one that all go to
   bool tail_settled_ = false;
-  time_point opened_at_{};        ///< its store was
+  time_point opened_at_{};    ///< its store was
   time_point yield_until_{};  ///< other owners execute if they can
 };
 

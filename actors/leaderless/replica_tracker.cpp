@@ -15,7 +15,7 @@ constexpr duration placement_query_interval = std::chrono::milliseconds{100};
 }  // namespace
 
 replica_tracker::replica_tracker(node_actor& self, const std::vector<node_id>& replicas,
-                           std::uint64_t placement_hash, std::function<void()> on_changed)
+                                 std::uint64_t placement_hash, std::function<void()> on_changed)
     : self_(self), placement_hash_(placement_hash), on_changed_(std::move(on_changed)) {
   for (const auto each : replicas) replicas_.push_back({each});
 }
@@ -26,23 +26,27 @@ replica_status* replica_tracker::find(node_id node) {
 }
 
 bool replica_tracker::all_reported() const {
-  return std::ranges::none_of(replicas_, [](const replica_status& each) { return each.alive && each.watch_pending; });
+  return std::ranges::none_of(
+      replicas_, [](const replica_status& each) { return each.alive && each.watch_pending; });
 }
 
 /// Owners need not be counted where they are a majority: they hear each other only if they agree.
 bool replica_tracker::has_placement_quorum() const {
-  const auto matching = std::ranges::count_if(placement_matches_, [](const auto& each) { return each.second; });
+  const auto matching =
+      std::ranges::count_if(placement_matches_, [](const auto& each) { return each.second; });
   const auto nodes = std::ssize(self_.node().nodes);
   return 2 * std::max(matching + 1, std::ssize(replicas_)) > nodes;
 }
 
 node_id replica_tracker::find_placement_mismatch() const {
-  const auto at = std::ranges::find_if(placement_matches_, [](const auto& each) { return !each.second; });
+  const auto at =
+      std::ranges::find_if(placement_matches_, [](const auto& each) { return !each.second; });
   return at == placement_matches_.end() ? node_id{} : at->first;
 }
 
 void replica_tracker::query_placement() {
-  if (has_placement_quorum() || self_.now() - last_placement_query_at_ < placement_query_interval) return;
+  if (has_placement_quorum() || self_.now() - last_placement_query_at_ < placement_query_interval)
+    return;
   last_placement_query_at_ = self_.now();
   for (const auto& each : self_.node().nodes) {
     const auto said = placement_matches_.find(each.id);
@@ -60,7 +64,8 @@ void replica_tracker::on_update(const node_status_changed& change) {
   peer->reconnected = true;
   if (peer->alive) send_watch(*peer);
   // What it said before it fell silent, or was started anew, is over. What came since then stands.
-  if (!peer->alive || change.process_ended) update_readiness(*peer, readiness::UNAVAILABLE, change.process_ended);
+  if (!peer->alive || change.process_ended)
+    update_readiness(*peer, readiness::UNAVAILABLE, change.process_ended);
 }
 
 void replica_tracker::on_update(message::ReplicaAvailability::Reader state, const sender& from) {
@@ -71,7 +76,8 @@ void replica_tracker::on_update(message::ReplicaAvailability::Reader state, cons
   peer->has_reported = true;
   if (state.getIsReply()) peer->watch_pending = peer->reconnected = false;
   // One that stops in order has said before that it takes no requests.
-  if (state.getPlacementHash() == placement_hash_) return update_readiness(*peer, state.getReadiness(), state.getStopped());
+  if (state.getPlacementHash() == placement_hash_)
+    return update_readiness(*peer, state.getReadiness(), state.getStopped());
   update_readiness(*peer, readiness::UNAVAILABLE);
   if (std::exchange(mismatch_logged_, true)) return;
   self_.node().ports.log->write(
@@ -131,7 +137,8 @@ void replica_tracker::send_state(const understudy::address& to, bool stopped, bo
 }
 
 void replica_tracker::update_readiness(replica_status& peer, readiness new_readiness, bool died) {
-  const bool was_responsive = std::exchange(peer.readiness, new_readiness) != readiness::UNAVAILABLE;
+  const bool was_responsive =
+      std::exchange(peer.readiness, new_readiness) != readiness::UNAVAILABLE;
   const auto next = choose_executor();
   const bool same = next == executor_;
   if (!same) previous_executor_alive_ = !(died && executor_ == peer.node);

@@ -9,9 +9,10 @@
 /// over none that it has not heard yet, for start_patience: two owners would get its first
 /// requests.
 
+#include <understudy/actor.hpp>
+
 #include "actors/leaderless/preference_list.hpp"
 #include "runtime/cluster/node_status.hpp"
-#include <understudy/actor.hpp>
 
 #include <functional>
 #include <map>
@@ -27,8 +28,8 @@ class replica_tracker {
 
   /// `table`: stands for the table of owners that this node goes by. `changed`: executor() or
   /// answering() is another one.
-  replica_tracker(node_actor& self, const std::vector<node_id>& replicas, std::uint64_t placement_hash,
-               std::function<void()> on_changed);
+  replica_tracker(node_actor& self, const std::vector<node_id>& replicas,
+                  std::uint64_t placement_hash, std::function<void()> on_changed);
 
   node_id executor() const { return executor_; }
   /// Every owner that answers requests, if only why it executes none; the first choice first.
@@ -58,7 +59,9 @@ class replica_tracker {
   readiness local_readiness() const { return local_readiness_; }
   /// Tells all nodes when it is another.
   void set_readiness(readiness new_readiness);
-  void reply_to_watch(const understudy::address& watcher) const { send_state(watcher, false, true); }
+  void reply_to_watch(const understudy::address& watcher) const {
+    send_state(watcher, false, true);
+  }
   /// Its seat ends: tells all nodes.
   void announce_stop();
 

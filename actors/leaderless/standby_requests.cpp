@@ -4,13 +4,14 @@
 
 namespace understudy::leaderless {
 
-std::map<standby_requests::place, standby_requests::kept>::iterator standby_requests::drop(std::map<place, kept>::iterator at) {
+std::map<standby_requests::place, standby_requests::kept>::iterator standby_requests::drop(
+    std::map<place, kept>::iterator at) {
   bytes_ -= at->second.what.batch.size();
   return all_.erase(at);
 }
 
 bool standby_requests::add(const frame& batch, const sender& from, time_point now,
-                  const multi_writer::executed_requests& known) {
+                           const multi_writer::executed_requests& known) {
   opened_frame opened{batch};
   const auto body = opened.body<message::SubmitBatch>();
   const auto requests = body.getRequests();
@@ -34,7 +35,8 @@ bool standby_requests::add(const frame& batch, const sender& from, time_point no
   return executed && *executed <= last;
 }
 
-standby_requests::standby_batch standby_requests::find(session_id session, request_sequence first) const {
+standby_requests::standby_batch standby_requests::find(session_id session,
+                                                       request_sequence first) const {
   const auto at = all_.find({session, first});
   return at == all_.end() ? standby_batch{} : at->second.what;
 }

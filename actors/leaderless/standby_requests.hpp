@@ -31,7 +31,7 @@ class standby_requests {
   /// Also forgets those of its session that have all their outcomes. True: the entry of one of its
   /// requests is here already.
   bool add(const frame& batch, const sender& from, time_point now,
-            const multi_writer::executed_requests& known);
+           const multi_writer::executed_requests& known);
   /// The one of that session that begins with this request; an empty one: it is not here.
   standby_batch find(session_id session, request_sequence first) const;
   /// Those that have some of these requests, which are in order.

@@ -34,14 +34,16 @@ constexpr std::size_t large_bytes = 32u << 10;  ///< of a bundle that is worth a
 
 }  // namespace
 
-anti_entropy::anti_entropy(node_actor& self, const group& replica_group, store& local_store, callbacks handlers)
+anti_entropy::anti_entropy(node_actor& self, const group& replica_group, store& local_store,
+                           callbacks handlers)
     : self_(self),
       group_(replica_group),
       store_(local_store),
       callbacks_(std::move(handlers)),
       incarnation_(self.node().ports.random->next() | 1),
       opened_at_(self.now()),
-      leases_(self.node().id, lease_length(self.node().timing), replica_group.strict ? opened_at_ : long_ago),
+      leases_(self.node().id, lease_length(self.node().timing),
+              replica_group.strict ? opened_at_ : long_ago),
       sending_(!replica_group.strict) {
   for (const auto each : replica_group.replicas) {
     if (each == self.node().id) continue;
@@ -66,7 +68,8 @@ bool anti_entropy::is_recent(time_point when) const {
 bool anti_entropy::is_reachable(const peer& from) const {
   if (from.incarnation == 0 || from.last_contact == time_point{}) return false;
   return is_recent(from.last_contact) ||
-         (from.quiescent && is_recent(from.last_contact + quiescent_interval()) && (quiescent_ || is_recent(unquiesced_at_)));
+         (from.quiescent && is_recent(from.last_contact + quiescent_interval()) &&
+          (quiescent_ || is_recent(unquiesced_at_)));
 }
 
 // -- resting
@@ -79,11 +82,15 @@ duration anti_entropy::quiescent_interval() const {
 /// never calm: which of them serve has to be known at any time.
 bool anti_entropy::can_quiesce() const {
   const auto& applied = store_.records().applied();
-  if (group_.strict || heartbeat_ - last_active_heartbeat_ < quiesce_after_heartbeats || !ack_requests_.empty()) return false;
-  if (heartbeat_history_.back().last_index != store_.log().last_index() || heartbeat_history_.back().advertised_vector != applied) return false;
+  if (group_.strict || heartbeat_ - last_active_heartbeat_ < quiesce_after_heartbeats ||
+      !ack_requests_.empty())
+    return false;
+  if (heartbeat_history_.back().last_index != store_.log().last_index() ||
+      heartbeat_history_.back().advertised_vector != applied)
+    return false;
   return std::ranges::all_of(peers_, [&](const peer& each) {
-    return is_reachable(each) && each.durable_vector == applied && each.local_stream.inflight.empty() &&
-           each.relay_stream.inflight.empty();
+    return is_reachable(each) && each.durable_vector == applied &&
+           each.local_stream.inflight.empty() && each.relay_stream.inflight.empty();
   });
 }
 
@@ -112,8 +119,11 @@ void anti_entropy::tick() {
 }
 
 void anti_entropy::record_heartbeat() {
-  heartbeat_record now{++heartbeat_, self_.now(), store_.durable_vector(), store_.log().last_index(), store_.log().is_full()};
-  if (heartbeat_history_.empty() || heartbeat_history_.back().advertised_vector != now.advertised_vector || heartbeat_history_.back().disk_full != now.disk_full)
+  heartbeat_record now{++heartbeat_, self_.now(), store_.durable_vector(),
+                       store_.log().last_index(), store_.log().is_full()};
+  if (heartbeat_history_.empty() ||
+      heartbeat_history_.back().advertised_vector != now.advertised_vector ||
+      heartbeat_history_.back().disk_full != now.disk_full)
     status_changed_heartbeat_ = last_active_heartbeat_ = heartbeat_;
   heartbeat_history_.push_back(std::move(now));
   if (heartbeat_history_.size() > heartbeat_history_max) heartbeat_history_.pop_front();
@@ -123,7 +133,8 @@ void anti_entropy::record_heartbeat() {
 /// What it has not confirmed, or waits for. A peer that is silent hears of this one soon enough.
 bool anti_entropy::needs_status(const peer& to) const {
   if (!is_reachable(to)) return false;
-  return !to.vector_known || to.ack_requested || to.rolled_back || to.acked_heartbeat < status_changed_heartbeat_ || to.acked_round < round_ ||
+  return !to.vector_known || to.ack_requested || to.rolled_back ||
+         to.acked_heartbeat < status_changed_heartbeat_ || to.acked_round < round_ ||
          needs_snapshot(to) || !to.pending_replies.empty() || should_pull_from(to);
 }
 
@@ -135,12 +146,15 @@ void anti_entropy::handle_status(message::SyncStatus::Reader status, const sende
   if (status.getPlacementHash() != group_.placement_hash) return;
   const auto before = progress_of(*peer);
   const bool reconnected = !is_reachable(*peer) || peer->incarnation != status.getIncarnation();
-  if (peer->incarnation != status.getIncarnation()) on_peer_restarted(*peer, status.getIncarnation());
+  if (peer->incarnation != status.getIncarnation())
+    on_peer_restarted(*peer, status.getIncarnation());
   peer->last_contact = self_.now();
   peer->suspected = false;
   peer->heartbeat = std::max(peer->heartbeat, status.getHeartbeat());
-  const bool acks_this_incarnation = status.getAckedIncarnation() == incarnation_ && status.getAckedHeartbeat() > 0;
-  peer->acked_heartbeat = acks_this_incarnation ? std::max(peer->acked_heartbeat, status.getAckedHeartbeat()) : 0;
+  const bool acks_this_incarnation =
+      status.getAckedIncarnation() == incarnation_ && status.getAckedHeartbeat() > 0;
+  peer->acked_heartbeat =
+      acks_this_incarnation ? std::max(peer->acked_heartbeat, status.getAckedHeartbeat()) : 0;
   peer->initialized = status.getInitialized();
   peer->disk_full = status.getDiskFull();
   peer->reserve_exhausted = status.getReserveExhausted();
@@ -152,20 +166,27 @@ void anti_entropy::handle_status(message::SyncStatus::Reader status, const sende
     peer->snapshot_offered_at = {};
   else if (peer->snapshot_offered_at == time_point{})
     peer->snapshot_offered_at = self_.now();
-  if (status.getFullVector() && !std::exchange(peer->vector_known, true)) peer->vector_known_since = self_.now();
+  if (status.getFullVector() && !std::exchange(peer->vector_known, true))
+    peer->vector_known_since = self_.now();
   merge_peer_vector(*peer, *delta);
   if (group_.strict) handle_lease_fields(*peer, status);
   if (reconnected) peer->reconnect_vector = peer->durable_vector;
-  if (peer->vector_known && !peer->first_contact_vector) peer->first_contact_vector = peer->durable_vector;
+  if (peer->vector_known && !peer->first_contact_vector)
+    peer->first_contact_vector = peer->durable_vector;
   if (status.getNeedsEntries()) peer->requested_index = store_.log().last_index();
   if (group_.strict) check_rollback(*peer, status);
   handle_round_fields(*peer, status);
   promote_if_faster(*peer, before);
-  const auto acked = std::ranges::find(heartbeat_history_, peer->acked_heartbeat, &heartbeat_record::heartbeat);
-  if (peer->vector_known && acked != heartbeat_history_.end() && store_.records().applied().covers(peer->durable_vector))
+  const auto acked =
+      std::ranges::find(heartbeat_history_, peer->acked_heartbeat, &heartbeat_record::heartbeat);
+  if (peer->vector_known && acked != heartbeat_history_.end() &&
+      store_.records().applied().covers(peer->durable_vector))
     peer->caught_up_at = std::max(peer->caught_up_at, acked->recorded_at);
-  for (auto record = heartbeat_history_.rbegin(); record != heartbeat_history_.rend() && record->recorded_at > peer->replicated_until; ++record)
-    if (peer->durable_vector.covers(record->advertised_vector)) peer->replicated_until = record->recorded_at;
+  for (auto record = heartbeat_history_.rbegin();
+       record != heartbeat_history_.rend() && record->recorded_at > peer->replicated_until;
+       ++record)
+    if (peer->durable_vector.covers(record->advertised_vector))
+      peer->replicated_until = record->recorded_at;
   acknowledge_inflight(*peer, peer->local_stream);
   acknowledge_inflight(*peer, peer->relay_stream);
   // It ignores the entries of a run that it has not heard.
@@ -181,7 +202,8 @@ void anti_entropy::on_peer_restarted(peer& remote, std::uint64_t incarnation) {
   remote.incarnation = incarnation;
   if (group_.strict) clear_causal_buffer();  // it may have taken them back
   remote.heartbeat = remote.acked_heartbeat = remote.round = 0;
-  remote.acked_round = remote.replied_round = remote.completed_round = remote.serving_round = remote.last_sequence = 0;
+  remote.acked_round = remote.replied_round = remote.completed_round = remote.serving_round =
+      remote.last_sequence = 0;
   remote.leased_until = {};
   remote.counted = {};
   remote.pending_replies.clear();
@@ -203,7 +225,9 @@ void anti_entropy::merge_peer_vector(peer& remote, const crdt::version_vector& d
   remote.durable_vector.merge(delta);
   remote.durable_vector.rebase(store_.records().applied().base());
   const auto local_origin = store_.origin();
-  if (local_origin.none() || remote.durable_vector[local_origin] <= store_.records().applied()[local_origin]) return;
+  if (local_origin.none() ||
+      remote.durable_vector[local_origin] <= store_.records().applied()[local_origin])
+    return;
   self_.node().ports.log->write(
       severity::event, self_.node().name + ": " + self_.node().name_of(remote.id) +
                            " has entries of this node that it does not know: its memory and disk "
@@ -224,7 +248,9 @@ void anti_entropy::acknowledge_inflight(const peer& remote, peer_stream& stream)
   const auto& contents = store_.directory();
   while (!stream.inflight.empty()) {
     const auto first = stream.inflight.front();
-    if (first.index >= contents.first() && !remote.durable_vector.covers(contents.at(first.index).last_dot())) return;
+    if (first.index >= contents.first() &&
+        !remote.durable_vector.covers(contents.at(first.index).last_dot()))
+      return;
     stream.inflight.pop_front();
     stream.inflight_bytes -= first.size_bytes;
     stream.last_progress_at = self_.now();
@@ -241,8 +267,8 @@ void anti_entropy::retransmit_if_due(const peer& to, peer_stream& stream) {
     return;
   }
   const std::chrono::microseconds to_write{stream.inflight_bytes / disk_bytes_per_us};
-  const auto timeout =
-      (heartbeats(retransmit_after_heartbeats) + to_write) * (1 << std::min(stream.retries, backoff_doublings_max));
+  const auto timeout = (heartbeats(retransmit_after_heartbeats) + to_write) *
+                       (1 << std::min(stream.retries, backoff_doublings_max));
   if (self_.now() - stream.last_progress_at < timeout) return;
   ++stream.retries;
   stream.last_progress_at = self_.now();
@@ -251,7 +277,8 @@ void anti_entropy::retransmit_if_due(const peer& to, peer_stream& stream) {
 
 /// It lacks what this log has forgotten.
 bool anti_entropy::needs_snapshot(const peer& remote) const {
-  return remote.vector_known && !remote.durable_vector.covers(store_.directory().compacted_vector());
+  return remote.vector_known &&
+         !remote.durable_vector.covers(store_.directory().compacted_vector());
 }
 
 /// First this replica gets what the other one had on its disk. An old copy of a disk may have
@@ -259,29 +286,34 @@ bool anti_entropy::needs_snapshot(const peer& remote) const {
 /// these would count once more. Not for ever: that one's log may have forgotten its entries, too.
 bool anti_entropy::should_offer_snapshot(const peer& to) const {
   if (!store_.is_initialized() || !needs_snapshot(to)) return false;
-  const bool has_peer_entries = to.first_contact_vector && store_.records().applied().covers(*to.first_contact_vector);
-  return has_peer_entries || self_.now() - to.vector_known_since >= heartbeats(offer_timeout_heartbeats);
+  const bool has_peer_entries =
+      to.first_contact_vector && store_.records().applied().covers(*to.first_contact_vector);
+  return has_peer_entries ||
+         self_.now() - to.vector_known_since >= heartbeats(offer_timeout_heartbeats);
 }
 
 std::optional<crdt::version_vector> anti_entropy::compute_stable_vector() const {
   auto all = store_.durable_vector();
   for (const auto& each : peers_) {
-    if (!each.vector_known || !store_.records().applied().covers(each.durable_vector)) return std::nullopt;
+    if (!each.vector_known || !store_.records().applied().covers(each.durable_vector))
+      return std::nullopt;
     all.intersect(each.durable_vector);
   }
   return all;
 }
 
-anti_entropy::send_action anti_entropy::action_for(const peer& to, const peer_stream& stream, log_index index) const {
+anti_entropy::send_action anti_entropy::action_for(const peer& to, const peer_stream& stream,
+                                                   log_index index) const {
   const auto& range = store_.directory().at(index);
   if (range.none() || to.durable_vector.covers(range.last_dot())) return send_action::skip;
   const bool is_local = range.origin == store_.origin();
   if (is_local != (&stream == &to.local_stream)) return send_action::skip;
   if (is_local) return send_action::send;
-  if (index <= to.requested_index && (group_.strict || !is_reachable_origin(range.origin))) return send_action::send;
+  if (index <= to.requested_index && (group_.strict || !is_reachable_origin(range.origin)))
+    return send_action::send;
   const auto at = to.last_advance_at.find(range.origin);
-  const bool supplied =
-      at != to.last_advance_at.end() && self_.now() - at->second < heartbeats(relay_after_heartbeats);
+  const bool supplied = at != to.last_advance_at.end() &&
+                        self_.now() - at->second < heartbeats(relay_after_heartbeats);
   return supplied ? send_action::wait : send_action::send;
 }
 
@@ -290,7 +322,9 @@ log_index anti_entropy::send_limit(const peer& to, const peer_stream& stream) co
   if (to.disk_full) return std::min(full_disk_limit_, store_.log().last_index());
   if (&stream == &to.local_stream) return store_.log().last_index();
   if (heartbeat_history_.size() < relay_after_heartbeats) return to.requested_index;
-  return std::max(to.requested_index, heartbeat_history_[heartbeat_history_.size() - relay_after_heartbeats].last_index);
+  return std::max(
+      to.requested_index,
+      heartbeat_history_[heartbeat_history_.size() - relay_after_heartbeats].last_index);
 }
 
 /// Nothing goes to an owner that may still cut the end of its log: it would count for a majority
@@ -303,7 +337,9 @@ void anti_entropy::send_missing_entries(peer& to, peer_stream& stream, bool ack_
   const auto end = send_limit(to, stream);
   while (!stream.reading && stream.inflight_bytes < group_.limits.window_bytes) {
     auto action = send_action::skip;
-    while (stream.next <= end && (action = action_for(to, stream, stream.next)) == send_action::skip) stream.next = stream.next.next();
+    while (stream.next <= end &&
+           (action = action_for(to, stream, stream.next)) == send_action::skip)
+      stream.next = stream.next.next();
     if (stream.next > end || action == send_action::wait) return;
     const auto candidates = store_.log().read_cached(stream.next, frame_bytes);
     if (!candidates.empty()) {
@@ -311,18 +347,21 @@ void anti_entropy::send_missing_entries(peer& to, peer_stream& stream, bool ack_
       continue;
     }
     stream.reading = true;
-    store_.read(stream.next, frame_bytes, [this, &to, &stream](result<std::vector<log_entry>> read) {
-      stream.reading = false;
-      const bool fits = read && !read->empty() && read->front().index == stream.next &&
-                        stream.next >= store_.directory().first();
-      if (fits && send_entries(to, stream, *read, false)) send_missing_entries(to, stream);
-    });
+    store_.read(stream.next, frame_bytes,
+                [this, &to, &stream](result<std::vector<log_entry>> read) {
+                  stream.reading = false;
+                  const bool fits = read && !read->empty() && read->front().index == stream.next &&
+                                    stream.next >= store_.directory().first();
+                  if (fits && send_entries(to, stream, *read, false))
+                    send_missing_entries(to, stream);
+                });
   }
 }
 
 /// Of these entries, which begin with the flow's next one, those that are wanted. False: they
 /// cannot be sent now.
-bool anti_entropy::send_entries(peer& to, peer_stream& stream, const std::vector<log_entry>& candidates, bool ack_requested) {
+bool anti_entropy::send_entries(peer& to, peer_stream& stream,
+                                const std::vector<log_entry>& candidates, bool ack_requested) {
   const auto end = send_limit(to, stream);
   std::vector<const log_entry*> chosen;
   std::size_t bytes = 0;
@@ -353,7 +392,8 @@ bool anti_entropy::send_entries(peer& to, peer_stream& stream, const std::vector
   stream.next = next;
   stream.sent_at = self_.now();
   if (stream.inflight.empty()) stream.last_progress_at = self_.now();
-  for (const auto* each : chosen) stream.inflight.push_back({each->index, each->bytes->size(), heartbeat_});
+  for (const auto* each : chosen)
+    stream.inflight.push_back({each->index, each->bytes->size(), heartbeat_});
   stream.inflight_bytes += bytes;
   return true;
 }

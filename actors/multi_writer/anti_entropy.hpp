@@ -18,9 +18,10 @@
 /// get them 4 ms later; while writes go on and are acknowledged, the entries of 20 ms together. A
 /// peer that gets them later and yet is ahead takes the place of a slower one.
 
+#include <understudy/actor.hpp>
+
 #include "actors/multi_writer/quorum_leases.hpp"
 #include "actors/multi_writer/store.hpp"
-#include <understudy/actor.hpp>
 
 #include <deque>
 #include <functional>
@@ -40,7 +41,8 @@ class anti_entropy {
     std::function<void()> on_progress;
   };
 
-  anti_entropy(node_actor& self, const group& replica_group, store& local_store, callbacks handlers);
+  anti_entropy(node_actor& self, const group& replica_group, store& local_store,
+               callbacks handlers);
 
   // -- what the seat passes on
   void tick();
@@ -69,8 +71,8 @@ class anti_entropy {
   // -- what it knows of the others
   struct peer_view {
     node_id node;
-    bool reachable = false;           ///< of late
-    duration lag{};               ///< since when it lacks something of what is here; 0: it does not
+    bool reachable = false;  ///< of late
+    duration lag{};          ///< since when it lacks something of what is here; 0: it does not
     const crdt::version_vector& durable_vector;  ///< on its disk
   };
   std::vector<peer_view> peers() const;
@@ -133,11 +135,11 @@ class anti_entropy {
   /// all peers were heard.
   struct peer_summary {
     bool caught_up = false;
-    bool all_contacted = false;       ///< peer was heard
-    std::size_t initialized_peers = 0;    ///< of them have data
-    std::size_t acked_peers = 0;  ///< of them have heard what is on this replica's disk
-    std::size_t serving_peers = 0;    ///< of them take requests now
-    bool caught_up_with_reachable = true;      ///< caught up with those that are heard now
+    bool all_contacted = false;            ///< peer was heard
+    std::size_t initialized_peers = 0;     ///< of them have data
+    std::size_t acked_peers = 0;           ///< of them have heard what is on this replica's disk
+    std::size_t serving_peers = 0;         ///< of them take requests now
+    bool caught_up_with_reachable = true;  ///< caught up with those that are heard now
   };
   peer_summary summarize_peers() const;
   /// Those of which this is not known, as they have never said all that they have.
@@ -164,12 +166,14 @@ class anti_entropy {
     struct inflight_batch {
       log_index index;
       std::size_t size_bytes = 0;
-      std::uint64_t heartbeat = 0;  ///< the last one before it: who has heard a later one has got this
+      std::uint64_t heartbeat =
+          0;  ///< the last one before it: who has heard a later one has got this
     };
     std::deque<inflight_batch> inflight;  ///< not confirmed
     std::size_t inflight_bytes = 0;
-    time_point last_progress_at{};    ///< something was confirmed, or the first may still be on its way
-    time_point sent_at{};  ///< the newest frame
+    time_point
+        last_progress_at{};  ///< something was confirmed, or the first may still be on its way
+    time_point sent_at{};    ///< the newest frame
     unsigned retries = 0;    ///< since something was confirmed
     bool reading = false;
     void rewind_to(log_index from);
@@ -177,44 +181,44 @@ class anti_entropy {
   struct peer {
     node_id id;
     std::uint64_t incarnation = 0;
-    std::uint64_t heartbeat = 0;       ///< its newest
+    std::uint64_t heartbeat = 0;        ///< its newest
     std::uint64_t acked_heartbeat = 0;  ///< the newest beat of this replica that it has heard
     time_point last_contact{};
-    time_point caught_up_at{};   ///< all that it had then is here
+    time_point caught_up_at{};      ///< all that it had then is here
     time_point replicated_until{};  ///< it has all that was here then
     bool vector_known = false;      ///< `has` is all that it has
     time_point vector_known_since{};
     bool initialized = false;
     bool serving = false;
-    bool tail_settled = false;         ///< what it has: it takes nothing back any more
+    bool tail_settled = false;        ///< what it has: it takes nothing back any more
     bool may_have_truncated = false;  ///< the end of its log, when it was opened anew
     bool disk_full = false;
     bool reserve_exhausted = false;  ///< not even for what frees some
     bool quiescent = false;
-    bool ack_requested = false;           ///< to be told that its newest has come
-    bool suspected = false;        ///< it may be dead
-    time_point expected_at{};       ///< it has said elsewhere that it takes requests
-    time_point last_status_sent_at{};           ///< anything
-    crdt::origin_id origin;  ///< of the entries that it makes now
-    bool rolled_back = false;      ///< its disk lacks some of what it had in a former run
-    bool reports_rollback = false;         ///< it says the same of this replica's
-    time_point snapshot_offered_at{};   ///< its records; the clock's epoch: it does not
+    bool ack_requested = false;        ///< to be told that its newest has come
+    bool suspected = false;            ///< it may be dead
+    time_point expected_at{};          ///< it has said elsewhere that it takes requests
+    time_point last_status_sent_at{};  ///< anything
+    crdt::origin_id origin;            ///< of the entries that it makes now
+    bool rolled_back = false;          ///< its disk lacks some of what it had in a former run
+    bool reports_rollback = false;     ///< it says the same of this replica's
+    time_point snapshot_offered_at{};  ///< its records; the clock's epoch: it does not
     crdt::version_vector durable_vector;
-    crdt::version_vector previous_vector;                       ///< in its former runs
-    crdt::version_vector unsynced_vector;                  ///< applied there, and not on its disk yet
+    crdt::version_vector previous_vector;  ///< in its former runs
+    crdt::version_vector unsynced_vector;  ///< applied there, and not on its disk yet
     std::optional<crdt::version_vector> first_contact_vector;  ///< when it was heard first
-    crdt::version_vector reconnect_vector;                 ///< when it was heard after a silence
-    std::uint64_t round = 0;                 ///< its newest
+    crdt::version_vector reconnect_vector;  ///< when it was heard after a silence
+    std::uint64_t round = 0;                ///< its newest
     /// Of this replica's questions, the newest
-    std::uint64_t acked_round = 0;    ///< that it has heard,
-    std::uint64_t replied_round = 0;   ///< that it has answered,
+    std::uint64_t acked_round = 0;      ///< that it has heard,
+    std::uint64_t replied_round = 0;    ///< that it has answered,
     std::uint64_t completed_round = 0;  ///< and all that it had then is here,
     std::uint64_t serving_round = 0;    ///< and it took requests then.
-    time_point leased_until{};   ///< its newest lease for this replica
+    time_point leased_until{};          ///< its newest lease for this replica
     std::uint64_t last_sequence = 0;    ///< of its newest message
-    bool granted = false;        ///< it gets a lease with the answer to its question
-    crdt::version_vector counted;    ///< leaderless: of `has`, what counts for a majority
-    bool uncounted = false;      ///< it was told what does not count for it yet
+    bool granted = false;               ///< it gets a lease with the answer to its question
+    crdt::version_vector counted;       ///< leaderless: of `has`, what counts for a majority
+    bool uncounted = false;             ///< it was told what does not count for it yet
     struct round_reply {
       std::uint64_t round = 0;
       bool was_serving = false;
@@ -222,8 +226,8 @@ class anti_entropy {
       crdt::version_vector applied_vector;  ///< on its disk or not
     };
     std::deque<round_reply> pending_replies;  ///< of which something is not here yet
-    bool preferred = false;          ///< leaderless: it gets questions and entries at once
-    log_index requested_index;            ///< it waits for the log up to here
+    bool preferred = false;                   ///< leaderless: it gets questions and entries at once
+    log_index requested_index;                ///< it waits for the log up to here
     /// When it had more of an origin than before: it gets those entries from elsewhere.
     std::map<crdt::origin_id, time_point> last_advance_at;
     peer_stream local_stream;
@@ -232,7 +236,7 @@ class anti_entropy {
   /// What a peer has done for this replica's clients.
   struct progress {
     std::uint64_t round = 0;  ///< the newest that it has heard
-    std::uint64_t entry = 0;     ///< the newest of this replica's own that is on its disk
+    std::uint64_t entry = 0;  ///< the newest of this replica's own that is on its disk
   };
   /// How far this replica's own work had got at some moment.
   struct progress_snapshot {
@@ -272,7 +276,8 @@ class anti_entropy {
   send_action action_for(const peer& to, const peer_stream& stream, log_index index) const;
   log_index send_limit(const peer& to, const peer_stream& stream) const;
   void send_missing_entries(peer& to, peer_stream& stream, bool ack_requested = false);
-  bool send_entries(peer& to, peer_stream& stream, const std::vector<log_entry>& candidates, bool ack_requested);
+  bool send_entries(peer& to, peer_stream& stream, const std::vector<log_entry>& candidates,
+                    bool ack_requested);
   bool is_deferred(const peer& to) const;
   void send_local_entries(peer& to, bool ack_requested = false);
   void count_frame();
@@ -284,7 +289,9 @@ class anti_entropy {
   void handle_entries(entry_bytes batch);
   void drain_causal_buffer();
   void clear_causal_buffer();
-  duration heartbeats(int count) const { return count * duration{self_.node().timing.leader_heartbeat}; }
+  duration heartbeats(int count) const {
+    return count * duration{self_.node().timing.leader_heartbeat};
+  }
 
   node_actor& self_;
   const group& group_;
@@ -295,17 +302,17 @@ class anti_entropy {
   time_point opened_at_;
   std::uint64_t heartbeat_ = 0;
   std::uint64_t status_changed_heartbeat_ = 0;  ///< the first beat that told what is told now
-  std::uint64_t last_active_heartbeat_ = 0;    ///< the last beat at which something was new here
-  bool quiescent_ = false;       ///< as the others are told
-  time_point unquiesced_at_{};          ///< when it rested last
+  std::uint64_t last_active_heartbeat_ = 0;     ///< the last beat at which something was new here
+  bool quiescent_ = false;                      ///< as the others are told
+  time_point unquiesced_at_{};                  ///< when it rested last
   std::uint64_t round_ = 0;
   std::uint64_t status_sequence_ = 0;  ///< of the newest message
   multi_writer::quorum_leases leases_;
-  bool counts_later_ = false;   ///< others, or clients, wait for the end of a lease
-  log_index last_local_index_;        ///< of this replica's entries
-  bool remote_acks_wanted_ = false;  ///< clients wait for other disks than this one to have it
-  bool deferred_send_scheduled_ = false;    ///< peers will be served that are not among the first
-  unsigned recent_frame_count_ = 0;           ///< how many turns had own entries since gave_since_
+  bool counts_later_ = false;             ///< others, or clients, wait for the end of a lease
+  log_index last_local_index_;            ///< of this replica's entries
+  bool remote_acks_wanted_ = false;       ///< clients wait for other disks than this one to have it
+  bool deferred_send_scheduled_ = false;  ///< peers will be served that are not among the first
+  unsigned recent_frame_count_ = 0;       ///< how many turns had own entries since gave_since_
   time_point frame_window_start_{};
   bool serving_ = false;
   bool sending_;
@@ -319,8 +326,9 @@ class anti_entropy {
     bool disk_full;
   };
   crdt::version_vector stable_vector_;
-  std::deque<heartbeat_record> heartbeat_history_;                             ///< at the last beats
-  std::vector<std::pair<node_id, log_index>> ack_requests_;  ///< who waits until the log is on the disk
+  std::deque<heartbeat_record> heartbeat_history_;  ///< at the last beats
+  std::vector<std::pair<node_id, log_index>>
+      ack_requests_;  ///< who waits until the log is on the disk
   /// By origin and number: came before what they build on.
   std::map<crdt::origin_id, std::map<std::uint64_t, entry_bytes>> causal_buffer_;
   std::size_t causal_buffer_bytes_ = 0;

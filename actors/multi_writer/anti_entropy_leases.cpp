@@ -14,7 +14,8 @@ bool anti_entropy::grants(const peer& to, message::SyncStatus::Reader status) {
 void anti_entropy::handle_lease_fields(peer& remote, message::SyncStatus::Reader status) {
   if (status.getSequence() < remote.last_sequence) return;
   remote.last_sequence = status.getSequence();
-  if (!status.getUncounted() || mutant(bug::quorum_lease_ignored)) remote.counted = remote.durable_vector;
+  if (!status.getUncounted() || mutant(bug::quorum_lease_ignored))
+    remote.counted = remote.durable_vector;
   if (remote.id != leases_.holder(self_.now())) return;
   for (auto& each : peers_)
     if (each.uncounted && counts_for(each)) send_status(each);
@@ -27,7 +28,8 @@ const crdt::version_vector& anti_entropy::counted(const peer& remote) const {
 /// On its disk or not: it executes nothing without having seen that.
 bool anti_entropy::holder_has(const crdt::dot& entry) const {
   const auto at = std::ranges::find(peers_, leases_.holder(self_.now()), &peer::id);
-  return at != peers_.end() && (at->durable_vector.covers(entry) || at->unsynced_vector.covers(entry));
+  return at != peers_.end() &&
+         (at->durable_vector.covers(entry) || at->unsynced_vector.covers(entry));
 }
 
 /// Whether all that is on this disk does.
@@ -86,13 +88,15 @@ log_index anti_entropy::majority_index() {
   for (; majority_index_ < contents.last(); majority_index_ = majority_index_.next()) {
     const auto index = majority_index_.next();
     const auto& next = contents.at(index);
-    if (!next.none() && durable_copy_count(next.last_dot(), index <= durable) < group_.majority()) break;
+    if (!next.none() && durable_copy_count(next.last_dot(), index <= durable) < group_.majority())
+      break;
   }
   return majority_index_;
 }
 
 bool anti_entropy::has_unacknowledged_writes() {
-  return store_.latest_index() > (remote_acks_wanted_ ? majority_index() : store_.log().durable_index());
+  return store_.latest_index() >
+         (remote_acks_wanted_ ? majority_index() : store_.log().durable_index());
 }
 
 }  // namespace understudy::multi_writer

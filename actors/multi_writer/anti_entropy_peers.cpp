@@ -25,14 +25,16 @@ std::vector<anti_entropy::peer_view> anti_entropy::peers() const {
   for (const auto& each : peers_) {
     const bool lacks = !each.durable_vector.covers(store_.records().applied());
     const auto since = std::max(each.replicated_until, opened_at_);
-    all.push_back({each.id, is_reachable(each), lacks ? self_.now() - since : duration{0}, each.durable_vector});
+    all.push_back({each.id, is_reachable(each), lacks ? self_.now() - since : duration{0},
+                   each.durable_vector});
   }
   return all;
 }
 
 std::size_t anti_entropy::lagging_peer_count(const crdt::dot& entry) const {
-  return static_cast<std::size_t>(std::ranges::count_if(
-      peers_, [&](const peer& each) { return is_reachable(each) && !each.durable_vector.covers(entry); }));
+  return static_cast<std::size_t>(std::ranges::count_if(peers_, [&](const peer& each) {
+    return is_reachable(each) && !each.durable_vector.covers(entry);
+  }));
 }
 
 void anti_entropy::mark_unreachable(node_id node) {
@@ -52,7 +54,8 @@ void anti_entropy::expect_status(node_id node) {
 
 bool anti_entropy::is_behind() const {
   return std::ranges::any_of(peers_, [this](const peer& each) {
-    return each.serving && is_reachable(each) && !store_.records().applied().covers(each.durable_vector);
+    return each.serving && is_reachable(each) &&
+           !store_.records().applied().covers(each.durable_vector);
   });
 }
 
@@ -68,14 +71,15 @@ std::size_t anti_entropy::reachable_count() const {
 }
 
 std::size_t anti_entropy::serving_count() const {
-  return static_cast<std::size_t>(std::ranges::count_if(
-      peers_, [this](const peer& each) { return is_reachable(each) && each.serving && !each.rolled_back; }));
+  return static_cast<std::size_t>(std::ranges::count_if(peers_, [this](const peer& each) {
+    return is_reachable(each) && each.serving && !each.rolled_back;
+  }));
 }
 
 /// Some that are heard are so, and the others that are heard make no majority with this replica.
 bool anti_entropy::blocks_quorum(bool peer::*condition) const {
-  const auto count = static_cast<std::size_t>(
-      std::ranges::count_if(peers_, [&](const peer& each) { return each.*condition && is_reachable(each); }));
+  const auto count = static_cast<std::size_t>(std::ranges::count_if(
+      peers_, [&](const peer& each) { return each.*condition && is_reachable(each); }));
   return count > 0 && reachable_count() + 1 - count < group_.majority();
 }
 
@@ -92,7 +96,9 @@ std::uint64_t anti_entropy::start_round(bool all_replicas) {
 }
 
 void anti_entropy::refresh_staleness() {
-  if (heartbeat_history_.empty() || self_.now() - heartbeat_history_.back().recorded_at >= heartbeats(1) / 4) record_heartbeat();
+  if (heartbeat_history_.empty() ||
+      self_.now() - heartbeat_history_.back().recorded_at >= heartbeats(1) / 4)
+    record_heartbeat();
   (void)start_round(true);
 }
 
@@ -133,13 +139,15 @@ void anti_entropy::complete_rounds(peer& remote) {
 /// that have them the first is asked.
 bool anti_entropy::should_pull_from(const peer& remote) const {
   const auto& applied = store_.records().applied();
-  if (!remote.vector_known || !is_reachable(remote) || applied.covers(remote.durable_vector)) return false;
+  if (!remote.vector_known || !is_reachable(remote) || applied.covers(remote.durable_vector))
+    return false;
   const auto missing = remote.durable_vector.difference(applied).dots();
   return std::ranges::any_of(missing, [&](const crdt::dot& last) {
     const auto can_supply = [&](const peer& each) {
       return is_reachable(each) && each.durable_vector[last.origin] > applied[last.origin];
     };
-    return !is_reachable_origin(last.origin) && &*std::ranges::find_if(peers_, can_supply) == &remote;
+    return !is_reachable_origin(last.origin) &&
+           &*std::ranges::find_if(peers_, can_supply) == &remote;
   });
 }
 
@@ -162,10 +170,12 @@ void anti_entropy::handle_round_fields(peer& from, message::SyncStatus::Reader s
     from.replied_round = round;
     if (from.pending_replies.size() == pending_replies_max) from.pending_replies.pop_back();
     const std::chrono::microseconds lease{status.getLeaseMicros()};
-    from.pending_replies.push_back({round, from.serving, leases_.expiry(round, lease), from.durable_vector});
+    from.pending_replies.push_back(
+        {round, from.serving, leases_.expiry(round, lease), from.durable_vector});
     from.pending_replies.back().applied_vector.merge(from.unsynced_vector);
     complete_rounds(from);
-    if (!from.pending_replies.empty()) send_status(from);  // a client waits: not only at the next beat
+    if (!from.pending_replies.empty())
+      send_status(from);  // a client waits: not only at the next beat
   }
   if (status.getRound() <= from.round) return;
   from.round = status.getRound();
@@ -176,7 +186,8 @@ void anti_entropy::handle_round_fields(peer& from, message::SyncStatus::Reader s
 std::optional<std::vector<crdt::version_vector>> anti_entropy::peer_vectors() const {
   std::vector<crdt::version_vector> all;
   for (const auto& each : peers_) {
-    if (!is_reachable(each) || !each.vector_known || !each.serving || each.acked_heartbeat == 0) return std::nullopt;
+    if (!is_reachable(each) || !each.vector_known || !each.serving || each.acked_heartbeat == 0)
+      return std::nullopt;
     all.push_back(each.durable_vector);
     all.back().merge(each.unsynced_vector);
   }
@@ -194,7 +205,8 @@ void anti_entropy::relay_now() {
 /// be the only one of a majority that had a write. Once it says that its directory is as good as
 /// new, it knows.
 void anti_entropy::check_rollback(peer& remote, message::SyncStatus::Reader status) {
-  remote.reports_rollback = status.getRollbackDetected() && status.getAckedIncarnation() == incarnation_;
+  remote.reports_rollback =
+      status.getRollbackDetected() && status.getAckedIncarnation() == incarnation_;
   if (!remote.initialized) {
     remote.rolled_back = false;
     remote.previous_vector = {};
@@ -211,30 +223,35 @@ void anti_entropy::discount_truncated_tail(peer& remote) {
   for (const auto& each : peers_) {
     if (&each == &remote) continue;
     if (!each.vector_known || !is_reachable(each)) return;
-    for (const auto* some : {&each.durable_vector, &each.unsynced_vector, &each.previous_vector}) somewhere.merge(*some);
+    for (const auto* some : {&each.durable_vector, &each.unsynced_vector, &each.previous_vector})
+      somewhere.merge(*some);
   }
   remote.previous_vector.intersect(somewhere);
 }
 
 bool anti_entropy::peer_detected_rollback() const {
-  return std::ranges::any_of(peers_,
-                             [this](const peer& each) { return each.reports_rollback && is_reachable(each); });
+  return std::ranges::any_of(
+      peers_, [this](const peer& each) { return each.reports_rollback && is_reachable(each); });
 }
 
 void anti_entropy::send_status(peer& to) {
   to.uncounted = !counts_for(to);
   if (to.uncounted) count_again_later();
   const auto lease = to.granted ? leases_.length() : duration{0};
-  const bool ack_requested = !to.vector_known || to.acked_heartbeat < status_changed_heartbeat_ || to.acked_round < round_;
+  const bool ack_requested =
+      !to.vector_known || to.acked_heartbeat < status_changed_heartbeat_ || to.acked_round < round_;
   to.last_status_sent_at = self_.now();
   to.ack_requested = false;
-  const auto base = std::ranges::find(heartbeat_history_, to.acked_heartbeat, &heartbeat_record::heartbeat);
+  const auto base =
+      std::ranges::find(heartbeat_history_, to.acked_heartbeat, &heartbeat_record::heartbeat);
   const bool full_vector = base == heartbeat_history_.end();
   std::string vector;
-  const auto& on_disk = mutant(bug::unsynced_advertised) ? store_.records().applied() : store_.durable_vector();
+  const auto& on_disk =
+      mutant(bug::unsynced_advertised) ? store_.records().applied() : store_.durable_vector();
   (full_vector ? on_disk : on_disk.difference(base->advertised_vector)).encode(vector);
   std::string received;
-  if (group_.strict) store_.records().applied().difference(store_.durable_vector()).encode(received);
+  if (group_.strict)
+    store_.records().applied().difference(store_.durable_vector()).encode(received);
   (void)self_.send_frame<message::SyncStatus>(
       {to.id, self_.key()}, {},
       [&](message::SyncStatus::Builder status) {

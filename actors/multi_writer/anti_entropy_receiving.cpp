@@ -52,7 +52,9 @@ void anti_entropy::handle_entries(entry_bytes batch) {
   const auto size = batch->size();
   // Some may wait for what nobody has any more. The others come again.
   if (causal_buffer_bytes_ + size > group_.limits.causal_buffer_bytes) clear_causal_buffer();
-  if (causal_buffer_[outcome.blocked_at.origin].emplace(outcome.blocked_at.number, std::move(batch)).second)
+  if (causal_buffer_[outcome.blocked_at.origin]
+          .emplace(outcome.blocked_at.number, std::move(batch))
+          .second)
     causal_buffer_bytes_ += size;
 }
 

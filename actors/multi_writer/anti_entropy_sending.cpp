@@ -23,15 +23,16 @@ constexpr unsigned immediate_frames_max = 4;
 bool anti_entropy::is_deferred(const peer& to) const {
   if (!group_.strict || to.preferred || !serving_) return false;
   const auto able = [this](const peer& each) {
-    return each.preferred && is_reachable(each) && each.serving && each.tail_settled && !each.suspected && !each.disk_full &&
-           !each.rolled_back;
+    return each.preferred && is_reachable(each) && each.serving && each.tail_settled &&
+           !each.suspected && !each.disk_full && !each.rolled_back;
   };
   const auto first = static_cast<std::size_t>(std::ranges::count_if(peers_, able));
   return first + 1 >= group_.majority();
 }
 
 void anti_entropy::send_local_entries(peer& to, bool ack_requested) {
-  const bool lingers = !group_.strict && !ack_requested && recent_frame_count_ > immediate_frames_max;
+  const bool lingers =
+      !group_.strict && !ack_requested && recent_frame_count_ > immediate_frames_max;
   if (!lingers && !is_deferred(to)) return send_missing_entries(to, to.local_stream, ack_requested);
   const auto origin = store_.origin();
   const bool lacks = to.durable_vector[origin] < store_.records().applied()[origin];
@@ -49,10 +50,11 @@ void anti_entropy::count_frame() {
 
 void anti_entropy::schedule_deferred_send() {
   if (std::exchange(deferred_send_scheduled_, true)) return;
-  self_.after(deferred_send_delay, [this, before = progress_snapshot{round_, last_local_index_, majority_index_}] {
-    deferred_send_scheduled_ = false;
-    send_deferred(before);
-  });
+  self_.after(deferred_send_delay,
+              [this, before = progress_snapshot{round_, last_local_index_, majority_index_}] {
+                deferred_send_scheduled_ = false;
+                send_deferred(before);
+              });
 }
 
 /// `before`: others_later_by ago.
@@ -85,7 +87,7 @@ void anti_entropy::promote_if_faster(peer& later, const progress& before) {
   const auto slower = std::ranges::find_if(peers_, [&](const peer& each) {
     const auto theirs = progress_of(each);
     return each.preferred && ((now.round > before.round && theirs.round <= before.round) ||
-                          (now.entry > before.entry && theirs.entry <= before.entry));
+                              (now.entry > before.entry && theirs.entry <= before.entry));
   });
   if (slower == peers_.end()) return;
   slower->preferred = false;

@@ -60,7 +60,8 @@ class causal_history {
   }
 
  private:
-  std::optional<std::size_t> last_up_to(const index_list& origin_writes, std::uint64_t number) const {
+  std::optional<std::size_t> last_up_to(const index_list& origin_writes,
+                                        std::uint64_t number) const {
     const auto after = std::ranges::upper_bound(
         origin_writes, number, {}, [&](std::size_t each) { return writes_[each].id.number; });
     return after == origin_writes.begin() ? std::nullopt : std::optional{*std::prev(after)};
@@ -68,8 +69,8 @@ class causal_history {
   index_list not_superseded(const index_list& subset) const {
     index_list left;
     std::ranges::copy_if(subset, std::back_inserter(left), [&](std::size_t each) {
-      return std::ranges::none_of(subset,
-                                  [&](std::size_t other) { return writes_[other].has_seen(writes_[each]); });
+      return std::ranges::none_of(
+          subset, [&](std::size_t other) { return writes_[other].has_seen(writes_[each]); });
     });
     return left;
   }
@@ -80,7 +81,7 @@ class causal_history {
 
 /// That one, and all that it was built on.
 std::vector<bool> lineage_of(const std::vector<concurrent_write>& writes, std::size_t count,
-                          const causal_history& before, std::size_t last) {
+                             const causal_history& before, std::size_t last) {
   std::vector<bool> in_lineage(count, false);
   for (index_list left{last}; !left.empty();) {
     const auto next = left.back();
@@ -93,7 +94,8 @@ std::vector<bool> lineage_of(const std::vector<concurrent_write>& writes, std::s
 }
 
 /// Of each origin the last one in the line that erased the record: it has seen the most.
-index_list erases_in_lineage(const std::vector<concurrent_write>& writes, const std::vector<bool>& lineage) {
+index_list erases_in_lineage(const std::vector<concurrent_write>& writes,
+                             const std::vector<bool>& lineage) {
   std::map<crdt::origin_id, std::size_t> last;
   for (std::size_t i = 0; i < lineage.size(); ++i)
     if (lineage[i] && !writes[i].is_put()) last[writes[i].id.origin] = i;
@@ -103,8 +105,9 @@ index_list erases_in_lineage(const std::vector<concurrent_write>& writes, const 
 }
 
 /// The last one of the line that had not seen that write. Where the line has branches, some one.
-std::optional<std::size_t> last_concurrent_write(const std::vector<concurrent_write>& writes, const index_list& lineage,
-                                        const concurrent_write& lost) {
+std::optional<std::size_t> last_concurrent_write(const std::vector<concurrent_write>& writes,
+                                                 const index_list& lineage,
+                                                 const concurrent_write& lost) {
   std::optional<std::size_t> found;
   for (std::size_t low = 0, high = lineage.size(); low < high;) {
     const auto middle = (low + high) / 2;
@@ -122,20 +125,24 @@ std::optional<std::size_t> last_concurrent_write(const std::vector<concurrent_wr
 
 void sort_by_time(std::vector<concurrent_write>& writes) {
   std::ranges::sort(writes, [](const concurrent_write& a, const concurrent_write& b) {
-    return std::tie(a.timestamp, a.node, a.id, a.path) < std::tie(b.timestamp, b.node, b.id, b.path);
+    return std::tie(a.timestamp, a.node, a.id, a.path) <
+           std::tie(b.timestamp, b.node, b.id, b.path);
   });
 }
 
-std::size_t count_stable(const std::vector<concurrent_write>& writes, const crdt::version_vector& stable_vector) {
+std::size_t count_stable(const std::vector<concurrent_write>& writes,
+                         const crdt::version_vector& stable_vector) {
   std::size_t count = 0;
   while (count < writes.size() && stable_vector.covers(writes[count].id)) ++count;
   if (count == writes.size()) return count;
   auto seen_by_rest = writes[count].context;
   for (auto i = count + 1; i < writes.size(); ++i) seen_by_rest.intersect(writes[i].context);
   std::map<crdt::origin_id, std::vector<std::uint64_t>> before;  // by origin, in order
-  for (std::size_t i = 0; i < count; ++i) before[writes[i].id.origin].push_back(writes[i].id.number);
+  for (std::size_t i = 0; i < count; ++i)
+    before[writes[i].id.origin].push_back(writes[i].id.number);
   const auto unseen = [&](const auto& origin_writes) {
-    return !origin_writes.second.empty() && seen_by_rest[origin_writes.first] < origin_writes.second.back();
+    return !origin_writes.second.empty() &&
+           seen_by_rest[origin_writes.first] < origin_writes.second.back();
   };
   // What is left behind may be one that others before it are not seen by: then those wait, too.
   while (std::ranges::any_of(before, unseen)) {
@@ -174,7 +181,8 @@ conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, s
   return found;
 }
 
-std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& writes, std::size_t count) {
+std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& writes,
+                                         std::size_t count) {
   std::set<std::string_view> paths;
   for (std::size_t i = 0; i < count; ++i) paths.insert(writes[i].path);
   std::vector<lost_write> lost;
@@ -195,8 +203,10 @@ std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& wr
     }
     const auto outcome = resolve_conflict(subset, subset.size());
     for (std::size_t i = 0; i < outcome.lost.size(); ++i)
-      if (const auto& one = subset[outcome.lost[i]]; one.path == path && reported.insert(one.id).second)
-        lost.push_back({subset_indexes[outcome.lost[i]], subset_indexes[outcome.overwritten_by[i]]});
+      if (const auto& one = subset[outcome.lost[i]];
+          one.path == path && reported.insert(one.id).second)
+        lost.push_back(
+            {subset_indexes[outcome.lost[i]], subset_indexes[outcome.overwritten_by[i]]});
   }
   return lost;
 }

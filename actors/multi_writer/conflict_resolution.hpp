@@ -31,11 +31,12 @@ struct concurrent_write {
   crdt::dot base;
   crdt::version_vector context;
   crdt::change_kind kind = crdt::change_kind::put;  ///< the last thing that it did
-  bool resolves_siblings = false;   ///< it was built on all versions that it had seen, not on its base alone
+  bool resolves_siblings =
+      false;              ///< it was built on all versions that it had seen, not on its base alone
   std::string path = {};  ///< see versions::effect; empty: all of the record
 
   // -- for whoever lists it
-  log_index index = {};    ///< in the log; none: only its version is known
+  log_index index = {};       ///< in the log; none: only its version is known
   std::string metadata = {};  ///< of its entry
 
   bool is_put() const { return kind == crdt::change_kind::put; }
@@ -47,10 +48,11 @@ void sort_by_time(std::vector<concurrent_write>& writes);
 
 /// How many of them, from the front, are decided: all leaders have them, and all those behind them
 /// had seen them. `all`: sorted.
-std::size_t count_stable(const std::vector<concurrent_write>& writes, const crdt::version_vector& stable_vector);
+std::size_t count_stable(const std::vector<concurrent_write>& writes,
+                         const crdt::version_vector& stable_vector);
 
 struct conflict_outcome {
-  std::size_t winner = 0;          ///< what the record shows after them, or what removed it
+  std::size_t winner = 0;         ///< what the record shows after them, or what removed it
   std::vector<std::size_t> lost;  ///< places in `all`
   /// For each of these: the last write that has an effect, and had not seen the lost one.
   std::vector<std::size_t> overwritten_by;
@@ -64,6 +66,7 @@ struct lost_write {
   std::size_t overwritten_by;  ///< see contest_outcome
 };
 /// Of the first `count`, part by part. One that is lost in several parts is told once.
-std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& writes, std::size_t count);
+std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& writes,
+                                         std::size_t count);
 
 }  // namespace understudy::multi_writer

@@ -15,8 +15,8 @@ sequence_map<executed_requests::reply_range>::iterator executed_requests::sessio
   return std::partition_point(completed.begin(), completed.end(), earlier);
 }
 
-const std::pair<request_sequence, executed_requests::reply_range>* executed_requests::session::find_range(
-    request_sequence sequence) const {
+const std::pair<request_sequence, executed_requests::reply_range>*
+executed_requests::session::find_range(request_sequence sequence) const {
   const auto at = lower_bound(sequence);
   return at != completed.end() && std::max(at->first, first_open) <= sequence ? &*at : nullptr;
 }
@@ -25,9 +25,10 @@ bool executed_requests::record_entry(const crdt::entry& applied, const request_m
   if (!metadata.reply || mutant(bug::remote_execution_ignored)) return false;
   const auto& reply = *metadata.reply;
   if (last_reply_ == nullptr || last_reply_->body != reply.reply_body)
-    last_reply_ = std::make_shared<const cached_reply>(
-        cached_reply{message::Outcome::DONE, message::Reason::NONE, {}, std::string{reply.reply_body}});
-  if (reply.idempotency_key != 0) put_by_idempotency_key(reply.idempotency_key, {last_reply_, applied.id, reply.fingerprint});
+    last_reply_ = std::make_shared<const cached_reply>(cached_reply{
+        message::Outcome::DONE, message::Reason::NONE, {}, std::string{reply.reply_body}});
+  if (reply.idempotency_key != 0)
+    put_by_idempotency_key(reply.idempotency_key, {last_reply_, applied.id, reply.fingerprint});
   auto& client = touch(metadata.session, applied.timestamp);
   advance(client, reply.first_open);
   if (extend(client, metadata.sequence, applied.id)) return true;
@@ -37,7 +38,7 @@ bool executed_requests::record_entry(const crdt::entry& applied, const request_m
 }
 
 void executed_requests::record_outcome(session_id id, request_sequence sequence, outcome stored,
-                          crdt::hlc_timestamp now) {
+                                       crdt::hlc_timestamp now) {
   put(touch(id, now), sequence, std::move(stored));
   evict_over_limit();
 }
@@ -46,8 +47,8 @@ void executed_requests::advance(session_id id, request_sequence first_open) {
   if (const auto at = sessions_.find(id); at != sessions_.end()) advance(at->second, first_open);
 }
 
-executed_requests::request_state executed_requests::state_of(session_id id, request_sequence sequence,
-                                              crdt::hlc_timestamp first_sent_at) const {
+executed_requests::request_state executed_requests::state_of(
+    session_id id, request_sequence sequence, crdt::hlc_timestamp first_sent_at) const {
   if (const auto at = sessions_.find(id); at != sessions_.end()) {
     if (sequence < at->second.first_open) return request_state::acknowledged;
     if (at->second.find_range(sequence) != nullptr) return request_state::executed;
@@ -57,7 +58,7 @@ executed_requests::request_state executed_requests::state_of(session_id id, requ
 }
 
 std::optional<executed_requests::outcome> executed_requests::find(session_id id,
-                                                            request_sequence sequence) const {
+                                                                  request_sequence sequence) const {
   const auto at = sessions_.find(id);
   const auto* client = at == sessions_.end() ? nullptr : at->second.find_range(sequence);
   if (client == nullptr) return std::nullopt;
@@ -66,13 +67,14 @@ std::optional<executed_requests::outcome> executed_requests::find(session_id id,
   return found;
 }
 
-const executed_requests::outcome* executed_requests::find_by_idempotency_key(std::uint64_t idempotency_key) const {
+const executed_requests::outcome* executed_requests::find_by_idempotency_key(
+    std::uint64_t idempotency_key) const {
   const auto at = by_idempotency_key_.find(idempotency_key);
   return at == by_idempotency_key_.end() ? nullptr : &at->second;
 }
 
-std::optional<request_sequence> executed_requests::first_executed_from(session_id id,
-                                                              request_sequence from) const {
+std::optional<request_sequence> executed_requests::first_executed_from(
+    session_id id, request_sequence from) const {
   const auto client = sessions_.find(id);
   if (client == sessions_.end()) return std::nullopt;
   from = std::max(from, client->second.first_open);
@@ -138,8 +140,7 @@ void executed_requests::put_by_idempotency_key(std::uint64_t idempotency_key, ou
 }
 
 void executed_requests::evict_over_limit() {
-  while (sessions_.size() > limits_.sessions_max ||
-         (bytes_ > limits_.bytes_max && !lru_.empty())) {
+  while (sessions_.size() > limits_.sessions_max || (bytes_ > limits_.bytes_max && !lru_.empty())) {
     const auto oldest = sessions_.find(lru_.front());
     mark_evicted_until(oldest->second.latest);
     for (const auto& [sequence, ended] : oldest->second.completed) bytes_ -= cost(ended.first);

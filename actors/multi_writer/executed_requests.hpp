@@ -2,14 +2,14 @@
 /// Which requests have been executed, by whichever replica, and how they were answered: so that one
 /// that comes again, to another replica perhaps, is answered and not executed.
 ///
-/// Learns them from the entries that are applied here (request_metadata.hpp). What made no entry, a refusal
-/// say, is known only where it was decided. Keeps an answer until its client has it. Bounded in
-/// sessions and bytes: the session used longest ago is forgotten first.
-/// Invariant: what was executed and forgotten has a stamp of forgotten_until() or less, and each
-/// request is born before its entry is stamped. So a request that is not known here was not
-/// executed, if it was born later. Of others nobody can say, and they are refused.
-/// Requests that their clients gave a name are known by it as well: the newest names_max, or fewer
-/// if their answers have more than names_bytes_max. Pure: no actor, no clock.
+/// Learns them from the entries that are applied here (request_metadata.hpp). What made no entry, a
+/// refusal say, is known only where it was decided. Keeps an answer until its client has it.
+/// Bounded in sessions and bytes: the session used longest ago is forgotten first. Invariant: what
+/// was executed and forgotten has a stamp of forgotten_until() or less, and each request is born
+/// before its entry is stamped. So a request that is not known here was not executed, if it was
+/// born later. Of others nobody can say, and they are refused. Requests that their clients gave a
+/// name are known by it as well: the newest names_max, or fewer if their answers have more than
+/// names_bytes_max. Pure: no actor, no clock.
 
 #include "actors/multi_writer/request_metadata.hpp"
 #include "actors/replica/reply_cache.hpp"
@@ -37,14 +37,14 @@ class executed_requests {
   using cached_reply = reply_cache::cached_reply;
   struct outcome {
     std::shared_ptr<const cached_reply> reply;
-    crdt::dot entry = {};   ///< the entry that it made; none: nothing was changed
+    crdt::dot entry = {};           ///< the entry that it made; none: nothing was changed
     std::uint64_t fingerprint = 0;  ///< of a named one: tells it apart from others under its name
   };
   enum class request_state : unsigned char {
-    fresh,      ///< it was not executed
+    fresh,         ///< it was not executed
     executed,      ///< see find()
-    acknowledged,       ///< its client has its outcome: drop it
-    evicted,  ///< it may have been executed: refuse it
+    acknowledged,  ///< its client has its outcome: drop it
+    evicted,       ///< it may have been executed: refuse it
   };
 
   executed_requests() = default;
@@ -57,20 +57,25 @@ class executed_requests {
   /// An entry was applied here, which that request made. False: its answer was not noted.
   bool record_entry(const crdt::entry& applied, const request_metadata& metadata);
   /// What is not learnt from an entry. `now`: the newest stamp.
-  void record_outcome(session_id session, request_sequence sequence, outcome stored, crdt::hlc_timestamp now);
+  void record_outcome(session_id session, request_sequence sequence, outcome stored,
+                      crdt::hlc_timestamp now);
   /// The client waits for no outcome below `first_open` any more.
   void advance(session_id session, request_sequence first_open);
   /// Entries up to that stamp may have been applied without being seen here.
-  void mark_evicted_until(crdt::hlc_timestamp last) { evicted_until_ = std::max(evicted_until_, last); }
+  void mark_evicted_until(crdt::hlc_timestamp last) {
+    evicted_until_ = std::max(evicted_until_, last);
+  }
 
-  request_state state_of(session_id session, request_sequence sequence, crdt::hlc_timestamp first_sent_at) const;
+  request_state state_of(session_id session, request_sequence sequence,
+                         crdt::hlc_timestamp first_sent_at) const;
   /// nullopt unless known.
   std::optional<outcome> find(session_id session, request_sequence sequence) const;
   /// Null unless known.
   const outcome* find_by_idempotency_key(std::uint64_t idempotency_key) const;
   /// The first one of that session, from `from` on, that made an entry which is here; nullopt: none
   /// did.
-  std::optional<request_sequence> first_executed_from(session_id session, request_sequence from) const;
+  std::optional<request_sequence> first_executed_from(session_id session,
+                                                      request_sequence from) const;
 
   crdt::hlc_timestamp evicted_until() const { return evicted_until_; }
   std::size_t sessions() const { return sessions_.size(); }
@@ -85,7 +90,7 @@ class executed_requests {
   };
   struct session {
     request_sequence first_open{1};
-    crdt::hlc_timestamp latest;  ///< of all that was executed in it
+    crdt::hlc_timestamp latest;           ///< of all that was executed in it
     sequence_map<reply_range> completed;  ///< by the first of each; that may be below first_open
     std::list<session_id>::iterator lru_position;
 
@@ -107,8 +112,9 @@ class executed_requests {
 
   bounds limits_;
   std::unordered_map<session_id, session> sessions_;
-  std::list<session_id> lru_;        ///< the one used longest ago first
-  std::shared_ptr<const cached_reply> last_reply_;  ///< from an entry: the next one is often answered alike
+  std::list<session_id> lru_;  ///< the one used longest ago first
+  std::shared_ptr<const cached_reply>
+      last_reply_;  ///< from an entry: the next one is often answered alike
   std::size_t bytes_ = 0;
   std::unordered_map<std::uint64_t, outcome> by_idempotency_key_;
   std::deque<std::uint64_t> idempotency_keys_;  ///< the oldest first

@@ -2,14 +2,15 @@
 /// The replicas of one partition of a service of which each takes writes, as one of them sees it.
 /// Immutable.
 
+#include <understudy/service.hpp>
+
 #include "actors/replica/reporting.hpp"
 #include "messages/ids.hpp"
 #include "runtime/config/patterns.hpp"
-#include "runtime/storage/log/change_log.hpp"
+#include "runtime/crdt/merge_plan.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/service/acknowledgement.hpp"
-#include <understudy/service.hpp>
-#include "runtime/crdt/merge_plan.hpp"
+#include "runtime/storage/log/change_log.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -20,16 +21,16 @@ namespace understudy::multi_writer {
 
 struct limits {
   log_options log{};
-  log_retention retain{};                     ///< entries kept although a copy covers them
-  std::uint64_t snapshot_bytes = 128u << 20;  ///< of entries between two copies of all records
-  std::uint64_t snapshot_rate = 64u << 20;    ///< bytes a second, copied into the log
-  std::uint64_t loss_journal_bytes = 64u << 20;     ///< of the loss journal
-  std::size_t chunk_bytes = 256u << 10;       ///< of records, written or sent at a time
-  std::size_t frame_bytes = 64u << 20;        ///< the longest frame that links carry
-  std::size_t window_bytes = 4u << 20;        ///< to one peer, not known to be on its disk
-  std::size_t entry_batch_bytes = 1u << 20;        ///< a turn's entries beyond it begin another bundle
-  std::size_t causal_buffer_bytes = 32u << 20;        ///< came before what they build on
-  std::size_t pending_request_bytes = 64u << 20;   ///< beyond it requests are refused as overloaded
+  log_retention retain{};                        ///< entries kept although a copy covers them
+  std::uint64_t snapshot_bytes = 128u << 20;     ///< of entries between two copies of all records
+  std::uint64_t snapshot_rate = 64u << 20;       ///< bytes a second, copied into the log
+  std::uint64_t loss_journal_bytes = 64u << 20;  ///< of the loss journal
+  std::size_t chunk_bytes = 256u << 10;          ///< of records, written or sent at a time
+  std::size_t frame_bytes = 64u << 20;           ///< the longest frame that links carry
+  std::size_t window_bytes = 4u << 20;           ///< to one peer, not known to be on its disk
+  std::size_t entry_batch_bytes = 1u << 20;     ///< a turn's entries beyond it begin another bundle
+  std::size_t causal_buffer_bytes = 32u << 20;  ///< came before what they build on
+  std::size_t pending_request_bytes = 64u << 20;  ///< beyond it requests are refused as overloaded
 
   /// What one request may change and answer: with all else of an entry it still fits a frame.
   std::size_t request_bytes() const { return frame_bytes / 8 * 5; }
@@ -53,8 +54,8 @@ struct group {
   /// Leaderless: see quorum_leases.hpp.
   bool read_lease = true;
   crdt::merge_plans plans = {};  ///< of the service's records
-  bool existing = false;             ///< it is never founded: it has data
-  std::string directory;             ///< of the log, on the node's disk
+  bool existing = false;         ///< it is never founded: it has data
+  std::string directory;         ///< of the log, on the node's disk
 
   std::string losses_directory() const { return parent_of(directory) + "/losses"; }
   std::size_t majority() const { return replicas.size() / 2 + 1; }
@@ -62,7 +63,7 @@ struct group {
   std::size_t required_acks(acknowledgement level) const {
     return level == acknowledgement::async    ? 1
            : level == acknowledgement::quorum ? majority()
-                                             : replicas.size();
+                                              : replicas.size();
   }
   std::string name() const { return group_name(service.name(), partition); }
   /// Of its metrics, with more.

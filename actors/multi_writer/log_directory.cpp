@@ -8,9 +8,12 @@ namespace understudy::multi_writer {
 void log_directory::push(const entry_range& next, std::size_t bytes) {
   if (!next.none()) {
     auto& of_origin = sizes_[next.origin];
-    of_origin.cumulative_bytes.emplace_back(next.last,
-                          bytes + (of_origin.cumulative_bytes.empty() ? of_origin.compacted_bytes : of_origin.cumulative_bytes.back().second));
-    if (next.first > logged_vector_[next.origin] + 1) compacted_vector_.advance_to({next.origin, next.first - 1});
+    of_origin.cumulative_bytes.emplace_back(
+        next.last,
+        bytes + (of_origin.cumulative_bytes.empty() ? of_origin.compacted_bytes
+                                                    : of_origin.cumulative_bytes.back().second));
+    if (next.first > logged_vector_[next.origin] + 1)
+      compacted_vector_.advance_to({next.origin, next.first - 1});
     logged_vector_.advance_to(next.last_dot());
   }
   ranges_.push_back(next);
@@ -34,8 +37,9 @@ std::uint64_t log_directory::bytes_not_covered_by(const crdt::version_vector& pe
   for (const auto& [origin, of_origin] : sizes_) {
     const auto next = std::ranges::upper_bound(of_origin.cumulative_bytes, peer_vector[origin], {},
                                                [](const auto& each) { return each.first; });
-    sum += of_origin.cumulative_bytes.back().second -
-           (next == of_origin.cumulative_bytes.begin() ? of_origin.compacted_bytes : std::prev(next)->second);
+    sum += of_origin.cumulative_bytes.back().second - (next == of_origin.cumulative_bytes.begin()
+                                                           ? of_origin.compacted_bytes
+                                                           : std::prev(next)->second);
   }
   return sum;
 }

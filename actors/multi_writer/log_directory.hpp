@@ -21,16 +21,17 @@ namespace understudy::multi_writer {
 /// The first byte of a record of the log. That of a bundle is its format, which is smaller.
 enum class log_record_type : unsigned char {
   entry_batch = 0,
-  snapshot_chunk = 0x80,           ///< a piece of the records as they were here
-  received_chunk = 0x81,         ///< a piece of another leader's records,
-  received_batch = 0x82,  ///< or entries that it took meanwhile: both count once `taken` follows
-  snapshot_installed = 0x83             ///< a number (8 bytes): so many records before this one are all parts
+  snapshot_chunk = 0x80,     ///< a piece of the records as they were here
+  received_chunk = 0x81,     ///< a piece of another leader's records,
+  received_batch = 0x82,     ///< or entries that it took meanwhile: both count once `taken` follows
+  snapshot_installed = 0x83  ///< a number (8 bytes): so many records before this one are all parts
 };
 
 inline log_record_type record_type_of(std::string_view record) {
   const auto first = record.empty() ? 0 : static_cast<unsigned char>(record.front());
-  return first < static_cast<unsigned char>(log_record_type::snapshot_chunk) ? log_record_type::entry_batch
-                                                              : static_cast<log_record_type>(first);
+  return first < static_cast<unsigned char>(log_record_type::snapshot_chunk)
+             ? log_record_type::entry_batch
+             : static_cast<log_record_type>(first);
 }
 
 /// The entries of a bundle: of one origin, without a gap. None: the record is no bundle.
@@ -79,8 +80,9 @@ class log_directory {
   log_index first_{1};
   std::deque<entry_range> ranges_;
   std::map<crdt::origin_id, origin_sizes> sizes_;
-  crdt::version_vector logged_vector_;     ///< the last entry of each origin that ever was in the log
-  crdt::version_vector compacted_vector_;  ///< the last of each that is not in it any more, or never was
+  crdt::version_vector logged_vector_;  ///< the last entry of each origin that ever was in the log
+  crdt::version_vector
+      compacted_vector_;  ///< the last of each that is not in it any more, or never was
 };
 
 }  // namespace understudy::multi_writer

@@ -1,8 +1,8 @@
 #include "actors/multi_writer/log_salvage.hpp"
 
 #include "actors/multi_writer/request_metadata.hpp"
-#include "runtime/storage/log/corruption.hpp"
 #include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>
 #include <optional>
@@ -14,8 +14,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr const char* done_marker_file = "read";   ///< a file in the directory of a log that is done with
-constexpr duration pause = 1ms;        ///< for others, after each limits::piece_bytes
+constexpr const char* done_marker_file =
+    "read";                      ///< a file in the directory of a log that is done with
+constexpr duration pause = 1ms;  ///< for others, after each limits::piece_bytes
 constexpr duration journal_retry_interval = 10s;  ///< the loss journal could not be written
 
 /// Of entries that are not covered: f(entry). Nothing is known of what they had seen.
@@ -29,9 +30,8 @@ void for_each_uncovered(std::string_view batch, const crdt::version_vector& know
 
 /// The bundles in a file of that log with entries that are not covered; nullopt: no such file, or
 /// the log was read before.
-result<std::optional<std::deque<entry_bytes>>> read_uncovered_batches(disk& storage, const std::string& log,
-                                                          std::size_t file,
-                                                          const crdt::version_vector& known) {
+result<std::optional<std::deque<entry_bytes>>> read_uncovered_batches(
+    disk& storage, const std::string& log, std::size_t file, const crdt::version_vector& known) {
   auto names = storage.list(log);
   if (!names) return names.error();
   const std::optional<std::deque<entry_bytes>> nothing;
@@ -73,7 +73,9 @@ void log_salvage::read_segment(std::size_t file) {
   self_.run_job(
       lane::bulk,
       [disk = self_.node().ports.disk, log = group_.directory + ".damaged", file,
-       known = store_.records().applied()] { return read_uncovered_batches(*disk, log, file, known); },
+       known = store_.records().applied()] {
+        return read_uncovered_batches(*disk, log, file, known);
+      },
       [this, file](result<std::optional<std::deque<entry_bytes>>> found) {
         if (!found)
           self_.node().ports.log->write(severity::error, "damaged_log_not_read",
@@ -127,13 +129,14 @@ void log_salvage::finish(bool had_segments) {
   if (recovered_count_ + unrecovered_count_ > 0)
     self_.node().ports.log->write(
         severity::event, self_.node().name + ": of what only the damaged log of " + group_.name() +
-                             " had, " + std::to_string(recovered_count_) + " writes are back, and " +
-                             std::to_string(unrecovered_count_) +
+                             " had, " + std::to_string(recovered_count_) +
+                             " writes are back, and " + std::to_string(unrecovered_count_) +
                              " that could not be put back are in the loss journal");
   self_.run_job(
       lane::bulk,
       [disk = self_.node().ports.disk, log = group_.directory + ".damaged"] {
-        return replace_file(*disk, log + "/" + done_marker_file, "What this log had was given back.\n");
+        return replace_file(*disk, log + "/" + done_marker_file,
+                            "What this log had was given back.\n");
       },
       [](const status&) {});  // otherwise it is read again after the next start
 }

@@ -31,8 +31,13 @@ class log_salvage {
     /// A file was read: puts what was lost into the loss journal, then says whether it is there.
     std::function<void(journal_callback callback)> journal_losses;
   };
-  log_salvage(node_actor& self, const group& replica_group, store& local_store, const anti_entropy& peers, callbacks handlers)
-      : self_(self), group_(replica_group), store_(local_store), anti_entropy_(peers), callbacks_(std::move(handlers)) {}
+  log_salvage(node_actor& self, const group& replica_group, store& local_store,
+              const anti_entropy& peers, callbacks handlers)
+      : self_(self),
+        group_(replica_group),
+        store_(local_store),
+        anti_entropy_(peers),
+        callbacks_(std::move(handlers)) {}
 
   void tick();
 
@@ -53,9 +58,9 @@ class log_salvage {
   phase phase_ = phase::unread;
   bool final_pass_ = false;  ///< what cannot be applied now never can be
   std::deque<entry_bytes> batches_;
-  std::size_t recovered_count_ = 0;  ///< entries
-  std::size_t unrecovered_count_ = 0;      ///< of the present reading: those that cannot be applied
-  time_point retry_at_{};     ///< not before then
+  std::size_t recovered_count_ = 0;    ///< entries
+  std::size_t unrecovered_count_ = 0;  ///< of the present reading: those that cannot be applied
+  time_point retry_at_{};              ///< not before then
 };
 
 }  // namespace understudy::multi_writer

@@ -1,8 +1,9 @@
 #include "actors/multi_writer/lost_write_tracker.hpp"
 
-#include "actors/multi_writer/request_metadata.hpp"
-#include "actors/multi_writer/reporting.hpp"
 #include <understudy/record.hpp>
+
+#include "actors/multi_writer/reporting.hpp"
+#include "actors/multi_writer/request_metadata.hpp"
 
 #include <algorithm>
 #include <set>
@@ -17,11 +18,12 @@ using namespace std::chrono_literals;
 constexpr duration scan_interval = 1s;
 constexpr duration list_write_interval = 5s;
 constexpr std::size_t read_bytes = 1u << 20;
-constexpr std::size_t known_siblings_max = 16;  ///< of a record: more live side by side in no real cluster
+constexpr std::size_t known_siblings_max =
+    16;  ///< of a record: more live side by side in no real cluster
 
 /// Which of them are not lost, by their requests. A client may have sent one to several replicas.
-std::set<std::pair<session_id, request_sequence>> surviving_requests(const std::vector<concurrent_write>& all,
-                                                          const std::vector<lost_write>& lost) {
+std::set<std::pair<session_id, request_sequence>> surviving_requests(
+    const std::vector<concurrent_write>& all, const std::vector<lost_write>& lost) {
   std::vector<bool> gone(all.size());
   for (const auto& each : lost) gone[each.index] = true;
   std::set<std::pair<session_id, request_sequence>> kept;
@@ -33,7 +35,8 @@ std::set<std::pair<session_id, request_sequence>> surviving_requests(const std::
 
 }  // namespace
 
-lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_group, store& local_store, const anti_entropy& peers)
+lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_group,
+                                       store& local_store, const anti_entropy& peers)
     : self_(self),
       group_(replica_group),
       store_(local_store),
@@ -45,7 +48,9 @@ lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_gr
                   count_conflict(self_.node(), group_, each);
                 },
                 [this](const crdt::entry& lost) { on_unsalvageable_entry(lost); },
-                [this](journal_callback callback) { journal(std::exchange(unsalvageable_, {}), std::move(callback)); }}) {}
+                [this](journal_callback callback) {
+                  journal(std::exchange(unsalvageable_, {}), std::move(callback));
+                }}) {}
 
 void lost_write_tracker::on_conflict(const std::string& key, bool late) {
   conflicts_.add(key);
@@ -78,7 +83,8 @@ void lost_write_tracker::tick() {
   }
   const auto stable_vector = anti_entropy_.compute_stable_vector();
   if (!stable_vector) return;
-  if (compacted_unstable_writes_ && stable_vector->covers(contents.compacted_vector())) compacted_unstable_writes_ = false;
+  if (compacted_unstable_writes_ && stable_vector->covers(contents.compacted_vector()))
+    compacted_unstable_writes_ = false;
   store_.set_stable_vector(*stable_vector);
   while (stable_index_ < contents.last() &&
          stable_vector->covers(contents.at(stable_index_.next()).last_dot()))
@@ -126,7 +132,8 @@ void lost_write_tracker::start_scan() {
 void lost_write_tracker::resume_scan() {
   const auto& contents = store_.directory();
   if (scan_next_ < contents.first()) return abort_scan();
-  while (scan_next_ <= scan_last_ && contents.at(scan_next_).none()) scan_next_ = scan_next_.next();  // records, no entries
+  while (scan_next_ <= scan_last_ && contents.at(scan_next_).none())
+    scan_next_ = scan_next_.next();  // records, no entries
   if (scan_next_ > scan_last_) return finish_scan();
   store_.read(scan_next_, read_bytes, [this](result<std::vector<log_entry>> read) {
     if (!read || read->empty()) return abort_scan();
@@ -148,15 +155,17 @@ void lost_write_tracker::collect_writes(const log_entry& record) {
   if (record_type_of(*record.bytes) != log_record_type::entry_batch) return;
   crdt::entry_batch_reader batch{*record.bytes, store_.records().bases()};
   crdt::entry each;
-  const auto add = [&](unresolved_conflict& to, const crdt::change& change, const crdt::write_effect& effect) {
+  const auto add = [&](unresolved_conflict& to, const crdt::change& change,
+                       const crdt::write_effect& effect) {
     if (record.index < to.first_index) return;
     auto* last = to.writes.empty() ? nullptr : &to.writes.back();
     if (last != nullptr && last->id == each.id && last->path == effect.path)
       last->kind = effect.kind;  // the same request changed it twice
     else
-      to.writes.push_back({each.id, each.timestamp, std::string{each.node}, change.base, each.context,
-                           effect.kind, change.resolves_siblings || !effect.path.empty(), effect.path, record.index,
-                           expand_metadata(each)});
+      to.writes.push_back({each.id, each.timestamp, std::string{each.node}, change.base,
+                           each.context, effect.kind,
+                           change.resolves_siblings || !effect.path.empty(), effect.path,
+                           record.index, expand_metadata(each)});
   };
   for (auto more = batch.next(each); more && *more; more = batch.next(each))
     for (const auto& change : each.changes)
@@ -169,10 +178,13 @@ void lost_write_tracker::collect_writes(const log_entry& record) {
 }
 
 /// Null: nobody has met there.
-lost_write_tracker::unresolved_conflict* lost_write_tracker::find_conflict(const crdt::entry& source, std::string_view key) {
+lost_write_tracker::unresolved_conflict* lost_write_tracker::find_conflict(
+    const crdt::entry& source, std::string_view key) {
   const auto at = unresolved_.find(key);
   if (at != unresolved_.end()) return &at->second;
-  if (!scan_checks_snapshot_ || unresolved_.size() >= unresolved_max || !is_overwritten(source, key)) return nullptr;
+  if (!scan_checks_snapshot_ || unresolved_.size() >= unresolved_max ||
+      !is_overwritten(source, key))
+    return nullptr;
   auto& made = unresolved_[std::string{key}];
   made.first_index = store_.directory().first();
   made.in_scan = true;
@@ -191,7 +203,8 @@ bool lost_write_tracker::is_overwritten(const crdt::entry& source, std::string_v
 
 /// What their writers had seen is not known. Here it counts as all that they can have seen: so
 /// nothing is listed that they may have built on.
-void lost_write_tracker::remember_siblings(std::string_view key, unresolved_conflict& conflict) const {
+void lost_write_tracker::remember_siblings(std::string_view key,
+                                           unresolved_conflict& conflict) const {
   const auto siblings = store_.records().siblings_of(key);
   crdt::version_vector seen;
   for (auto last : store_.records().applied().dots()) {
@@ -202,13 +215,14 @@ void lost_write_tracker::remember_siblings(std::string_view key, unresolved_conf
   if (snapshot_context_) seen.intersect(*snapshot_context_);
   for (const auto& each : siblings)
     if (conflict.known_siblings.size() < known_siblings_max &&
-        std::ranges::find(conflict.known_siblings, each.id, &concurrent_write::id) == conflict.known_siblings.end())
+        std::ranges::find(conflict.known_siblings, each.id, &concurrent_write::id) ==
+            conflict.known_siblings.end())
       conflict.known_siblings.push_back({.id = each.id,
-                          .timestamp = each.timestamp,
-                          .node = each.node,
-                          .base = {},
-                          .context = seen,
-                          .resolves_siblings = true});
+                                         .timestamp = each.timestamp,
+                                         .node = each.node,
+                                         .base = {},
+                                         .context = seen,
+                                         .resolves_siblings = true});
 }
 
 // -- deciding
@@ -240,15 +254,18 @@ void lost_write_tracker::finish_scan() {
                              "only the last is listed, and without its content");
   std::vector<loss> all;
   for (auto& [key, each] : lost) all.push_back(std::move(each));
-  journal(std::move(all), [this, scanned_vector = stable_vector_, over = unresolved_.empty()](bool done) {
-    journal_failed_ = journal_failed_ || !done;
-    if (!over || journal_failed_ || snapshot_context_) return;  // the next start looks at all once more
-    resolved_vector_ = scanned_vector;
-    list_changed_ = true;
-  });
+  journal(std::move(all),
+          [this, scanned_vector = stable_vector_, over = unresolved_.empty()](bool done) {
+            journal_failed_ = journal_failed_ || !done;
+            if (!over || journal_failed_ || snapshot_context_)
+              return;  // the next start looks at all once more
+            resolved_vector_ = scanned_vector;
+            list_changed_ = true;
+          });
 }
 
-std::vector<loss> lost_write_tracker::resolve_losses(const std::string& key, unresolved_conflict& conflict) const {
+std::vector<loss> lost_write_tracker::resolve_losses(const std::string& key,
+                                                     unresolved_conflict& conflict) const {
   auto& all = conflict.writes;
   for (auto& each : conflict.known_siblings)
     if (std::ranges::find(all, each.id, &concurrent_write::id) == all.end()) all.push_back(each);
@@ -269,7 +286,8 @@ std::vector<loss> lost_write_tracker::resolve_losses(const std::string& key, unr
     const bool elsewhere = request && kept.contains({request->session, request->sequence});
     if (write.node == self_.node().name && of_client && !elsewhere)
       lost.push_back(
-          make_loss(write, {key}, all[each.overwritten_by].node + " wrote the same record and had not seen it"));
+          make_loss(write, {key},
+                    all[each.overwritten_by].node + " wrote the same record and had not seen it"));
   }
   conflict.resolved = count == all.size();
   conflict.known_siblings.clear();
@@ -283,7 +301,8 @@ std::vector<loss> lost_write_tracker::resolve_losses(const std::string& key, unr
   return lost;
 }
 
-loss lost_write_tracker::make_loss(const concurrent_write& lost, std::vector<std::string> keys, std::string reason) const {
+loss lost_write_tracker::make_loss(const concurrent_write& lost, std::vector<std::string> keys,
+                                   std::string reason) const {
   const auto request = decode_metadata(lost.metadata).value_or(request_metadata{});
   return {.key = {{lost.id.origin.value}, {lost.id.number}, 0},
           .kind = loss_kind::ACKNOWLEDGED,
@@ -306,11 +325,11 @@ void lost_write_tracker::on_unsalvageable_entry(const crdt::entry& lost) {
   for (const auto& each : lost.changes)
     if (!each.key.empty()) keys.emplace_back(each.key);
   const concurrent_write made{.id = lost.id,
-                       .timestamp = lost.timestamp,
-                       .node = std::string{lost.node},
-                       .base = {},
-                       .context = {},
-                       .metadata = expand_metadata(lost)};
+                              .timestamp = lost.timestamp,
+                              .node = std::string{lost.node},
+                              .base = {},
+                              .context = {},
+                              .metadata = expand_metadata(lost)};
   unsalvageable_.push_back(
       make_loss(made, std::move(keys), "the log was damaged before other nodes had all of it"));
 }

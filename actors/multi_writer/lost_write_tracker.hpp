@@ -3,13 +3,13 @@
 /// the same record without having seen it, and notes them in the loss journal.
 ///
 /// Part of a seat's actor. Who is beaten in the end is known only once every leader has all writes
-/// that did not see each other (conflict_resolution.hpp): until then the record is contested. The writes are
-/// looked for in the log, where they lie with their requests, so a restart forgets nothing. Where
-/// the log no longer has them, the versions themselves are compared: then a loss is listed without
-/// its request, and those before it are not. Each leader notes what its own node has taken; an
-/// entry that is noted again, after a restart say, changes nothing. What only a damaged log had is
-/// given back, or noted too (log_salvage.hpp). Time: looks at most once a second, and only when all
-/// leaders have more than at the last look. Bound: contested_max records at once.
+/// that did not see each other (conflict_resolution.hpp): until then the record is contested. The
+/// writes are looked for in the log, where they lie with their requests, so a restart forgets
+/// nothing. Where the log no longer has them, the versions themselves are compared: then a loss is
+/// listed without its request, and those before it are not. Each leader notes what its own node has
+/// taken; an entry that is noted again, after a restart say, changes nothing. What only a damaged
+/// log had is given back, or noted too (log_salvage.hpp). Time: looks at most once a second, and
+/// only when all leaders have more than at the last look. Bound: contested_max records at once.
 
 #include "actors/multi_writer/conflict_resolution.hpp"
 #include "actors/multi_writer/log_salvage.hpp"
@@ -28,7 +28,8 @@ class lost_write_tracker {
  public:
   static constexpr std::size_t unresolved_max = 100'000;
 
-  lost_write_tracker(node_actor& self, const group& replica_group, store& local_store, const anti_entropy& peers);
+  lost_write_tracker(node_actor& self, const group& replica_group, store& local_store,
+                     const anti_entropy& peers);
 
   /// Two writes of a record had not seen each other. `late`: see versions::conflict.
   void on_conflict(const std::string& key, bool late = false);
@@ -40,13 +41,14 @@ class lost_write_tracker {
 
  private:
   struct unresolved_conflict {
-    log_index first_index;                  ///< no write that may count lies before
-    bool updated_during_scan = false;               ///< more of them have met since the present look began
+    log_index first_index;             ///< no write that may count lies before
+    bool updated_during_scan = false;  ///< more of them have met since the present look began
     bool in_scan = false;              ///< it has been contested since before that
-    bool incomplete = false;              ///< the log has forgotten writes that may have met here
+    bool incomplete = false;           ///< the log has forgotten writes that may have met here
     bool resolved = false;             ///< by the last look
     std::vector<concurrent_write> writes{};  ///< found by the present look
-    std::vector<concurrent_write> known_siblings{};   ///< versions that it had then: the log may forget them
+    std::vector<concurrent_write>
+        known_siblings{};  ///< versions that it had then: the log may forget them
   };
   void save_conflict_list();
   void start_scan();
@@ -58,7 +60,8 @@ class lost_write_tracker {
   void remember_siblings(std::string_view key, unresolved_conflict& conflict) const;
   void finish_scan();
   std::vector<loss> resolve_losses(const std::string& key, unresolved_conflict& conflict) const;
-  loss make_loss(const concurrent_write& lost, std::vector<std::string> keys, std::string reason) const;
+  loss make_loss(const concurrent_write& lost, std::vector<std::string> keys,
+                 std::string reason) const;
   void on_unsalvageable_entry(const crdt::entry& lost);
   /// `then`: whether they are in the journal.
   using journal_callback = log_salvage::journal_callback;
@@ -68,12 +71,14 @@ class lost_write_tracker {
   const group& group_;
   store& store_;
   const anti_entropy& anti_entropy_;
-  crdt::version_vector resolved_vector_;  ///< of conflicts among these writes, all losses are in the journal
-  bool journal_failed_ = false;     ///< some are not: it could not be written
+  crdt::version_vector
+      resolved_vector_;          ///< of conflicts among these writes, all losses are in the journal
+  bool journal_failed_ = false;  ///< some are not: it could not be written
   std::map<std::string, unresolved_conflict, std::less<>> unresolved_;
   log_index stable_index_;  ///< every leader has what lies in the log up to here
-  bool compacted_unstable_writes_ = false;      ///< the log has lost writes that some leader may still lack
-  std::size_t incomplete_count_ = 0;      ///< records whose losses are not listed in full
+  bool compacted_unstable_writes_ =
+      false;                          ///< the log has lost writes that some leader may still lack
+  std::size_t incomplete_count_ = 0;  ///< records whose losses are not listed in full
   log_salvage salvage_;
   conflict_counter conflicts_;
   bool list_changed_ = true;  ///< of conflicts; a former run may have left one

@@ -33,7 +33,8 @@ void quorum_leases::request(std::uint64_t round, time_point now) {
 time_point quorum_leases::expiry(std::uint64_t round, duration granted) const {
   const auto at = std::ranges::find(requests_, round, &lease_request::round);
   if (at == requests_.end() || granted <= duration{0}) return {};
-  return at->at + (mutant(bug::quorum_lease_outlives_grant) ? 100 * granted : granted - granted / 10);
+  return at->at +
+         (mutant(bug::quorum_lease_outlives_grant) ? 100 * granted : granted - granted / 10);
 }
 
 }  // namespace understudy::multi_writer

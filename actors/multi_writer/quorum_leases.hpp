@@ -48,7 +48,9 @@ class quorum_leases {
   /// none.
   time_point expiry(std::uint64_t round, duration granted) const;
   /// It is time to ask for the next ones.
-  bool needs_renewal(time_point now) const { return requests_.empty() || now - requests_.back().at >= length_ / 2; }
+  bool needs_renewal(time_point now) const {
+    return requests_.empty() || now - requests_.back().at >= length_ / 2;
+  }
   /// Whether another owner may be executing requests, too.
   bool is_contended(time_point now) const { return is_contended(self_, now); }
 
@@ -64,7 +66,7 @@ class quorum_leases {
   node_id holder_ = unknown_holder;
   time_point granted_until_;
   std::map<node_id, time_point> wanted_;  ///< last, by each owner
-  std::deque<lease_request> requests_;               ///< of late
+  std::deque<lease_request> requests_;    ///< of late
 };
 
 }  // namespace understudy::multi_writer

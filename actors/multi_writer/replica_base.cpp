@@ -32,34 +32,41 @@ caf::behavior replica_base::make_behavior() {
   open(&store::open);
   // What comes before the store is open, or before this node may lead, is asked for again.
   dispatch_table table{
-      {on_frame<message::SubmitBatch>([this](const frame& request_frame, const understudy::sender& from) {
-         handle_request(request_frame, from);
-         unquiesce(true);
-       }),
+      {on_frame<message::SubmitBatch>(
+           [this](const frame& request_frame, const understudy::sender& from) {
+             handle_request(request_frame, from);
+             unquiesce(true);
+           }),
        on_frame<message::OpenSession>(
-           [this](const frame& request_frame, const understudy::sender& from) { handle_request(request_frame, from); }),
-       on_frame<message::EntryBatches>([this](const frame& entries, const understudy::sender& from) {
-         if (!anti_entropy_) return;
-         anti_entropy_->handle_entries(entries, from);
-         schedule_flush();
-         on_peer_progress();
-         try_start_serving();
-         unquiesce();
-       }),
+           [this](const frame& request_frame, const understudy::sender& from) {
+             handle_request(request_frame, from);
+           }),
+       on_frame<message::EntryBatches>(
+           [this](const frame& entries, const understudy::sender& from) {
+             if (!anti_entropy_) return;
+             anti_entropy_->handle_entries(entries, from);
+             schedule_flush();
+             on_peer_progress();
+             try_start_serving();
+             unquiesce();
+           }),
        on<message::SyncStatus>([this](auto status, const understudy::sender& from) {
-         anti_entropy_ ? anti_entropy_->handle_status(status, from) : rebuild_if_possible(status, from);
+         anti_entropy_ ? anti_entropy_->handle_status(status, from)
+                       : rebuild_if_possible(status, from);
          unquiesce();
        }),
-       on<message::RecordsSnapshotRequest>([this](auto snapshot_request, const understudy::sender& from) {
-         if (!transfer_ || !node().has_node(from.node)) return;
-         transfer_->handle_request(snapshot_request, from);
-         schedule_flush();
-       }),
+       on<message::RecordsSnapshotRequest>(
+           [this](auto snapshot_request, const understudy::sender& from) {
+             if (!transfer_ || !node().has_node(from.node)) return;
+             transfer_->handle_request(snapshot_request, from);
+             schedule_flush();
+           }),
        on<message::RecordsSnapshotChunk>([this](auto chunk, const understudy::sender& from) {
          if (transfer_) handle_snapshot_chunk(chunk, from);
        }),
-       on<message::WatchLeader>(
-           [this](auto, const understudy::sender& from) { watchers_.add(from, make_leader_notice()); }),
+       on<message::WatchLeader>([this](auto, const understudy::sender& from) {
+         watchers_.add(from, make_leader_notice());
+       }),
        on<message::TransferRequest>([this](auto request, const understudy::sender& from) {
          (void)send_frame<message::TransferReply>(
              from.reply_address(), {}, [&](message::TransferReply::Builder reply) {
@@ -75,7 +82,8 @@ caf::behavior replica_base::make_behavior() {
                reply.setText(name_ + " " + std::string{group_.words.members_unsupported});
              });
        }),
-       on<message::StatusRequest>([this](auto, const understudy::sender& from) { send_status(from); })}};
+       on<message::StatusRequest>(
+           [this](auto, const understudy::sender& from) { send_status(from); })}};
   for (auto& each : extra_frame_handlers()) table.add(std::move(each));
   return serve(std::move(table), extra_local_handlers());
 }
@@ -85,7 +93,9 @@ caf::behavior replica_base::make_behavior() {
 void replica_base::open(open_function open_store) {
   run_job(
       lane::log,
-      [open_store, ports = node().ports, name = node().name, replica_group = group_] { return open_store(ports, name, replica_group); },
+      [open_store, ports = node().ports, name = node().name, replica_group = group_] {
+        return open_store(ports, name, replica_group);
+      },
       [this](auto store) { on_opened(std::move(store)); });
 }
 
@@ -111,27 +121,30 @@ void replica_base::on_opened(result<std::unique_ptr<multi_writer::store>> store)
   anti_entropy_ = std::make_unique<anti_entropy>(
       *this, group_, *store_,
       anti_entropy::callbacks{[this](const crdt::conflict& detected) { on_conflict(detected); },
-                          [this] {
-                            on_peer_progress();
-                            send_ready_replies();
-                            try_start_serving();
-                            quit_if_drained();
-                          }});
-  transfer_ = std::make_unique<snapshot_transfer>(*this, group_, *store_, anti_entropy_->incarnation());
+                              [this] {
+                                on_peer_progress();
+                                send_ready_replies();
+                                try_start_serving();
+                                quit_if_drained();
+                              }});
+  transfer_ =
+      std::make_unique<snapshot_transfer>(*this, group_, *store_, anti_entropy_->incarnation());
   executor_ = std::make_unique<request_executor>(*this, group_, *store_, *anti_entropy_);
   lost_writes_ = std::make_unique<lost_write_tracker>(*this, group_, *store_, *anti_entropy_);
   for (const auto& key : store_->drain_unresolved_keys()) lost_writes_->on_conflict(key);
   if (!group_.strict) store_->evict_requests(node().cluster_time_ms());
   phase_ = phase::catching_up;
   phase_started_at_ = now();
-  if (group_.strict && store_->is_copied() && store_->is_initialized()) mark_uninitialized("its files are copies");
+  if (group_.strict && store_->is_copied() && store_->is_initialized())
+    mark_uninitialized("its files are copies");
   start_inspection(*this);
   tick();
 }
 
 /// Not while nobody else has the records: should all logs read wrongly at once, a person has to
 /// decide which of them is given up.
-void replica_base::rebuild_if_possible(message::SyncStatus::Reader status, const understudy::sender& from) {
+void replica_base::rebuild_if_possible(message::SyncStatus::Reader status,
+                                       const understudy::sender& from) {
   const auto& all = group_.replicas;
   if (phase_ != phase::damaged || !status.getInitialized()) return;
   if (std::ranges::find(all, from.node) == all.end()) return;
@@ -155,9 +168,10 @@ void replica_base::tick() {
   if (can_snapshot && !snapshotting_ && store_->is_snapshot_due()) continue_snapshot();
   if (const bool was = std::exchange(disk_full_, store_->log().is_full()); was != disk_full_)
     node().ports.log->write(
-        severity::event, disk_full_ ? "the disk of " + node().name + " is full: it takes no writes of " +
-                                     name_ + " but deletes"
-                               : "the disk of " + node().name + " has space again");
+        severity::event, disk_full_
+                             ? "the disk of " + node().name + " is full: it takes no writes of " +
+                                   name_ + " but deletes"
+                             : "the disk of " + node().name + " has space again");
   lost_writes_->tick();
   if (now() - metrics_updated_at_ >= std::chrono::seconds{1}) {
     metrics_updated_at_ = now();
@@ -170,9 +184,10 @@ void replica_base::tick() {
   log_waiting_reason();
   quit_if_drained();
   quiescent_ = phase_ == phase::serving && anti_entropy_->is_quiescent();
-  after(quiescent_ ? anti_entropy_->quiescent_interval() : duration{node().timing.leader_heartbeat}, [this, number] {
-    if (number == tick_count_) tick();
-  });
+  after(quiescent_ ? anti_entropy_->quiescent_interval() : duration{node().timing.leader_heartbeat},
+        [this, number] {
+          if (number == tick_count_) tick();
+        });
 }
 
 /// The next beat comes at once if it would come late, and something is new. `asked`: by a client:
@@ -192,7 +207,8 @@ void replica_base::try_start_serving() {
   // All directories may have been put back from copies: then none has begun, and yet they have
   // data.
   const bool lacks_data = group_.existing && store_->log().last_index().is_none();
-  if (!peers.caught_up || (peers.initialized_peers == 0 && (lacks_data || !peers.all_contacted))) return;
+  if (!peers.caught_up || (peers.initialized_peers == 0 && (lacks_data || !peers.all_contacted)))
+    return;
   bootstrap(peers);
 }
 
@@ -225,23 +241,25 @@ void replica_base::start_serving() {
   anti_entropy_->set_serving(true);
   node().ports.log->write(severity::event, node().name + " takes requests of " + name_);
   if (!std::exchange(periodic_tasks_started_, true))
-    start_periodic_tasks(*this, group_.service, name_,
-            [this](const service::periodic_task& task) -> std::optional<periodic_task_result> {
-              if (phase_ == phase::stopping) return std::nullopt;
-              // Every replica would do the same work on the same records.
-              const bool more = is_serving() && runs_periodic_tasks() && executor_->run_periodic_task(task);
-              schedule_flush();
-              return periodic_task_result{more};
-            });
+    start_periodic_tasks(
+        *this, group_.service, name_,
+        [this](const service::periodic_task& task) -> std::optional<periodic_task_result> {
+          if (phase_ == phase::stopping) return std::nullopt;
+          // Every replica would do the same work on the same records.
+          const bool more =
+              is_serving() && runs_periodic_tasks() && executor_->run_periodic_task(task);
+          schedule_flush();
+          return periodic_task_result{more};
+        });
   on_serving_changed();
   notify_watchers();
 }
 
 /// One that may lack what it had confirmed would break the promise of every majority with it.
 void replica_base::mark_uninitialized(const std::string& reason) {
-  node().ports.log->write(
-      severity::event, node().name + " may lack what its disk once had of " + name_ + ": " + reason +
-                           ". It takes part again once it has what the others have");
+  node().ports.log->write(severity::event,
+                          node().name + " may lack what its disk once had of " + name_ + ": " +
+                              reason + ". It takes part again once it has what the others have");
   store_->mark_uninitialized();
 }
 
@@ -264,7 +282,8 @@ void replica_base::stop_serving() {
 void replica_base::continue_snapshot() {
   snapshotting_ = store_->is_snapshotting() || store_->is_snapshot_due();
   if (!snapshotting_) return;
-  if (store_->log().is_full()) return after(std::chrono::seconds{1}, [this] { continue_snapshot(); });
+  if (store_->log().is_full())
+    return after(std::chrono::seconds{1}, [this] { continue_snapshot(); });
   executor_->flush_batch();
   const auto bytes = store_->append_snapshot_chunk();
   snapshotting_ = store_->is_snapshotting();
@@ -274,7 +293,8 @@ void replica_base::continue_snapshot() {
   after(std::chrono::duration_cast<duration>(pause), [this] { continue_snapshot(); });
 }
 
-void replica_base::handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk, const understudy::sender& from) {
+void replica_base::handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk,
+                                         const understudy::sender& from) {
   if (!transfer_->handle_chunk(chunk, from)) return;
   executor_->flush_batch();
   const auto bytes = transfer_->bytes();
@@ -286,10 +306,10 @@ void replica_base::handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader c
   node().ports.log->write(
       severity::event,
       node().name + (installed ? " has taken all records of " + name_ + " from " +
-                                 node().name_of(from.node) + ", " + std::to_string(bytes) +
-                                 " bytes: no log reaches back to what it lacked"
-                           : " cannot take the records of " + name_ + " from " +
-                                 node().name_of(from.node) + ": " + installed.error().text));
+                                     node().name_of(from.node) + ", " + std::to_string(bytes) +
+                                     " bytes: no log reaches back to what it lacked"
+                               : " cannot take the records of " + name_ + " from " +
+                                     node().name_of(from.node) + ": " + installed.error().text));
   if (installed) lost_writes_->on_snapshot_installed();
   for (const auto& key : store_->drain_unresolved_keys()) lost_writes_->on_conflict(key);
   if (installed) on_snapshot_installed();
@@ -305,7 +325,8 @@ void replica_base::truncate_and_restart(log_index first, const std::string& reas
   fail(name_ + " begins anew on " + node().name + ": " + reason);
 }
 
-void replica_base::execute(const frame& request_frame, const understudy::sender& from, const request_executor::execute_options& options) {
+void replica_base::execute(const frame& request_frame, const understudy::sender& from,
+                           const request_executor::execute_options& options) {
   opened_frame opened{request_frame};
   if (request_frame.head().type == capnp::typeId<message::OpenSession>())
     return executor_->open_session(opened.body<message::OpenSession>(), from);
@@ -362,14 +383,18 @@ void replica_base::quit_if_drained() {
     return each.durable_vector.covers(store_->records().applied());
   };
   const auto lacks_own = [this, local_origin = store_->origin()](const auto& each) {
-    return each.reachable && each.durable_vector[local_origin] < store_->records().applied()[local_origin];
+    return each.reachable &&
+           each.durable_vector[local_origin] < store_->records().applied()[local_origin];
   };
   // Leaderless: an owner that lacks some of these entries would execute their requests again.
   const bool replicated = group_.strict && !mutant(bug::stops_before_replicated)
-                         ? std::ranges::none_of(peers, lacks_own)
-                         : std::ranges::any_of(peers, has_all_entries);
-  const bool any_reachable = std::ranges::any_of(peers, [](const auto& each) { return each.reachable; });
-  if (now() - phase_started_at_ >= drain_max || (store_->log().is_idle() && (replicated || !any_reachable))) quit();
+                              ? std::ranges::none_of(peers, lacks_own)
+                              : std::ranges::any_of(peers, has_all_entries);
+  const bool any_reachable =
+      std::ranges::any_of(peers, [](const auto& each) { return each.reachable; });
+  if (now() - phase_started_at_ >= drain_max ||
+      (store_->log().is_idle() && (replicated || !any_reachable)))
+    quit();
 }
 
 }  // namespace understudy::multi_writer

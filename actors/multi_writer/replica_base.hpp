@@ -13,8 +13,8 @@
 /// own entries), or after drain_max.
 
 #include "actors/multi_writer/lost_write_tracker.hpp"
-#include "actors/multi_writer/snapshot_transfer.hpp"
 #include "actors/multi_writer/request_executor.hpp"
+#include "actors/multi_writer/snapshot_transfer.hpp"
 #include "actors/replica/client_messages.hpp"
 #include "runtime/node/inspection.hpp"
 
@@ -47,7 +47,8 @@ class replica_base : public node_actor, private inspectable {
   /// To which nodes the clients of this one send their requests themselves; none: to this seat.
   virtual std::vector<node_id> direct_targets() const { return {}; }
   /// Whether this replica may begin to take requests, `waited` after its store was opened.
-  virtual bool can_start_serving(const anti_entropy::peer_summary& peers, duration waited) const = 0;
+  virtual bool can_start_serving(const anti_entropy::peer_summary& peers,
+                                 duration waited) const = 0;
   /// Whether this replica does the service's upkeep, for all of them.
   virtual bool runs_periodic_tasks() const = 0;
   /// More is here, or known of the others.
@@ -77,7 +78,8 @@ class replica_base : public node_actor, private inspectable {
   /// It takes no requests from now on, as after a start.
   void stop_serving();
   /// Only while it takes requests.
-  void execute(const frame& request_frame, const understudy::sender& from, const request_executor::execute_options& options = {});
+  void execute(const frame& request_frame, const understudy::sender& from,
+               const request_executor::execute_options& options = {});
   /// The disk lacks what it once had: this replica takes no requests before it has caught up, as
   /// one whose disk was lost.
   void handle_rollback();
@@ -125,7 +127,8 @@ class replica_base : public node_actor, private inspectable {
   void start_serving();
   void mark_uninitialized(const std::string& reason);
   void continue_snapshot();
-  void handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk, const understudy::sender& from);
+  void handle_snapshot_chunk(message::RecordsSnapshotChunk::Reader chunk,
+                             const understudy::sender& from);
   void schedule_flush();
   void send_ready_replies();
   void on_durable();
@@ -145,7 +148,7 @@ class replica_base : public node_actor, private inspectable {
   group group_;
   std::string name_;  ///< of the group
   phase phase_ = phase::opening;
-  std::string damage_;  ///< of the log, while nobody is heard who has the records
+  std::string damage_;             ///< of the log, while nobody is heard who has the records
   time_point phase_started_at_{};  ///< of the phase
   std::unique_ptr<store> store_;
   std::unique_ptr<anti_entropy> anti_entropy_;
@@ -155,13 +158,13 @@ class replica_base : public node_actor, private inspectable {
   leader_watchers watchers_{*this};
   time_point metrics_updated_at_{};
   std::uint64_t tick_count_ = 0;
-  bool quiescent_ = false;  ///< its beats come late
-  std::string logged_waiting_reason_;   ///< why_waiting(), as people were told
+  bool quiescent_ = false;             ///< its beats come late
+  std::string logged_waiting_reason_;  ///< why_waiting(), as people were told
   bool flush_scheduled_ = false;
   bool periodic_tasks_started_ = false;  ///< upkeep has begun
-  bool bootstrapping_ = false;  ///< its directory is being told that it has begun
-  bool snapshotting_ = false;   ///< all records into the log
-  bool disk_full_ = false;      ///< its disk is, as it has said
+  bool bootstrapping_ = false;           ///< its directory is being told that it has begun
+  bool snapshotting_ = false;            ///< all records into the log
+  bool disk_full_ = false;               ///< its disk is, as it has said
 };
 
 }  // namespace understudy::multi_writer

@@ -1,6 +1,6 @@
 // What a seat tells of itself: to people, and to the simulation.
-#include "actors/multi_writer/reporting.hpp"
 #include "actors/multi_writer/replica_base.hpp"
+#include "actors/multi_writer/reporting.hpp"
 #include "runtime/ensure.hpp"
 
 #include <xxhash.h>
@@ -17,16 +17,19 @@ std::string replica_base::waiting_reason() const {
   if (store_->is_initialized()) return {};
   const bool new_here = store_->log().last_index().is_none();
   std::vector<std::string> missing;
-  for (const auto each : anti_entropy_->uncontacted_peers()) missing.push_back(node().name_of(each));
+  for (const auto each : anti_entropy_->uncontacted_peers())
+    missing.push_back(node().name_of(each));
   if (anti_entropy_->summarize_peers().initialized_peers == 0) {
     if (missing.empty())
       return group_.existing && new_here ? no_data_text(group_.service.name()) : std::string{};
     return new_here ? waiting_for_nodes_text(missing)
-                    : waiting_for_nodes_text(missing, "a restored cluster begins once all nodes were reached");
+                    : waiting_for_nodes_text(
+                          missing, "a restored cluster begins once all nodes were reached");
   }
   if (missing.empty() || !group_.strict) return {};
-  return waiting_for_nodes_text(missing, "the directory of " + node().name +
-                                 " is new or a copy, and they may have what the others lack");
+  return waiting_for_nodes_text(missing,
+                                "the directory of " + node().name +
+                                    " is new or a copy, and they may have what the others lack");
 }
 
 /// Not at once: when a cluster starts, the others come in a moment.
@@ -48,12 +51,13 @@ void replica_base::send_status(const understudy::sender& to) {
         const auto rejection_text = phase_ == phase::serving ? rejection_reason() : std::string{};
         const auto executes = rejection_text.empty() ? current_leader() : node_id{};
         const auto& words = group_.words;
-        status.setRole(phase_ == phase::opening   ? "opening"
-                       : phase_ == phase::damaged ? "damaged"
-                       : phase_ != phase::serving ? "catching up"
-                       : !rejection_text.empty()
-                           ? "refusing"
-                           : std::string{executes == node().id ? words.leader_role : words.follower_role});
+        status.setRole(
+            phase_ == phase::opening   ? "opening"
+            : phase_ == phase::damaged ? "damaged"
+            : phase_ != phase::serving ? "catching up"
+            : !rejection_text.empty()
+                ? "refusing"
+                : std::string{executes == node().id ? words.leader_role : words.follower_role});
         const auto reason = phase_ == phase::damaged ? damage_ : rejection_text + waiting_reason();
         if (!reason.empty()) status.setReason(reason);
         if (!executes.is_none()) status.setLeader(node().name_of(executes));

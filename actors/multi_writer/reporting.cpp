@@ -31,8 +31,8 @@ std::string_view name_of(crdt::conflict_kind kind) {
 /// How long another replica may lack something while it is heard, before people are told.
 constexpr duration lag_warning_threshold = std::chrono::seconds{10};
 
-void update_lag_metrics(const node_context& node, const group& replica_group, const store& local_store,
-                 const anti_entropy::peer_view& peer) {
+void update_lag_metrics(const node_context& node, const group& replica_group,
+                        const store& local_store, const anti_entropy::peer_view& peer) {
   const auto name = node.name_of(peer.node);
   const auto gauge = [&](const char* metric_name, const char* help) {
     return node.metrics->make_gauge(metric_name, help, replica_group.labels({{"peer", name}}));
@@ -64,8 +64,8 @@ std::uint64_t entry_count(const crdt::version_vector& applied) {
 
 void fill_settings(message::ServiceStatus::Builder status, const node_context& node,
                    const group& replica_group) {
-  understudy::fill_settings(status, replica_group.service.name(), replica_group.partition, replica_group.acknowledge,
-                    replica_group.limits.log.sync_interval);
+  understudy::fill_settings(status, replica_group.service.name(), replica_group.partition,
+                            replica_group.acknowledge, replica_group.limits.log.sync_interval);
   status.setMembersCommitted(true);
   auto members = status.initMembers(static_cast<unsigned>(replica_group.replicas.size()));
   for (unsigned i = 0; i < members.size(); ++i) {
@@ -74,8 +74,8 @@ void fill_settings(message::ServiceStatus::Builder status, const node_context& n
   }
 }
 
-void fill_state(message::ServiceStatus::Builder status, const node_context& node, store& local_store,
-                const anti_entropy& replication) {
+void fill_state(message::ServiceStatus::Builder status, const node_context& node,
+                store& local_store, const anti_entropy& replication) {
   fill_disk_status(status, local_store.log(), &local_store.losses());
   const auto& applied = local_store.records().applied();
   status.setAppliedIndex(entry_count(applied));
@@ -92,18 +92,21 @@ void fill_state(message::ServiceStatus::Builder status, const node_context& node
   }
 }
 
-void update_metrics(const node_context& node, const group& replica_group, store& local_store, const anti_entropy& replication,
-             std::size_t unresolved) {
+void update_metrics(const node_context& node, const group& replica_group, store& local_store,
+                    const anti_entropy& replication, std::size_t unresolved) {
   auto& metrics = *node.metrics;
   metrics
       .make_gauge("understudy_contested_records",
-                  "Records of which it is not decided yet whose write has no effect", replica_group.labels())
+                  "Records of which it is not decided yet whose write has no effect",
+                  replica_group.labels())
       .set(static_cast<double>(unresolved));
   update_loss_metrics(metrics, replica_group.labels(), local_store.losses());
-  for (const auto& peer : replication.peers()) update_lag_metrics(node, replica_group, local_store, peer);
+  for (const auto& peer : replication.peers())
+    update_lag_metrics(node, replica_group, local_store, peer);
 }
 
-void count_conflict(const node_context& node, const group& replica_group, const crdt::conflict& detected) {
+void count_conflict(const node_context& node, const group& replica_group,
+                    const crdt::conflict& detected) {
   const std::string kind{name_of(detected.kind)};
   node.metrics
       ->make_counter("understudy_conflicts_total",

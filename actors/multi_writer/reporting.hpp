@@ -13,13 +13,15 @@ namespace understudy::multi_writer {
 std::uint64_t entry_count(const crdt::version_vector& applied);
 
 /// Of the group's names and settings; nothing yet of what it holds.
-void fill_settings(message::ServiceStatus::Builder status, const node_context& node, const group& replica_group);
-void fill_state(message::ServiceStatus::Builder status, const node_context& node, store& local_store,
-                const anti_entropy& replication);
+void fill_settings(message::ServiceStatus::Builder status, const node_context& node,
+                   const group& replica_group);
+void fill_state(message::ServiceStatus::Builder status, const node_context& node,
+                store& local_store, const anti_entropy& replication);
 
 /// `contested`: records of which it is not decided yet whose write has no effect.
-void update_metrics(const node_context& node, const group& replica_group, store& local_store, const anti_entropy& replication,
-             std::size_t unresolved);
-void count_conflict(const node_context& node, const group& replica_group, const crdt::conflict& detected);
+void update_metrics(const node_context& node, const group& replica_group, store& local_store,
+                    const anti_entropy& replication, std::size_t unresolved);
+void count_conflict(const node_context& node, const group& replica_group,
+                    const crdt::conflict& detected);
 
 }  // namespace understudy::multi_writer

@@ -2,8 +2,8 @@
 
 #include "actors/multi_writer/request_metadata.hpp"
 #include "actors/multi_writer/tracking_view.hpp"
-#include "actors/replica/replies.hpp"
 #include "actors/replica/client_messages.hpp"
+#include "actors/replica/replies.hpp"
 #include "messages/flat_copy.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
@@ -68,7 +68,8 @@ constexpr unsigned prefetch_window = 32;
 
 /// Has the records fetched that the next requests will read, from `first` on: one after another
 /// would wait for memory. More at once would not stay in the fastest.
-void prefetch_records(const group& replica_group, const store& local_store, request_list requests, unsigned first) {
+void prefetch_records(const group& replica_group, const store& local_store, request_list requests,
+                      unsigned first) {
   constexpr unsigned many = 8;
   const auto last = std::min(first + prefetch_window, requests.size());
   if (last - first < many) return;
@@ -114,13 +115,14 @@ struct request_executor::batch_context {
   session_id session;
   acknowledgement ack_level;
   tracking_view view;
-  crdt::version_vector context;                 ///< whoever has this can give the same answers
+  crdt::version_vector context;               ///< whoever has this can give the same answers
   std::optional<rejection> reject_with = {};  ///< see terms
-  request_sequence last_executed = {};         ///< this one was executed: earlier ones must not write now
-  log_index required_index = {};                 ///< has to be on a disk before the answers are told
+  request_sequence last_executed = {};  ///< this one was executed: earlier ones must not write now
+  log_index required_index = {};        ///< has to be on a disk before the answers are told
 };
 
-request_executor::request_executor(node_actor& self, const group& replica_group, store& local_store, anti_entropy& peers)
+request_executor::request_executor(node_actor& self, const group& replica_group, store& local_store,
+                                   anti_entropy& peers)
     : self_(self), group_(replica_group), store_(local_store), anti_entropy_(peers) {}
 
 /// The records' time. It waits for clocks that are set back a little, so that what has expired
@@ -142,8 +144,8 @@ void request_executor::open_session(message::OpenSession::Reader request, const 
       8);
 }
 
-void request_executor::execute(message::SubmitBatch::Reader batch, std::size_t bytes, const sender& from,
-                       const execute_options& options) {
+void request_executor::execute(message::SubmitBatch::Reader batch, std::size_t bytes,
+                               const sender& from, const execute_options& options) {
   now_ms_ = now_ms();
   const session_id session{batch.getSession()};
   const crdt::hlc_timestamp first_sent_at{batch.getFirstSentAt()};
@@ -154,66 +156,77 @@ void request_executor::execute(message::SubmitBatch::Reader batch, std::size_t b
   std::vector<request_reply> replies;
   replies.reserve(batch_requests.size());
   pending_reply pending{.to = from.reply_address(),
-              .frames = {},
-              .ack_level = acknowledgement_of(batch, group_.acknowledge),
-              .deadline = reply_deadline(batch, bytes)};
+                        .frames = {},
+                        .ack_level = acknowledgement_of(batch, group_.acknowledge),
+                        .deadline = reply_deadline(batch, bytes)};
   auto known = text_of(batch.getMinVector());
   batch_context batch_state{batch,
-              session,
-              pending.ack_level,
-              {store_, now_ms_, group_},
-              crdt::version_vector::decode(known).value_or(crdt::version_vector{}),
-              options.reject_with};
+                            session,
+                            pending.ack_level,
+                            {store_, now_ms_, group_},
+                            crdt::version_vector::decode(known).value_or(crdt::version_vector{}),
+                            options.reject_with};
   const bool counts = batch.getExecutor() != 0;  // its client counts the disks of all owners
   bool all_logged = counts;
   if (!batch_state.reject_with && !store_.records().applied().covers(batch_state.context))
-    batch_state.reject_with = rejection{message::Reason::UNREACHABLE,
-                          "no node that was reached has all that this client has seen"};
+    batch_state.reject_with = rejection{
+        message::Reason::UNREACHABLE, "no node that was reached has all that this client has seen"};
   if (group_.strict && !reads) batch_state.last_executed = last_executed(store_, batch);
   for (unsigned i = 0; i < batch_requests.size(); ++i) {
-    if (i % prefetch_window == 0 && !options.entries_only) prefetch_records(group_, store_, batch_requests, i);
+    if (i % prefetch_window == 0 && !options.entries_only)
+      prefetch_records(group_, store_, batch_requests, i);
     const auto request = batch_requests[i];
     const request_sequence sequence{request.getSequence()};
-    const auto before = reads ? request_state::fresh : store_.requests().state_of(session, sequence, first_sent_at);
+    const auto before =
+        reads ? request_state::fresh : store_.requests().state_of(session, sequence, first_sent_at);
     if (before == request_state::acknowledged) continue;
-    if (options.entries_only && store_.requests().first_executed_from(session, sequence) != sequence)
+    if (options.entries_only &&
+        store_.requests().first_executed_from(session, sequence) != sequence)
       continue;
     auto& reply = replies.emplace_back();
     reply.sequence = sequence;
     const auto written = reads ? read_one(batch_state, request, options.quorum_confirmed, reply)
-                             : execute_one(batch_state, request, before, reply);
+                               : execute_one(batch_state, request, before, reply);
     batch_state.context.advance_to(written);  // whoever has it has all that its handler had seen
-    const bool newer = written.origin != pending.written.origin || written.number > pending.written.number;
+    const bool newer =
+        written.origin != pending.written.origin || written.number > pending.written.number;
     if (!written.none() && newer) pending.written = written;
     // Not those that were known by their name: other owners look for an entry of this request.
-    const bool logged = counts && store_.requests().first_executed_from(session, sequence) == sequence;
+    const bool logged =
+        counts && store_.requests().first_executed_from(session, sequence) == sequence;
     all_logged = all_logged && logged;
     reply.entry = logged ? entry_token(written) : 0;
   }
   pending.required_index = batch_state.required_index;
   if (replies.empty()) return;
   std::string encoded_context;
-  if (const auto some = batch_state.context.difference(anti_entropy_.stable_vector()); !some.empty()) some.encode(encoded_context);
+  if (const auto some = batch_state.context.difference(anti_entropy_.stable_vector());
+      !some.empty())
+    some.encode(encoded_context);
   // What was asked of a majority is as new as its question.
-  const auto age = !reads ? std::nullopt : options.quorum_confirmed ? duration{0} : anti_entropy_.staleness();
+  const auto age = !reads                     ? std::nullopt
+                   : options.quorum_confirmed ? duration{0}
+                                              : anti_entropy_.staleness();
   const auto disks = counts ? group_.required_acks(pending.ack_level) : 0;
-  pending.frames =
-      encode_replies({self_.node().id, self_.key()}, from, {}, {session, {}, age, encoded_context, disks},
-                     replies, group_.limits.frame_bytes / 4);
-  if (counts && !options.entries_only) batch_ack_level_ = std::max(batch_ack_level_, pending.ack_level);
+  pending.frames = encode_replies({self_.node().id, self_.key()}, from, {},
+                                  {session, {}, age, encoded_context, disks}, replies,
+                                  group_.limits.frame_bytes / 4);
+  if (counts && !options.entries_only)
+    batch_ack_level_ = std::max(batch_ack_level_, pending.ack_level);
   pending.counted = all_logged;
   if (all_logged)
     pending.ack_level = acknowledgement::async;  // the others tell of their disks themselves
-  const bool of_this_disk =
-      pending.written.none() ? !options.quorum_confirmed : pending.ack_level == acknowledgement::async;
+  const bool of_this_disk = pending.written.none() ? !options.quorum_confirmed
+                                                   : pending.ack_level == acknowledgement::async;
   pending.needs_majority = group_.strict && !of_this_disk;
   defer_reply(std::move(pending));
 }
 
-crdt::dot request_executor::execute_one(batch_context& batch_state, const request_reader& request, request_state before,
-                                    request_reply& reply) {
+crdt::dot request_executor::execute_one(batch_context& batch_state, const request_reader& request,
+                                        request_state before, request_reply& reply) {
   auto& known = store_.requests();
-  if (before == request_state::executed) return repeat_reply(batch_state, *known.find(batch_state.session, reply.sequence), reply);
+  if (before == request_state::executed)
+    return repeat_reply(batch_state, *known.find(batch_state.session, reply.sequence), reply);
   if (before == request_state::evicted)
     return reject(reply, {message::Reason::SESSION_EXPIRED,
                           "this node does not remember whether it was executed"});
@@ -224,14 +237,17 @@ crdt::dot request_executor::execute_one(batch_context& batch_state, const reques
     } catch (...) {
       return reject(reply, rejection_from_exception());
     }
-  if (const auto* named = idempotency_key == 0 ? nullptr : known.find_by_idempotency_key(idempotency_key)) {
+  if (const auto* named =
+          idempotency_key == 0 ? nullptr : known.find_by_idempotency_key(idempotency_key)) {
     if (named->fingerprint == fingerprint) return repeat_reply(batch_state, *named, reply);
     return reject(reply, {message::Reason::MALFORMED, idempotency_conflict_text});
   }
   // A refusal for want of other owners is no answer for a client that has asked more than once.
   if (batch_state.reject_with) return reject(reply, *batch_state.reject_with);
-  const bool passed = reply.sequence < batch_state.last_executed && !mutant(bug::overtaken_request_executed);
-  const auto written = run_handler(batch_state, request, !batch_state.batch.getReadOnly() && !passed, fingerprint, reply);
+  const bool passed =
+      reply.sequence < batch_state.last_executed && !mutant(bug::overtaken_request_executed);
+  const auto written = run_handler(batch_state, request,
+                                   !batch_state.batch.getReadOnly() && !passed, fingerprint, reply);
   // A read that was to be remembered would show what the requests after it have written.
   if (passed && (reply.reason == message::Reason::NOT_READ_ONLY || request.getCacheReply()))
     reply = {reply.sequence,
@@ -242,25 +258,27 @@ crdt::dot request_executor::execute_one(batch_context& batch_state, const reques
   if (!written.none() && logs_reply_of(request)) return written;
   // What the service refused stays refused: a copy that comes late must not be executed after all.
   if (reply.outcome != message::Outcome::DONE || !is_repeatable(batch_state.view, request))
-    known.record_outcome(batch_state.session, reply.sequence,
-               {std::make_shared<const reply_cache::cached_reply>(
-                    reply_cache::cached_reply{reply.outcome, reply.reason, reply.text, reply.body}),
-                written},
-               store_.latest_timestamp());
+    known.record_outcome(
+        batch_state.session, reply.sequence,
+        {std::make_shared<const reply_cache::cached_reply>(
+             reply_cache::cached_reply{reply.outcome, reply.reason, reply.text, reply.body}),
+         written},
+        store_.latest_timestamp());
   return written;
 }
 
 /// Answers as before. What was done then may not be on the disks yet.
-crdt::dot request_executor::repeat_reply(batch_context& batch_state, const executed_requests::outcome& before,
-                               request_reply& reply) const {
+crdt::dot request_executor::repeat_reply(batch_context& batch_state,
+                                         const executed_requests::outcome& before,
+                                         request_reply& reply) const {
   const auto& pending = *before.reply;
   reply = {reply.sequence, pending.outcome, pending.reason, pending.text, pending.body};
   batch_state.required_index = store_.latest_index();
   return before.entry;
 }
 
-crdt::dot request_executor::read_one(batch_context& batch_state, const request_reader& request, bool quorum_confirmed,
-                                 request_reply& reply) {
+crdt::dot request_executor::read_one(batch_context& batch_state, const request_reader& request,
+                                     bool quorum_confirmed, request_reply& reply) {
   if (batch_state.reject_with) return reject(reply, *batch_state.reject_with);
   if (batch_state.batch.getMinIndex() != 0)
     return reject(reply,
@@ -269,7 +287,8 @@ crdt::dot request_executor::read_one(batch_context& batch_state, const request_r
                    "its answers"});
   const duration bound = std::chrono::microseconds{batch_state.batch.getStalenessMicros()};
   const auto age = anti_entropy_.staleness();
-  if (batch_state.batch.getReads() != message::ReadMode::LOCAL && !quorum_confirmed && (!age || *age > bound))
+  if (batch_state.batch.getReads() != message::ReadMode::LOCAL && !quorum_confirmed &&
+      (!age || *age > bound))
     return reject(reply,
                   {message::Reason::UNREACHABLE,
                    "this node may lack what another one took since: it has not heard all of them "
@@ -277,15 +296,17 @@ crdt::dot request_executor::read_one(batch_context& batch_state, const request_r
   return run_handler(batch_state, request, false, 0, reply);
 }
 
-crdt::dot request_executor::run_handler(batch_context& batch_state, const request_reader& request, bool may_write,
-                            std::uint64_t fingerprint, request_reply& reply) {
+crdt::dot request_executor::run_handler(batch_context& batch_state, const request_reader& request,
+                                        bool may_write, std::uint64_t fingerprint,
+                                        request_reply& reply) {
   if (pending_bytes_ > group_.limits.pending_request_bytes)
     return reject(reply,
                   {message::Reason::OVERLOADED, "too many answers wait for the disk, try again"});
   auto& view = batch_state.view;
   view.reset();
   const auto bytes_max = group_.limits.request_bytes();
-  auto ran = understudy::execute(group_.service, request, view, *self_.node().ports.busy_heartbeat, bytes_max);
+  auto ran = understudy::execute(group_.service, request, view, *self_.node().ports.busy_heartbeat,
+                                 bytes_max);
   if (ran.error) {
     batch_state.required_index = std::max(batch_state.required_index, view.read_index());
     return reject(reply, *ran.error);
@@ -293,7 +314,8 @@ crdt::dot request_executor::run_handler(batch_context& batch_state, const reques
   if (!may_write && (view.has_changes() || !view.is_read_only()))
     return reject(reply, {message::Reason::NOT_READ_ONLY, not_a_read_text});
   const auto bytes = view.bytes() + ran.reply.size();
-  if (bytes > bytes_max) return reject(reply, {message::Reason::FAILED, too_large_message(bytes, bytes_max)});
+  if (bytes > bytes_max)
+    return reject(reply, {message::Reason::FAILED, too_large_message(bytes, bytes_max)});
   const bool full = store_.log().is_full() || (group_.strict && anti_entropy_.quorum_disks_full());
   constexpr std::size_t head = 4096;  // of an entry: what it notes beside keys and reply
   const bool erases = view.has_changes() && view.only_erases();
@@ -307,8 +329,8 @@ crdt::dot request_executor::run_handler(batch_context& batch_state, const reques
   }
   // Another replica may be asked for it. So it gets an entry even if it has changed nothing: a DEL
   // that found no record would otherwise be executed there again, after the SET that followed it.
-  const bool needs_entry = !is_repeatable(view, request) && logs_reply_of(request) && may_write && !full &&
-                    !mutant(bug::no_op_write_not_logged);
+  const bool needs_entry = !is_repeatable(view, request) && logs_reply_of(request) && may_write &&
+                           !full && !mutant(bug::no_op_write_not_logged);
   crdt::dot written;
   if (view.has_changes() || needs_entry) {
     try {
@@ -317,7 +339,8 @@ crdt::dot request_executor::run_handler(batch_context& batch_state, const reques
       return reject(reply, rejection_from_exception());
     }
     batch_state.required_index = store_.next_index();
-    const auto metadata = make_metadata(batch_state, request, ran.reply, fingerprint, full ? bytes + head : bytes_max - bytes);
+    const auto metadata = make_metadata(batch_state, request, ran.reply, fingerprint,
+                                        full ? bytes + head : bytes_max - bytes);
     written = store_.write(view, &metadata);
     if (erases) anti_entropy_.allow_on_full_disks(batch_state.required_index);
   } else {
@@ -335,19 +358,22 @@ bool request_executor::logs_reply_of(const request_reader& request) const {
 
 /// The request itself, for the loss journal, is left out where it has more than `bytes_max`: the
 /// entry would fit into no message.
-request_metadata request_executor::make_metadata(const batch_context& batch_state, const request_reader& request,
-                                 const std::string& reply, std::uint64_t fingerprint,
-                                 std::size_t bytes_max) const {
+request_metadata request_executor::make_metadata(const batch_context& batch_state,
+                                                 const request_reader& request,
+                                                 const std::string& reply,
+                                                 std::uint64_t fingerprint,
+                                                 std::size_t bytes_max) const {
   const bool fits = body_.size() <= bytes_max;
-  request_metadata metadata{batch_state.session,
-                     {request.getSequence()},
-                     fits ? request.getType() : 0,
-                     fits ? std::string_view{body_} : std::string_view{},
-                     request_metadata::reply_info{{batch_state.batch.getFirstPending()},
-                                           reply,
-                                           batch_state.ack_level == acknowledgement::async,
-                                           request.getIdempotencyKey(),
-                                           fingerprint}};
+  request_metadata metadata{
+      batch_state.session,
+      {request.getSequence()},
+      fits ? request.getType() : 0,
+      fits ? std::string_view{body_} : std::string_view{},
+      request_metadata::reply_info{{batch_state.batch.getFirstPending()},
+                                   reply,
+                                   batch_state.ack_level == acknowledgement::async,
+                                   request.getIdempotencyKey(),
+                                   fingerprint}};
   if (!logs_reply_of(request)) metadata.reply.reset();
   return metadata;
 }

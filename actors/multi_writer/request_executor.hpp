@@ -35,7 +35,8 @@ class request_executor {
     bool entries_only = false;
   };
 
-  request_executor(node_actor& self, const group& replica_group, store& local_store, anti_entropy& peers);
+  request_executor(node_actor& self, const group& replica_group, store& local_store,
+                   anti_entropy& peers);
 
   void open_session(message::OpenSession::Reader request, const sender& from);
   /// `bytes`: of the message that it came in.
@@ -58,26 +59,27 @@ class request_executor {
     std::size_t bytes = 0;
     acknowledgement ack_level = acknowledgement::async;
     crdt::dot written{};
-    log_index required_index{};         ///< what they say was made by the log up to here
+    log_index required_index{};   ///< what they say was made by the log up to here
     bool needs_majority = false;  ///< so much has to be on the disks of one
-    bool counted = false;      ///< by its client, as one disk that has it
+    bool counted = false;         ///< by its client, as one disk that has it
     time_point deadline{};        ///< its client gives up soon after
   };
 
   // These four fill in `reply`, and return the request's entry; none: it has none.
   crdt::dot execute_one(batch_context& batch_state, const request_reader& request,
-                            executed_requests::request_state before, request_reply& reply);
-  crdt::dot read_one(batch_context& batch_state, const request_reader& request, bool quorum_confirmed,
-                         request_reply& reply);
-  crdt::dot run_handler(batch_context& batch_state, const request_reader& request, bool may_write, std::uint64_t fingerprint,
-                    request_reply& reply);
+                        executed_requests::request_state before, request_reply& reply);
+  crdt::dot read_one(batch_context& batch_state, const request_reader& request,
+                     bool quorum_confirmed, request_reply& reply);
+  crdt::dot run_handler(batch_context& batch_state, const request_reader& request, bool may_write,
+                        std::uint64_t fingerprint, request_reply& reply);
   crdt::dot repeat_reply(batch_context& batch_state, const executed_requests::outcome& before,
-                       request_reply& reply) const;
+                         request_reply& reply) const;
 
   bool logs_reply_of(const request_reader& request) const;
   /// Views of the reply, and of body_.
-  request_metadata make_metadata(const batch_context& batch_state, const request_reader& request, const std::string& reply,
-                         std::uint64_t fingerprint, std::size_t bytes_max) const;
+  request_metadata make_metadata(const batch_context& batch_state, const request_reader& request,
+                                 const std::string& reply, std::uint64_t fingerprint,
+                                 std::size_t bytes_max) const;
   void defer_reply(pending_reply pending);
   bool has_enough_acks(const pending_reply& pending) const;
   std::size_t ack_count(const crdt::dot& written, log_index required_index) const;
@@ -92,12 +94,14 @@ class request_executor {
   anti_entropy& anti_entropy_;
   std::string body_;         ///< of the request that is executed
   std::int64_t now_ms_ = 0;  ///< of the batch that is executed, or was last
-  std::map<log_index, std::vector<pending_reply>> awaiting_local_disk_;  ///< by what has to be on this disk
+  std::map<log_index, std::vector<pending_reply>>
+      awaiting_local_disk_;  ///< by what has to be on this disk
   std::deque<pending_reply> awaiting_peers_;
   log_index majority_index_;
   std::size_t pending_bytes_ = 0;
-  acknowledgement batch_ack_level_ = acknowledgement::async;  ///< most that a client of it waits for
-  log_index flushed_index_;                                      ///< the log's end at the last turn's
+  acknowledgement batch_ack_level_ =
+      acknowledgement::async;  ///< most that a client of it waits for
+  log_index flushed_index_;    ///< the log's end at the last turn's
 };
 
 }  // namespace understudy::multi_writer

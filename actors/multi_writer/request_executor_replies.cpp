@@ -10,7 +10,8 @@
 namespace understudy::multi_writer {
 
 /// A little before its client does.
-time_point request_executor::reply_deadline(message::SubmitBatch::Reader batch, std::size_t bytes) const {
+time_point request_executor::reply_deadline(message::SubmitBatch::Reader batch,
+                                            std::size_t bytes) const {
   const std::chrono::milliseconds timeout{batch.getTimeoutMillis()};
   const auto usual = self_.node().timing.request_timeout;
   return self_.now() + (timeout.count() > 0 ? timeout : usual) * 9 / 10 + transfer_time(bytes);
@@ -42,9 +43,9 @@ bool request_executor::has_enough_acks(const pending_reply& pending) const {
   const auto have = ack_count(pending.written, pending.required_index);
   if (have < group_.majority()) return false;
   if (pending.ack_level == acknowledgement::quorum) return true;
-  return group_.strict
-             ? have == group_.replicas.size()
-             : pending.required_index <= store_.log().durable_index() && anti_entropy_.lagging_peer_count(pending.written) == 0;
+  return group_.strict ? have == group_.replicas.size()
+                       : pending.required_index <= store_.log().durable_index() &&
+                             anti_entropy_.lagging_peer_count(pending.written) == 0;
 }
 
 /// Whoever has an entry on its disk has all that the entry had seen.
@@ -77,7 +78,8 @@ void request_executor::send_ready_replies() {
 void request_executor::time_out(const pending_reply& pending) {
   pending_bytes_ -= pending.bytes;
   if (!group_.strict || pending.written.none()) return;
-  const auto reason = replica_acks_text(ack_count(pending.written, pending.required_index), group_.required_acks(pending.ack_level));
+  const auto reason = replica_acks_text(ack_count(pending.written, pending.required_index),
+                                        group_.required_acks(pending.ack_level));
   for (const auto& each : pending.frames) {
     opened_frame opened{each};
     const auto batch = opened.body<message::ReplyBatch>();

@@ -86,10 +86,12 @@ std::string encode(const request_metadata& metadata) {
   return read(bytes, nullptr);
 }
 
-[[gnu::flatten]] void encode(const request_metadata& metadata, const std::vector<crdt::change>& changes,
-                             std::string& into) {
+[[gnu::flatten]] void encode(const request_metadata& metadata,
+                             const std::vector<crdt::change>& changes, std::string& into) {
   into.clear();
-  const auto same = metadata.reply && !changes.empty() ? common_suffix_bytes(metadata.body, changes.front().value) : 0;
+  const auto same = metadata.reply && !changes.empty()
+                        ? common_suffix_bytes(metadata.body, changes.front().value)
+                        : 0;
   crdt::varint_writer out{into};
   if (same < elided_bytes_min) {
     encode(metadata, false, out);
@@ -106,7 +108,8 @@ std::string expand_metadata(const crdt::entry& source) {
   elided_request request;
   auto metadata = read(source.metadata, &request);
   const auto value = source.changes.empty() ? std::string_view{} : source.changes.front().value;
-  if (!metadata || request.elided_bytes == 0 || request.elided_bytes > value.size()) return source.metadata;
+  if (!metadata || request.elided_bytes == 0 || request.elided_bytes > value.size())
+    return source.metadata;
   const auto body =
       std::string{request.prefix} + std::string{value.substr(value.size() - request.elided_bytes)};
   metadata->type = request.type;

@@ -25,10 +25,10 @@ struct request_metadata {
 
   struct reply_info {
     request_sequence first_open;  ///< the first of its session that had no outcome then
-    std::string_view reply_body;       ///< a Cap'n Proto stream message
-    bool single_ack = false;           ///< it is told as soon as the disk of whoever executed it has it
-    std::uint64_t idempotency_key = 0;       ///< its client's own for it; 0: none
-    std::uint64_t fingerprint = 0;       ///< tells requests apart that come under one name
+    std::string_view reply_body;  ///< a Cap'n Proto stream message
+    bool single_ack = false;      ///< it is told as soon as the disk of whoever executed it has it
+    std::uint64_t idempotency_key = 0;  ///< its client's own for it; 0: none
+    std::uint64_t fingerprint = 0;      ///< tells requests apart that come under one name
   };
   std::optional<reply_info> reply = {};
 };

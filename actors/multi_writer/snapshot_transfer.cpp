@@ -16,7 +16,11 @@ constexpr duration transfer_timeout = 5s;
 }  // namespace
 
 snapshot_transfer::cursor snapshot_transfer::read(message::RecordsSnapshotCursor::Reader from) {
-  return {from.getSlot(), {from.getLogNext()}, {from.getLogEnd()}, from.getInstallCount(), from.getIncarnation()};
+  return {from.getSlot(),
+          {from.getLogNext()},
+          {from.getLogEnd()},
+          from.getInstallCount(),
+          from.getIncarnation()};
 }
 
 void snapshot_transfer::fill(message::RecordsSnapshotCursor::Builder to, const cursor& from) {
@@ -29,13 +33,15 @@ void snapshot_transfer::fill(message::RecordsSnapshotCursor::Builder to, const c
 
 // -- giving
 
-void snapshot_transfer::handle_request(message::RecordsSnapshotRequest::Reader request, const sender& to) {
+void snapshot_transfer::handle_request(message::RecordsSnapshotRequest::Reader request,
+                                       const sender& to) {
   if (!store_.is_initialized()) return;
   (void)store_.flush_batch();
   auto position = read(request.getCursor());
-  const bool resumes = position.incarnation == incarnation_ && position.install_count == store_.install_count() &&
-                       position.next >= store_.log().first_index() && position.slot < state::slot_count &&
-                       position.end <= store_.next_index();
+  const bool resumes = position.incarnation == incarnation_ &&
+                       position.install_count == store_.install_count() &&
+                       position.next >= store_.log().first_index() &&
+                       position.slot < state::slot_count && position.end <= store_.next_index();
   if (!resumes) position = {0, store_.next_index(), {}, store_.install_count(), incarnation_};
   store_.pin_log(position.next);
   if (!position.end.is_none()) return send_log_entries(position, request.getRequestId(), to);
@@ -45,7 +51,8 @@ void snapshot_transfer::handle_request(message::RecordsSnapshotRequest::Reader r
   send_chunk(to, request.getRequestId(), chunks, position, !resumes);
 }
 
-void snapshot_transfer::send_log_entries(const cursor& from, std::uint64_t request_id, const sender& to) {
+void snapshot_transfer::send_log_entries(const cursor& from, std::uint64_t request_id,
+                                         const sender& to) {
   store_.read(from.next, group_.limits.chunk_bytes,
               [this, from, request_id, to](result<std::vector<log_entry>> read) {
                 if (!read || read->empty())
@@ -64,7 +71,8 @@ void snapshot_transfer::send_log_entries(const cursor& from, std::uint64_t reque
 }
 
 void snapshot_transfer::send_chunk(const sender& to, std::uint64_t request_id,
-                              const std::vector<std::string>& chunks, const cursor& next, bool is_first) {
+                                   const std::vector<std::string>& chunks, const cursor& next,
+                                   bool is_first) {
   std::size_t bytes = 0;
   for (const auto& each : chunks) bytes += each.size() + 16;
   (void)self_.send_frame<message::RecordsSnapshotChunk>(
@@ -100,14 +108,17 @@ void snapshot_transfer::fetch(node_id from) {
 
 void snapshot_transfer::request_chunk() {
   requested_at_ = self_.now();
-  (void)self_.send_frame<message::RecordsSnapshotRequest>({source_, self_.key()}, {}, [this](auto request) {
-    request.setRequestId(request_id_);
-    fill(request.initCursor(), cursor_);
-  });
+  (void)self_.send_frame<message::RecordsSnapshotRequest>({source_, self_.key()}, {},
+                                                          [this](auto request) {
+                                                            request.setRequestId(request_id_);
+                                                            fill(request.initCursor(), cursor_);
+                                                          });
 }
 
-bool snapshot_transfer::handle_chunk(message::RecordsSnapshotChunk::Reader chunk, const sender& from) {
-  if (source_.is_none() || from.node != source_ || chunk.getRequestId() != request_id_) return false;
+bool snapshot_transfer::handle_chunk(message::RecordsSnapshotChunk::Reader chunk,
+                                     const sender& from) {
+  if (source_.is_none() || from.node != source_ || chunk.getRequestId() != request_id_)
+    return false;
   last_contact_ = self_.now();
   if (chunk.getFirst()) {
     chunks_.clear();

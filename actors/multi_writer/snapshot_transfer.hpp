@@ -10,8 +10,9 @@
 /// question is asked again after some beats, and given up with a replica that is silent. The
 /// receiver needs memory for the records once more.
 
-#include "actors/multi_writer/store.hpp"
 #include <understudy/actor.hpp>
+
+#include "actors/multi_writer/store.hpp"
 
 #include <vector>
 
@@ -22,7 +23,8 @@ namespace understudy::multi_writer {
 class snapshot_transfer {
  public:
   /// `run`: another one each time that a seat is opened.
-  snapshot_transfer(node_actor& self, const group& replica_group, store& local_store, std::uint64_t incarnation)
+  snapshot_transfer(node_actor& self, const group& replica_group, store& local_store,
+                    std::uint64_t incarnation)
       : self_(self), group_(replica_group), store_(local_store), incarnation_(incarnation) {}
 
   void handle_request(message::RecordsSnapshotRequest::Reader request, const sender& to);
@@ -46,8 +48,8 @@ class snapshot_transfer {
   static cursor read(message::RecordsSnapshotCursor::Reader from);
   static void fill(message::RecordsSnapshotCursor::Builder to, const cursor& from);
   void send_log_entries(const cursor& from, std::uint64_t request_id, const sender& to);
-  void send_chunk(const sender& to, std::uint64_t request_id, const std::vector<std::string>& chunks,
-              const cursor& next, bool is_first);
+  void send_chunk(const sender& to, std::uint64_t request_id,
+                  const std::vector<std::string>& chunks, const cursor& next, bool is_first);
   void request_chunk();
 
   node_actor& self_;

@@ -2,9 +2,9 @@
 
 #include "actors/multi_writer/request_metadata.hpp"
 #include "runtime/ensure.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/loss_journal/conflict_list.hpp"
-#include "runtime/mutants.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -25,7 +25,7 @@ constexpr std::size_t metadata_retained_bytes = 1024;
 
 /// Those entries of a bundle alone: the others were applied before, or cannot be yet.
 entry_bytes slice_batch(std::string_view batch, const entry_range& range,
-                 const crdt::base_vector_set& known) {
+                        const crdt::base_vector_set& known) {
   auto some = std::make_shared<std::string>();
   crdt::entry_batch_writer writer{*some};
   crdt::entry_batch_reader reader{batch, known};
@@ -45,29 +45,33 @@ result<std::unique_ptr<store>> store::open(const ports& node_ports, const std::s
 }
 
 result<std::unique_ptr<store>> store::open_empty(const ports& node_ports, const std::string& node,
-                                                const group& replica_group) {
-  if (auto quarantined = quarantine_directory(*node_ports.disk, replica_group.directory); !quarantined) return quarantined.error();
+                                                 const group& replica_group) {
+  if (auto quarantined = quarantine_directory(*node_ports.disk, replica_group.directory);
+      !quarantined)
+    return quarantined.error();
   return open(node_ports, node, replica_group);
 }
 
 result<std::unique_ptr<store>> store::try_open(const ports& node_ports, const std::string& node,
-                                           const group& replica_group) {
+                                               const group& replica_group) {
   std::unique_ptr<store> opened_store{new store{node, replica_group}};
   opened_store->ports_ = node_ports;
-  auto opened =
-      open_segmented_log(node_ports.disk, node_ports.executor, node_ports.clock, replica_group.directory, replica_group.limits.log);
+  auto opened = open_segmented_log(node_ports.disk, node_ports.executor, node_ports.clock,
+                                   replica_group.directory, replica_group.limits.log);
   if (!opened) return opened.error();
   opened_store->log_ = std::move(*opened);
   auto copied = is_log_copied(*node_ports.disk, replica_group.directory);
   if (!copied) return copied.error();
   opened_store->is_copied_ = *copied;
-  auto losses = loss_journal::open(node_ports, replica_group.losses_directory(), replica_group.limits.loss_journal_bytes);
+  auto losses = loss_journal::open(node_ports, replica_group.losses_directory(),
+                                   replica_group.limits.loss_journal_bytes);
   if (!losses) return losses.error();
   opened_store->losses_ = std::move(*losses);
   // Without the list, or with a damaged one, all conflicts in the log are looked at once more.
   if (auto list = read_conflict_list(*node_ports.disk, replica_group.losses_directory())) {
     std::string_view bytes{list->resolved_vector};
-    opened_store->resolved_vector_ = crdt::version_vector::decode(bytes).value_or(crdt::version_vector{});
+    opened_store->resolved_vector_ =
+        crdt::version_vector::decode(bytes).value_or(crdt::version_vector{});
   }
   if (auto restored = opened_store->restore(); !restored) return restored.error();
   return opened_store;
@@ -85,7 +89,8 @@ void store::mark_uninitialized() {
 void store::attach(caf::actor owner, callbacks handlers) {
   callbacks_ = std::move(handlers);
   losses_->attach(owner, [](const loss_journal&) {});
-  log_->attach(std::move(owner), {[this](log_index durable) { on_log_durable(durable); }, callbacks_.on_failure});
+  log_->attach(std::move(owner),
+               {[this](log_index durable) { on_log_durable(durable); }, callbacks_.on_failure});
 }
 
 void store::read(log_index first, std::size_t bytes_max,
@@ -188,7 +193,8 @@ void store::reset_change_index() {
   changed_at_.fill(baseline_index_);
 }
 
-void store::index_entry(const crdt::entry& applied, const request_metadata* metadata, log_index index) {
+void store::index_entry(const crdt::entry& applied, const request_metadata* metadata,
+                        log_index index) {
   if (metadata && requests_.record_entry(applied, *metadata) && logs_replies_)
     executed_.push_back({metadata->session, metadata->sequence});
   for (const auto& each : applied.changes)
@@ -232,7 +238,8 @@ status store::for_each_entry(std::string_view batch, const entry_function& visit
   return more ? status{done{}} : more.error();
 }
 
-store::apply_result store::apply_remote_batch(entry_bytes batch, std::vector<crdt::conflict>& conflicts) {
+store::apply_result store::apply_remote_batch(entry_bytes batch,
+                                              std::vector<crdt::conflict>& conflicts) {
   (void)flush_batch();
   entry_range range;  // of what was new
   apply_result outcome;

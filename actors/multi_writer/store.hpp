@@ -14,13 +14,13 @@
 /// Errors: a log that fails, or that reads wrongly twice at one place, is reported to the owner,
 /// who ends; a full one refuses nothing here: who sees full() writes no more.
 
-#include "actors/multi_writer/group.hpp"
 #include "actors/multi_writer/executed_requests.hpp"
+#include "actors/multi_writer/group.hpp"
 #include "actors/multi_writer/log_directory.hpp"
-#include "runtime/storage/loss_journal/loss_journal.hpp"
-#include "runtime/node/context.hpp"
 #include "runtime/crdt/records.hpp"
 #include "runtime/crdt/request_view.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/storage/loss_journal/loss_journal.hpp"
 
 #include <algorithm>
 #include <array>
@@ -44,7 +44,7 @@ class store {
                                              const group& replica_group);
   /// The same with an empty log, as of a new directory. The damaged one is kept beside it.
   static result<std::unique_ptr<store>> open_empty(const ports& node_ports, const std::string& node,
-                                                  const group& replica_group);
+                                                   const group& replica_group);
 
   struct callbacks {
     std::function<void()> on_durable;  ///< on_disk() has grown
@@ -77,7 +77,9 @@ class store {
   executed_requests& requests() { return requests_; }
   const executed_requests& requests() const { return requests_; }
   /// Leaderless: the requests whose entries were applied since this was asked last.
-  std::vector<executed_requests::request_id> drain_executed() { return std::exchange(executed_, {}); }
+  std::vector<executed_requests::request_id> drain_executed() {
+    return std::exchange(executed_, {});
+  }
   /// What was asked before now may have been executed by a former seat, and its entry is not here.
   void evict_requests(std::int64_t now_ms) { requests_.mark_evicted_until(clock_.next(now_ms)); }
   const change_log& log() const { return *log_; }
@@ -88,7 +90,7 @@ class store {
   const crdt::version_vector& durable_vector() const { return durable_vector_; }
   /// Of this node's entries that were in the log when it was opened.
   struct local_tail {
-    log_index last;         ///< the newest; none: there is none
+    log_index last;                ///< the newest; none: there is none
     log_index acknowledged_index;  ///< clients may have been told of those up to here
   };
   const local_tail& tail() const { return tail_; }
@@ -122,14 +124,16 @@ class store {
   /// This replica's present one; none before its first write.
   crdt::origin_id origin() const { return origin_; }
   /// Every replica has this much on its disk.
-  void set_stable_vector(const crdt::version_vector& stable_vector) { records_.set_stable_vector(stable_vector); }
+  void set_stable_vector(const crdt::version_vector& stable_vector) {
+    records_.set_stable_vector(stable_vector);
+  }
   /// Somebody has entries of it that were never made here: the next write draws another.
   void reset_origin();
 
   // -- others' entries
   struct apply_result {
-    bool applied = false;   ///< some of it was new
-    std::string error;      ///< why it ends there; empty: it does not
+    bool applied = false;    ///< some of it was new
+    std::string error;       ///< why it ends there; empty: it does not
     crdt::dot blocked_at{};  ///< this one and those after it build on what is not here yet
   };
   /// A bundle as it came from a peer. The turn ends before: its handlers have not seen this.
@@ -165,26 +169,30 @@ class store {
   static constexpr std::size_t bucket_count = 1024;
 
   store(std::string node, const group& replica_group)
-      : node_(std::move(node)), limits_(replica_group.limits), logs_replies_(replica_group.strict) {}
+      : node_(std::move(node)),
+        limits_(replica_group.limits),
+        logs_replies_(replica_group.strict) {}
   static result<std::unique_ptr<store>> try_open(const ports& node_ports, const std::string& node,
-                                             const group& replica_group);
+                                                 const group& replica_group);
   static std::size_t bucket_of(std::string_view key) {
     return state::slot_of(key) / (state::slot_count / bucket_count);
   }
   /// What the first reading of the log leaves to a second one.
   struct recovery_plan {
-    log_index second_pass_from;                                    ///< where that begins; none: it is needless
-    std::vector<std::pair<log_index, log_index>> installed_ranges;  ///< of received parts that count
+    log_index second_pass_from;  ///< where that begins; none: it is needless
+    std::vector<std::pair<log_index, log_index>>
+        installed_ranges;  ///< of received parts that count
 
     bool is_installed(log_index index) const {
-      return std::ranges::any_of(
-          installed_ranges, [index](const auto& set) { return set.first <= index && index < set.second; });
+      return std::ranges::any_of(installed_ranges, [index](const auto& set) {
+        return set.first <= index && index < set.second;
+      });
     }
   };
   struct replayed_batch {
     entry_range range;
-    bool blocked = false;       ///< some of it builds on what is not here yet
-    bool is_local = false;         ///< this node made it,
+    bool blocked = false;     ///< some of it builds on what is not here yet
+    bool is_local = false;    ///< this node made it,
     bool single_ack = false;  ///< and its clients may have been told before others had it
   };
   status restore();
@@ -230,9 +238,9 @@ class store {
 
   crdt::origin_id origin_;
   // Their memory is used again.
-  crdt::entry entry_;              ///< that is being made
+  crdt::entry entry_;                     ///< that is being made
   std::vector<crdt::entry> read_buffer_;  ///< of a bundle
-  std::vector<std::uint64_t> hashes_;  ///< of the keys that these change
+  std::vector<std::uint64_t> hashes_;     ///< of the keys that these change
   std::shared_ptr<std::string> batch_;
   std::size_t batch_reserve_bytes_ = 0;  ///< of the next one, as it seems
   std::optional<crdt::entry_batch_writer> writer_;
@@ -250,9 +258,9 @@ class store {
   };
   snapshot_progress snapshot_;
   std::uint64_t bytes_since_snapshot_ = 0;  ///< of entries in the log
-  log_index snapshot_tried_index_;                  ///< by copy_if_small()
-  log_index snapshot_index_;             ///< what is before it is needless here
-  log_index pinned_index_;                 ///< others need it until then; none: nobody does
+  log_index snapshot_tried_index_;          ///< by copy_if_small()
+  log_index snapshot_index_;                ///< what is before it is needless here
+  log_index pinned_index_;                  ///< others need it until then; none: nobody does
   time_point pinned_until_{};
   log_index suspect_index_;  ///< what lies there was read wrongly once
   std::uint64_t install_count_ = 0;

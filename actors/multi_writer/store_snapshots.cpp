@@ -1,8 +1,8 @@
 // All records at once: from the log at start, copied into it, given to and taken from others.
 #include "actors/multi_writer/request_metadata.hpp"
 #include "actors/multi_writer/store.hpp"
-#include "runtime/ensure.hpp"
 #include "runtime/crdt/varint.hpp"
+#include "runtime/ensure.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -18,7 +18,7 @@ constexpr duration pin_duration = std::chrono::seconds{10};
 
 /// Reads records of the log in their order until one is wrong.
 status for_each_record(const change_log& log, log_index first,
-                   const std::function<status(const log_entry&)>& visit) {
+                       const std::function<status(const log_entry&)>& visit) {
   status outcome = done{};
   const auto read = log.replay(first, log.last_index(), [&](const log_entry& each) {
     if (outcome) outcome = visit(each);
@@ -34,7 +34,8 @@ status store::restore() {
   const auto first = log_->first_index();
   directory_.start_at(first);
   recovery_plan plan;
-  auto read = for_each_record(*log_, first, [&](const auto& each) { return restore_record(each, plan); });
+  auto read =
+      for_each_record(*log_, first, [&](const auto& each) { return restore_record(each, plan); });
   if (!read) return read;
   if (plan.second_pass_from.value > 0)
     read = for_each_record(*log_, plan.second_pass_from, [&](const log_entry& each) -> status {
@@ -48,8 +49,10 @@ status store::restore() {
                      "the log lacks what its entry " + to_string(each.index) + " builds on"};
     });
   if (!read) return read;
-  if (!records_.is_consistent()) return failure{errc::corrupted, "the log lacks a part of the records"};
-  tail_.acknowledged_index = std::max(tail_.acknowledged_index, std::min(log_->stored_commit_index(), tail_.last));
+  if (!records_.is_consistent())
+    return failure{errc::corrupted, "the log lacks a part of the records"};
+  tail_.acknowledged_index =
+      std::max(tail_.acknowledged_index, std::min(log_->stored_commit_index(), tail_.last));
   majority_index_ = log_->stored_commit_index();
   clock_.observe(records_.latest_timestamp());
   directory_.skip_to(records_.applied());
@@ -57,7 +60,8 @@ status store::restore() {
   durable_index_ = log_->last_index();
   reset_change_index();
   // The log says of all that was executed only while it goes back to the beginning.
-  if (!logs_replies_ || !directory_.compacted_vector().empty()) requests_.mark_evicted_until(records_.latest_timestamp());
+  if (!logs_replies_ || !directory_.compacted_vector().empty())
+    requests_.mark_evicted_until(records_.latest_timestamp());
   return done{};
 }
 
@@ -85,7 +89,8 @@ status store::restore_record(const log_entry& logged, recovery_plan& plan) {
       const log_index begin{logged.index.value - crdt::varint_reader{number}.fixed64()};
       if (begin < log_->first_index()) break;  // a copy after it has all of that
       plan.installed_ranges.emplace_back(begin, logged.index);
-      plan.second_pass_from = plan.second_pass_from.is_none() ? begin : std::min(plan.second_pass_from, begin);
+      plan.second_pass_from =
+          plan.second_pass_from.is_none() ? begin : std::min(plan.second_pass_from, begin);
       if (auto merged = merge_received(begin, logged.index); !merged) return merged;
       break;
     }
@@ -100,7 +105,8 @@ status store::merge_received(log_index begin, log_index end) {
   status outcome = done{};
   const auto read = log_->replay(begin, end.previous(), [&](const log_entry& each) {
     const std::string_view record{*each.bytes};
-    if (outcome && record_type_of(record) == log_record_type::received_chunk) outcome = merge_chunk(record.substr(1));
+    if (outcome && record_type_of(record) == log_record_type::received_chunk)
+      outcome = merge_chunk(record.substr(1));
   });
   return read ? outcome : read;
 }
@@ -129,10 +135,12 @@ result<store::replayed_batch> store::replay_batch(std::string_view batch) {
     found.range.last = next.id.number;
     found.blocked = found.blocked || *applied == crdt::apply_outcome::missing_dependencies;
     const auto metadata = decode_metadata(next.metadata);
-    if (*applied == crdt::apply_outcome::applied && metadata) requests_.record_entry(next, *metadata);
+    if (*applied == crdt::apply_outcome::applied && metadata)
+      requests_.record_entry(next, *metadata);
     if (next.node != node_) return true;
     found.is_local = true;
-    found.single_ack = found.single_ack || (metadata && (!metadata->reply || metadata->reply->single_ack));
+    found.single_ack =
+        found.single_ack || (metadata && (!metadata->reply || metadata->reply->single_ack));
     return true;
   });
   if (!read) return read.error();
@@ -171,7 +179,8 @@ void store::snapshot_if_fits() {
   std::size_t bytes = 0;
   std::uint32_t slot = 0;
   do {
-    auto chunk = std::make_shared<std::string>(1, static_cast<char>(log_record_type::snapshot_chunk));
+    auto chunk =
+        std::make_shared<std::string>(1, static_cast<char>(log_record_type::snapshot_chunk));
     scan_budget budget;
     slot = records_.write_chunk(slot, limits_.chunk_bytes, budget, *chunk);
     bytes += chunk->size();
@@ -193,7 +202,8 @@ void store::compact_log() {
   }
   if (snapshot_index_.is_none()) return;
   if (log_->is_full() || ports_.clock->now() >= pinned_until_) pinned_index_ = {};
-  const auto needed = pinned_index_.is_none() ? snapshot_index_ : std::min(snapshot_index_, pinned_index_);
+  const auto needed =
+      pinned_index_.is_none() ? snapshot_index_ : std::min(snapshot_index_, pinned_index_);
   log_->compact(needed.previous(), log_->is_full() ? log_retention{0, {}} : limits_.retain);
   directory_.compact_before(log_->first_index());
   directory_.rebase(records_.applied().base());
@@ -217,11 +227,13 @@ status store::install_snapshot(const std::vector<entry_bytes>& chunks) {
   (void)flush_batch();
   const auto before = records_.applied();
   if (auto merged = merge_chunks(chunks); !merged) {
-    if (!records_.is_consistent() || records_.applied() != before) callbacks_.on_failure(merged.error());
+    if (!records_.is_consistent() || records_.applied() != before)
+      callbacks_.on_failure(merged.error());
     return merged;
   }
   for (const auto& each : chunks) append(each);
-  auto marker = std::make_shared<std::string>(1, static_cast<char>(log_record_type::snapshot_installed));
+  auto marker =
+      std::make_shared<std::string>(1, static_cast<char>(log_record_type::snapshot_installed));
   crdt::put_fixed64(chunks.size(), *marker);
   append(std::move(marker));
   const auto end = log_->last_index();
@@ -240,7 +252,8 @@ status store::merge_chunks(const std::vector<entry_bytes>& chunks) {
     return [kind](const entry_bytes& each) { return record_type_of(*each) == kind; };
   };
   const auto entries = std::ranges::count_if(chunks, of_kind(log_record_type::received_batch));
-  if (std::ranges::count_if(chunks, of_kind(log_record_type::received_chunk)) + entries != std::ssize(chunks))
+  if (std::ranges::count_if(chunks, of_kind(log_record_type::received_chunk)) + entries !=
+      std::ssize(chunks))
     return failure{errc::newer_format, "another node gives what this program does not know"};
   for (const auto& each : chunks)
     if (record_type_of(*each) == log_record_type::received_chunk)

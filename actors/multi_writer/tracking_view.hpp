@@ -14,7 +14,8 @@ namespace understudy::multi_writer {
 class tracking_view final : public crdt::request_view {
  public:
   tracking_view(const store& base, std::int64_t now_ms, const group& replica_group)
-      : request_view(base.records(), now_ms, replica_group.partition, replica_group.plans), store_(base) {}
+      : request_view(base.records(), now_ms, replica_group.partition, replica_group.plans),
+        store_(base) {}
 
   record_bytes get(std::string_view key) override {
     track_read(store_.changed_at(key));
@@ -32,7 +33,8 @@ class tracking_view final : public crdt::request_view {
     track_full_scan();
     return request_view::size();
   }
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) override {
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget,
+                     const record_callback& visit) override {
     track_full_scan();
     return request_view::scan(from, budget, visit);
   }

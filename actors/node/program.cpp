@@ -1,16 +1,17 @@
-#include "actors/active_passive/address_follows_leader.hpp"
-#include "actors/node/admin/admin_actor.hpp"
-#include "actors/node/admin/gateway.hpp"
 #include <understudy/app.hpp>
+
+#include "actors/active_passive/address_follows_leader.hpp"
 #include "actors/leader_follower/role_supervisor.hpp"
 #include "actors/leader_leader/leader.hpp"
 #include "actors/leaderless/replica.hpp"
+#include "actors/node/admin/admin_actor.hpp"
+#include "actors/node/admin/gateway.hpp"
+#include "actors/node/health/heartbeat_monitor.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "actors/router/router_actor.hpp"
 #include "actors/stateless/worker.hpp"
-#include "actors/node/health/heartbeat_monitor.hpp"
-#include "runtime/node/data_directory_monitor.hpp"
 #include "runtime/cluster/cluster_id_actor.hpp"
+#include "runtime/node/data_directory_monitor.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -53,13 +54,15 @@ struct node_plan {
   }
   acknowledge_policy acknowledge(const std::string& service) const {
     const auto* settings = find_service(service);
-    return settings == nullptr ? acknowledge_policy{}
-                          : acknowledge_policy{settings->acknowledge, settings->in_sync_lag, settings->read_lease,
-                                               settings->clock_drift_ppm};
+    return settings == nullptr
+               ? acknowledge_policy{}
+               : acknowledge_policy{settings->acknowledge, settings->in_sync_lag,
+                                    settings->read_lease, settings->clock_drift_ppm};
   }
   group_limits limits_of(const std::string& service) const {
     auto service_limits = limits;
-    if (const auto* settings = find_service(service)) service_limits.log.sync_interval = settings->sync_interval;
+    if (const auto* settings = find_service(service))
+      service_limits.log.sync_interval = settings->sync_interval;
     return service_limits;
   }
   std::vector<node_id> witnesses(const std::string& service) const {
@@ -84,36 +87,39 @@ using plan_ptr = std::shared_ptr<node_plan>;
 
 // -- how each pattern's part of a service begins on a node
 
-caf::actor start_stateless_worker(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
-                           const service& definition, const partition_id&) {
+caf::actor start_stateless_worker(caf::actor_system& system, const node_ptr& node,
+                                  const plan_ptr& plan, const service& definition,
+                                  const partition_id&) {
   return spawn_stateless_worker(system, node, definition, plan->limits.frame_bytes);
 }
 
-caf::actor start_leader_follower(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
-                          const service& definition, const partition_id& partition) {
+caf::actor start_leader_follower(caf::actor_system& system, const node_ptr& node,
+                                 const plan_ptr& plan, const service& definition,
+                                 const partition_id& partition) {
   return spawn_replica(system, node,
-                    group{.service = definition,
-                          .partition = partition,
-                          .monitor = plan->monitor,
-                          .limits = plan->limits_of(definition.name()),
-                          .acknowledge = plan->acknowledge(definition.name()),
-                          .engine = plan->engine(definition.name()),
-                          .witnesses = plan->witnesses(definition.name()),
-                          .priorities = plan->priorities,
-                          .addresses = plan->addresses,
-                          .existing = plan->existing,
-                          .is_only_service = plan->application.services.size() <= 1});
+                       group{.service = definition,
+                             .partition = partition,
+                             .monitor = plan->monitor,
+                             .limits = plan->limits_of(definition.name()),
+                             .acknowledge = plan->acknowledge(definition.name()),
+                             .engine = plan->engine(definition.name()),
+                             .witnesses = plan->witnesses(definition.name()),
+                             .priorities = plan->priorities,
+                             .addresses = plan->addresses,
+                             .existing = plan->existing,
+                             .is_only_service = plan->application.services.size() <= 1});
 }
 
 crdt::merge_plans merge_plans_of(const service& definition, const service_config* settings) {
-  const auto plans =
-      crdt::merge_plans::from_service(definition, settings == nullptr ? conflict_policy::newest : settings->conflicts);
+  const auto plans = crdt::merge_plans::from_service(
+      definition, settings == nullptr ? conflict_policy::newest : settings->conflicts);
   if (!plans) throw std::invalid_argument{plans.error().text};
   return *plans;
 }
 
 /// Of which several replicas take writes.
-multi_writer::group make_multi_writer_group(const node_plan& plan, const service& definition, const partition_id& partition) {
+multi_writer::group make_multi_writer_group(const node_plan& plan, const service& definition,
+                                            const partition_id& partition) {
   const auto limits = partition_limits(plan.limits_of(definition.name()), partition.count);
   const auto files = traits_of(plan.replication(definition.name())).directory(definition.name());
   return {.service = definition,
@@ -131,13 +137,15 @@ multi_writer::group make_multi_writer_group(const node_plan& plan, const service
           .directory = log_directory_of(files, partition)};
 }
 
-caf::actor start_leader_leader(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
-                        const service& definition, const partition_id& partition) {
-  return leader_leader::spawn_replica(system, node, make_multi_writer_group(*plan, definition, partition));
+caf::actor start_leader_leader(caf::actor_system& system, const node_ptr& node,
+                               const plan_ptr& plan, const service& definition,
+                               const partition_id& partition) {
+  return leader_leader::spawn_replica(system, node,
+                                      make_multi_writer_group(*plan, definition, partition));
 }
 
 caf::actor start_leaderless(caf::actor_system& system, const node_ptr& node, const plan_ptr& plan,
-                       const service& definition, const partition_id& partition) {
+                            const service& definition, const partition_id& partition) {
   const auto& settings = *plan->find_service(definition.name());
   auto group = make_multi_writer_group(*plan, definition, partition);
   group.clients_coordinate = settings.client_coordinated;
@@ -149,21 +157,25 @@ struct replica_factory {
   replication_pattern pattern;
   decltype(&start_stateless_worker) start;
 };
-constexpr replica_factory replica_factories[]{{replication_pattern::none, start_stateless_worker},
-                            {replication_pattern::leader_follower, start_leader_follower},
-                            {replication_pattern::leader_leader, start_leader_leader},
-                            {replication_pattern::leaderless, start_leaderless}};
+constexpr replica_factory replica_factories[]{
+    {replication_pattern::none, start_stateless_worker},
+    {replication_pattern::leader_follower, start_leader_follower},
+    {replication_pattern::leader_leader, start_leader_leader},
+    {replication_pattern::leaderless, start_leaderless}};
 
 child_spec replica_child(const node_ptr& node, const plan_ptr& plan, const service& definition,
-                      const partition_id& partition) {
-  const auto* factory = std::ranges::find(replica_factories, plan->replication(definition.name()), &replica_factory::pattern);
+                         const partition_id& partition) {
+  const auto* factory = std::ranges::find(replica_factories, plan->replication(definition.name()),
+                                          &replica_factory::pattern);
   return {.name = "seat " + group_name(definition.name(), partition),
-          .start = [node, plan, definition, partition, start = factory->start](caf::actor_system& system) {
+          .start = [node, plan, definition, partition,
+                    start = factory->start](caf::actor_system& system) {
             return start(system, node, plan, definition, partition);
           }};
 }
 
-child_spec address_child(const node_ptr& node, const plan_ptr& plan, const service_config& settings) {
+child_spec address_child(const node_ptr& node, const plan_ptr& plan,
+                         const service_config& settings) {
   return {.name = leader_address_name(settings.name),
           .start = [node, name = settings.name, address_settings = *settings.addresses,
                     vip = plan->make_vip_manager(node, settings.name)](caf::actor_system& system) {
@@ -172,9 +184,11 @@ child_spec address_child(const node_ptr& node, const plan_ptr& plan, const servi
 }
 
 child_spec router_child(const node_ptr& node, const service& definition) {
-  return {.name = "router " + definition.name(), .start = [node, definition](caf::actor_system& system) {
-            return spawn_router(system, node,
-                                {.service = definition.name(), .idempotent_types = idempotent_types(definition)});
+  return {.name = "router " + definition.name(),
+          .start = [node, definition](caf::actor_system& system) {
+            return spawn_router(
+                system, node,
+                {.service = definition.name(), .idempotent_types = idempotent_types(definition)});
           }};
 }
 
@@ -186,22 +200,25 @@ child_spec gateway_child(const node_ptr& node, const std::string& name, actor_ke
           }};
 }
 
-child_spec singleton_child(const node_ptr& node, const plan_ptr& plan, const singleton& definition) {
+child_spec singleton_child(const node_ptr& node, const plan_ptr& plan,
+                           const singleton& definition) {
   auto settings = default_singleton(definition.name, node->nodes.size(), node->timing);
   for (const auto& each : plan->singletons)
     if (each.name == definition.name) settings = each;
-  return {
-      .name = "singleton " + definition.name,
-      .start = [node, definition,
-                settings](caf::actor_system& system) { return spawn_singleton(system, node, definition, settings); },
-      .drain_timeout = settings.drain_timeout + seconds{4}};
+  return {.name = "singleton " + definition.name,
+          .start =
+              [node, definition, settings](caf::actor_system& system) {
+                return spawn_singleton(system, node, definition, settings);
+              },
+          .drain_timeout = settings.drain_timeout + seconds{4}};
 }
 
 child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const frontend& definition,
-                      const endpoint& address) {
+                          const endpoint& address) {
   const auto* found = plan->find_service(definition.service);
   const auto settings = found != nullptr ? *found : service_config{};
-  return {.name = "edge " + definition.config_key, .start = [node, definition, address, settings](caf::actor_system& system) {
+  return {.name = "edge " + definition.config_key,
+          .start = [node, definition, address, settings](caf::actor_system& system) {
             auto started = definition.start(system, node, address, settings);
             if (!started) throw std::runtime_error{started.error().text};
             return *started;
@@ -209,7 +226,8 @@ child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const fron
 }
 
 child_spec app_actor_child(const node_ptr& node, const app_actor& definition) {
-  return {.name = definition.name, .start = [node, start = definition.start](caf::actor_system& system) {
+  return {.name = definition.name,
+          .start = [node, start = definition.start](caf::actor_system& system) {
             return start(system, node);
           }};
 }
@@ -247,7 +265,8 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
   for (const auto& frontend : application.frontends)
     if (auto it = plan->frontends.find(frontend.config_key); it != plan->frontends.end())
       spec.children.push_back(frontend_child(node, plan, frontend, it->second));
-  for (const auto& actor : application.actors) spec.children.push_back(app_actor_child(node, actor));
+  for (const auto& actor : application.actors)
+    spec.children.push_back(app_actor_child(node, actor));
   spec.children.push_back(admin_child(node, plan));  // last: once it is listed, the node is up
   return spec;
 }
@@ -269,7 +288,8 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   spec.policy.window = std::chrono::minutes{2};
   spec.children.push_back(
       {.name = "data directory",
-       .start = [node](caf::actor_system& system) { return spawn_data_directory_monitor(system, node); },
+       .start =
+           [node](caf::actor_system& system) { return spawn_data_directory_monitor(system, node); },
        .drain_timeout = seconds{1}});
   spec.children.push_back({.name = "heartbeat monitor",
                            .start =
@@ -279,12 +299,13 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
                                  return plan->monitor;
                                },
                            .drain_timeout = seconds{1}});
-  spec.children.push_back({.name = "serving",
-                           .start =
-                               [node, plan](caf::actor_system& system) {
-                                 return spawn_supervisor(system, node, serving_spec(node, plan)).root;
-                               },
-                           .drain_timeout = drain_timeout_of(*plan)});
+  spec.children.push_back(
+      {.name = "serving",
+       .start =
+           [node, plan](caf::actor_system& system) {
+             return spawn_supervisor(system, node, serving_spec(node, plan)).root;
+           },
+       .drain_timeout = drain_timeout_of(*plan)});
   spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
                              return spawn_cluster_id_actor(system, node);
                            }});
@@ -377,8 +398,9 @@ node_program make_program(const app& application, const cluster_config& config,
   std::map<std::string, std::map<std::string, endpoint>> frontends;
   for (const auto& node : config.nodes) frontends[node.name] = node.frontends;
   return [application, frontends, services = config.services, singletons = config.singletons,
-          limits = limits_of(config.log, config.link), rocks = rocks_engine_if_used(config), make_vip_manager, names,
-          priorities = priorities_of(config), addresses = addresses_of(config),
+          limits = limits_of(config.log, config.link), rocks = rocks_engine_if_used(config),
+          make_vip_manager, names, priorities = priorities_of(config),
+          addresses = addresses_of(config),
           existing = config.existing](caf::actor_system& system, const node_ptr& node) {
     auto it = frontends.find(node->name);
     auto plan = std::make_shared<understudy::node_plan>();

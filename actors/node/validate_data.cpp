@@ -1,5 +1,6 @@
 // Whether a node's data directory belongs to the services as they are configured.
 #include <understudy/app.hpp>
+
 #include "actors/leaderless/placement.hpp"
 #include "actors/replica/partition_files.hpp"
 
@@ -31,7 +32,7 @@ status validate_service_data(const service_config& service, disk& data) {
   }
   if (!traits_of(service.replication).directory_suffix) return done{};
   return ensure_partition_count(data, service.name, service.partitions,
-                          traits_of(service.replication).directory(service.name));
+                                traits_of(service.replication).directory(service.name));
 }
 
 }  // namespace

@@ -6,7 +6,7 @@
 namespace understudy {
 
 result<std::shared_ptr<live_vip_manager>> open_vip_manager(const node_context& node,
-                                                               vip_options setup) {
+                                                           vip_options setup) {
   const auto interface = setup.interface;
   std::vector<ip_prefix> leftovers;
   auto opened = live_vip_manager::open(std::move(setup), leftovers);

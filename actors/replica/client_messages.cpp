@@ -1,7 +1,8 @@
 #include "actors/replica/client_messages.hpp"
 
-#include "actors/replica/replies.hpp"
 #include <understudy/actor.hpp>
+
+#include "actors/replica/replies.hpp"
 
 #include <cstddef>
 
@@ -14,7 +15,7 @@ constexpr std::size_t watchers_max = 1024;
 }  // namespace
 
 frame make_session_opened(const address& replica, const sender& client, understudy::epoch epoch,
-                     std::uint64_t nonce, session_id session) {
+                          std::uint64_t nonce, session_id session) {
   return make_frame<message::SessionOpened>(
       {0, replica, client.actor, epoch},
       [&](message::SessionOpened::Builder opened) {
@@ -27,18 +28,19 @@ frame make_session_opened(const address& replica, const sender& client, understu
 void open_session(node_actor& self, reply_cache& cache, message::OpenSession::Reader request,
                   const sender& client) {
   (void)self.node().send(client.node, make_session_opened({self.node().id, self.key()}, client, {},
-                                                     request.getNonce(), cache.open()));
+                                                          request.getNonce(), cache.open()));
 }
 
 void send_single_reply(node_actor& self, const address& client, session_id session,
-                request_sequence sequence, const reply_cache::cached_reply& reply) {
+                       request_sequence sequence, const reply_cache::cached_reply& reply) {
   const auto frames = encode_replies(
       {self.node().id, self.key()}, {client.node, client.actor, {}}, {}, {session, {}, {}},
       {{sequence, reply.outcome, reply.reason, reply.text, reply.body}}, reply.body.size());
   for (const auto& msg : frames) (void)self.node().send(client.node, msg);
 }
 
-acknowledgement acknowledgement_of(message::SubmitBatch::Reader batch, acknowledgement default_mode) {
+acknowledgement acknowledgement_of(message::SubmitBatch::Reader batch,
+                                   acknowledgement default_mode) {
   switch (batch.getAcknowledge()) {
     case message::Acknowledge::SERVICE: return default_mode;
     case message::Acknowledge::ASYNC: return acknowledgement::async;

@@ -17,17 +17,18 @@ class node_actor;
 
 /// SessionOpened, from `seat`.
 frame make_session_opened(const address& replica, const sender& client, understudy::epoch epoch,
-                     std::uint64_t nonce, session_id session);
+                          std::uint64_t nonce, session_id session);
 /// Opens a session that lives in that table, and tells its client.
 void open_session(node_actor& self, reply_cache& cache, message::OpenSession::Reader request,
                   const sender& client);
 
 /// Answers one request of a batch.
 void send_single_reply(node_actor& self, const address& client, session_id session,
-                request_sequence sequence, const reply_cache::cached_reply& reply);
+                       request_sequence sequence, const reply_cache::cached_reply& reply);
 
 /// When a batch is answered: as its client says, else as usual.
-acknowledgement acknowledgement_of(message::SubmitBatch::Reader batch, acknowledgement default_mode);
+acknowledgement acknowledgement_of(message::SubmitBatch::Reader batch,
+                                   acknowledgement default_mode);
 
 /// Who executes the requests of a node's clients, as they are told: see message::LeaderChanged.
 struct leader_notice {

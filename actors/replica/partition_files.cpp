@@ -1,7 +1,7 @@
 #include "actors/replica/partition_files.hpp"
 
-#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 
 #include <charconv>
 #include <optional>
@@ -35,7 +35,8 @@ failure corrupted_count_file(const std::string& path) {
 std::optional<std::uint32_t> consume_number_line(std::string_view& text) {
   std::uint32_t number = 0;
   const auto [end, parse_error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (parse_error != std::errc{} || end == text.data() + text.size() || *end != '\n') return std::nullopt;
+  if (parse_error != std::errc{} || end == text.data() + text.size() || *end != '\n')
+    return std::nullopt;
   text.remove_prefix(static_cast<std::size_t>(end + 1 - text.data()));
   return number;
 }
@@ -48,7 +49,8 @@ result<std::uint32_t> decode_count(std::string_view text, const std::string& pat
   if (*version > partitions_format_version)
     return newer_format_error(path, "written in format", *version, partitions_format_version);
   const auto count = consume_number_line(text);
-  if (!count || !text.empty() || *count < 2 || *count > partitions_max) return corrupted_count_file(path);
+  if (!count || !text.empty() || *count < 2 || *count > partitions_max)
+    return corrupted_count_file(path);
   return *count;
 }
 
@@ -63,10 +65,11 @@ result<std::optional<std::uint32_t>> read_count(disk& storage, const std::string
 }
 
 status write_count(disk& storage, const std::string& service, std::uint32_t count) {
-  if (auto created = make_log_directory(storage, partitions_directory(service)); !created) return created;
+  if (auto created = make_log_directory(storage, partitions_directory(service)); !created)
+    return created;
   return replace_file(storage, count_file(service),
-                      std::string{format_prefix} + std::to_string(partitions_format_version) + "\n" +
-                          std::to_string(count) + "\n");
+                      std::string{format_prefix} + std::to_string(partitions_format_version) +
+                          "\n" + std::to_string(count) + "\n");
 }
 
 result<bool> exists(disk& storage, const std::string& path) {
@@ -103,7 +106,8 @@ result<std::vector<std::string>> loss_directories(disk& storage, const std::stri
     if (!partitions) return partitions.error();
     auto journal = storage.list(single_directory);
     if (!journal) return journal.error();
-    return *partitions == 0 && journal->empty() ? std::vector<std::string>{} : std::vector{single_directory};
+    return *partitions == 0 && journal->empty() ? std::vector<std::string>{}
+                                                : std::vector{single_directory};
   }
   std::vector<std::string> directories;
   for (std::uint32_t i = 0; i < **stored; ++i)
@@ -112,18 +116,18 @@ result<std::vector<std::string>> loss_directories(disk& storage, const std::stri
 }
 
 status ensure_partition_count(disk& storage, const std::string& service, std::uint32_t count,
-                        const std::string& directory) {
+                              const std::string& directory) {
   const auto& data_directory = directory.empty() ? service : directory;
   auto stored_count = stored_partition_count(storage, data_directory);
   if (!stored_count) return stored_count.error();
   if (*stored_count == count) return done{};
   if (*stored_count != 0)
-    return failure{errc::invalid_config, "the data directory holds " + service + " in " +
-                                             partition_count_text(*stored_count) + ", and the configuration has " +
-                                             std::to_string(count) +
-                                             ": the number never changes; set service." + service +
-                                             ".partitions = " + std::to_string(*stored_count) +
-                                             ", or begin with empty data directories on all nodes"};
+    return failure{errc::invalid_config,
+                   "the data directory holds " + service + " in " +
+                       partition_count_text(*stored_count) + ", and the configuration has " +
+                       std::to_string(count) + ": the number never changes; set service." +
+                       service + ".partitions = " + std::to_string(*stored_count) +
+                       ", or begin with empty data directories on all nodes"};
   return count == 1 ? status{done{}} : write_count(storage, data_directory, count);
 }
 

@@ -26,7 +26,7 @@ result<std::vector<std::string>> loss_directories(disk& storage, const std::stri
 /// that of one that has. Blocks: a job for the executor, or before anything runs. `directory`: of
 /// the service's files, if not one of its name.
 status ensure_partition_count(disk& storage, const std::string& service, std::uint32_t count,
-                        const std::string& directory = {});
+                              const std::string& directory = {});
 
 /// For how many partitions a service's directory was made; 0: it has no data.
 result<std::uint32_t> stored_partition_count(disk& storage, const std::string& directory);

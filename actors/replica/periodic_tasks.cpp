@@ -14,7 +14,8 @@ struct scheduled_task {
   std::string last_error = {};  ///< to the log, the last time
 };
 
-void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& scheduled, bool has_more) {
+void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& scheduled,
+                       bool has_more) {
   self.after(scheduled->definition.next_delay(has_more), [&self, scheduled] {
     const auto outcome = scheduled->run(scheduled->definition);
     if (!outcome) return;
@@ -30,10 +31,12 @@ void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& 
 
 }  // namespace
 
-void start_periodic_tasks(node_actor& self, const service& svc, const std::string& group,
-             std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run) {
+void start_periodic_tasks(
+    node_actor& self, const service& svc, const std::string& group,
+    std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run) {
   for (const auto& definition : svc.periodic_tasks())
-    schedule_next_run(self, std::make_shared<scheduled_task>(scheduled_task{definition, group, run}), false);
+    schedule_next_run(
+        self, std::make_shared<scheduled_task>(scheduled_task{definition, group, run}), false);
 }
 
 }  // namespace understudy

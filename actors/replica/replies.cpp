@@ -27,8 +27,9 @@ std::size_t encoded_size(const request_reply& reply) {
   return 88 + reply.text.size() + reply.bytes().size();
 }
 
-frame encode_reply_batch(const address& replica, const sender& to, understudy::epoch epoch, const reply_batch_header& header,
-             std::span<const request_reply* const> replies, std::size_t bytes) {
+frame encode_reply_batch(const address& replica, const sender& to, understudy::epoch epoch,
+                         const reply_batch_header& header,
+                         std::span<const request_reply* const> replies, std::size_t bytes) {
   return make_frame<message::ReplyBatch>(
       {0, replica, to.actor, epoch, true},
       [&](message::ReplyBatch::Builder reply) {
@@ -66,8 +67,9 @@ std::vector<frame> encode_replies(const address& replica, const sender& to, unde
     bytes += encoded_size(reply);
   }
   if (bytes > bytes_max)
-    std::stable_partition(order.begin(), order.end(),
-                          [](const auto* reply) { return reply->outcome != message::Outcome::DONE; });
+    std::stable_partition(order.begin(), order.end(), [](const auto* reply) {
+      return reply->outcome != message::Outcome::DONE;
+    });
   std::vector<frame> frames;
   std::size_t begin = 0;
   std::size_t frame_bytes = 0;
@@ -75,14 +77,15 @@ std::vector<frame> encode_replies(const address& replica, const sender& to, unde
     const auto reply_bytes = encoded_size(*order[i]);
     const bool done = order[i]->outcome == message::Outcome::DONE;
     if (done && i > begin && frame_bytes + reply_bytes > bytes_max) {
-      frames.push_back(
-          encode_reply_batch(replica, to, epoch, header, std::span{order}.subspan(begin, i - begin), frame_bytes));
+      frames.push_back(encode_reply_batch(replica, to, epoch, header,
+                                          std::span{order}.subspan(begin, i - begin), frame_bytes));
       begin = i;
       frame_bytes = 0;
     }
     frame_bytes += reply_bytes;
   }
-  frames.push_back(encode_reply_batch(replica, to, epoch, header, std::span{order}.subspan(begin), frame_bytes));
+  frames.push_back(
+      encode_reply_batch(replica, to, epoch, header, std::span{order}.subspan(begin), frame_bytes));
   return frames;
 }
 

@@ -24,8 +24,8 @@ struct request_reply {
   const std::string* body_ref = nullptr;
   /// What must be committed before it may be told; nullopt: everything executed so far.
   std::optional<log_index> required_commit = {};
-  std::uint64_t etag = 0;  ///< see message::Reply
-  std::uint64_t entry = 0;        ///< the same
+  std::uint64_t etag = 0;   ///< see message::Reply
+  std::uint64_t entry = 0;  ///< the same
 
   const std::string& bytes() const { return body_ref != nullptr ? *body_ref : body; }
 };
@@ -35,7 +35,8 @@ inline constexpr const char* replies_too_large_text =
     "the answers to what was asked at once are too long: ask for less at a time";
 
 /// Why a request that says of itself that it only reads is refused.
-inline constexpr const char* not_a_read_text = "this request may change something: leave out `reads`";
+inline constexpr const char* not_a_read_text =
+    "this request may change something: leave out `reads`";
 
 /// Why one is refused whose name was used before, for something else.
 inline constexpr const char* idempotency_conflict_text =
@@ -46,10 +47,10 @@ std::string replica_acks_text(std::size_t acks, std::size_t needed);
 
 struct reply_batch_header {
   session_id session;
-  log_index index;              ///< what they have seen or done is in the log up to here
-  std::optional<duration> age;  ///< of reads; see message::ReplyBatch
-  std::string_view seen_vector = {};   ///< see message::ReplyBatch
-  std::size_t durable_replicas = 0;        ///< the same
+  log_index index;                    ///< what they have seen or done is in the log up to here
+  std::optional<duration> age;        ///< of reads; see message::ReplyBatch
+  std::string_view seen_vector = {};  ///< see message::ReplyBatch
+  std::size_t durable_replicas = 0;   ///< the same
 };
 
 /// A ReplyBatch from `seat` to who sent the batch; or several, of about `bytes_max` each, when
@@ -57,7 +58,6 @@ struct reply_batch_header {
 /// frame.
 std::vector<frame> encode_replies(const address& replica, const sender& to, understudy::epoch epoch,
                                   const reply_batch_header& header,
-                                  const std::vector<request_reply>& replies,
-                                  std::size_t bytes_max);
+                                  const std::vector<request_reply>& replies, std::size_t bytes_max);
 
 }  // namespace understudy

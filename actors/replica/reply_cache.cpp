@@ -32,14 +32,16 @@ reply_cache::request_state reply_cache::state_of(session_id id, request_sequence
   auto request = s.requests.find(sequence);
   if (request != s.requests.end())
     return request->second.has_reply ? request_state::completed : request_state::in_flight;
-  return s.requests.size() < limits_.requests_max ? request_state::fresh : request_state::session_full;
+  return s.requests.size() < limits_.requests_max ? request_state::fresh
+                                                  : request_state::session_full;
 }
 
 reply_cache::verdict reply_cache::check(session_id id, request_sequence sequence) const {
-  static const cached_reply session_expired{message::Outcome::REJECTED,
-                           message::Reason::SESSION_EXPIRED,
-                           "this node has restarted and no longer knows this client",
-                           {}};
+  static const cached_reply session_expired{
+      message::Outcome::REJECTED,
+      message::Reason::SESSION_EXPIRED,
+      "this node has restarted and no longer knows this client",
+      {}};
   switch (state_of(id, sequence)) {
     case request_state::fresh: return {true};
     case request_state::completed: return {false, find(id, sequence)};
@@ -56,7 +58,8 @@ const reply_cache::cached_reply* reply_cache::find(session_id id, request_sequen
   auto it = sessions_.find(id);
   if (it == sessions_.end()) return nullptr;
   auto request = it->second.requests.find(sequence);
-  return request != it->second.requests.end() && request->second.has_reply ? &request->second.reply : nullptr;
+  return request != it->second.requests.end() && request->second.has_reply ? &request->second.reply
+                                                                           : nullptr;
 }
 
 void reply_cache::start(session_id id, request_sequence sequence) {

@@ -36,17 +36,18 @@ class reply_cache {
     std::string body;
   };
   enum class request_state {
-    fresh,       ///< not seen before: execute it
-    in_flight,   ///< begun and not ended: its answer will come
-    completed,    ///< see find()
-    stale,        ///< its client has its outcome: drop it
+    fresh,            ///< not seen before: execute it
+    in_flight,        ///< begun and not ended: its answer will come
+    completed,        ///< see find()
+    stale,            ///< its client has its outcome: drop it
     session_full,     ///< the session has too many: drop it
     unknown_session,  ///< refuse it
   };
 
   /// `first`: number of the first session; chosen by chance, so that no two tables share one.
   explicit reply_cache(std::uint64_t first_session) : reply_cache(first_session, bounds{}) {}
-  reply_cache(std::uint64_t first_session, bounds limits) : limits_(limits), next_session_(first_session) {}
+  reply_cache(std::uint64_t first_session, bounds limits)
+      : limits_(limits), next_session_(first_session) {}
 
   session_id open();
   bool contains(session_id session) const { return sessions_.contains(session); }
@@ -84,7 +85,9 @@ class reply_cache {
     std::list<session_id>::iterator lru_position;
   };
 
-  static std::size_t cost(const entry& e) { return 128 + e.reply.text.size() + e.reply.body.size(); }
+  static std::size_t cost(const entry& e) {
+    return 128 + e.reply.text.size() + e.reply.body.size();
+  }
   void erase(session& owner, std::map<request_sequence, entry>::iterator it);
   void evict(session_id session);
   void evict_to_fit(session_id keep);

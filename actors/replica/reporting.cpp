@@ -4,7 +4,8 @@
 
 namespace understudy {
 
-std::string waiting_for_nodes_text(const std::vector<std::string>& missing, const std::string& reason) {
+std::string waiting_for_nodes_text(const std::vector<std::string>& missing,
+                                   const std::string& reason) {
   std::string text = "waits for ";
   for (std::size_t i = 0; i < missing.size(); ++i) text += (i > 0 ? ", " : "") + missing[i];
   return text + ": " + reason;
@@ -23,7 +24,8 @@ std::string starts_empty_text(const std::string& service) {
 }
 
 void fill_settings(message::ServiceStatus::Builder out, const std::string& service,
-                   const partition_id& partition, acknowledgement default_mode, duration sync_interval) {
+                   const partition_id& partition, acknowledgement default_mode,
+                   duration sync_interval) {
   out.setName(service);
   out.setPartition(partition.index);
   out.setPartitions(partition.count);
@@ -34,7 +36,7 @@ void fill_settings(message::ServiceStatus::Builder out, const std::string& servi
 }
 
 void fill_disk_status(message::ServiceStatus::Builder out, const change_log& log,
-               const loss_journal* losses) {
+                      const loss_journal* losses) {
   out.setLastIndex(log.last_index().value);
   out.setLogFirstIndex(log.first_index().value);
   out.setLogBytes(log.disk_bytes());
@@ -52,7 +54,8 @@ metrics::labels group_labels(const std::string& service, const partition_id& par
   return extra;
 }
 
-void update_loss_metrics(metrics& registry, const metrics::labels& base_labels, const loss_journal& losses) {
+void update_loss_metrics(metrics& registry, const metrics::labels& base_labels,
+                         const loss_journal& losses) {
   for (const auto kind : {loss_kind::ACKNOWLEDGED, loss_kind::UNACKNOWLEDGED}) {
     auto labels = base_labels;
     labels.emplace("kind", to_string(kind));

@@ -55,7 +55,8 @@ class sequence_map {
       items_.erase(items_.begin() + pos);
   }
   void erase_below(request_sequence sequence) {
-    drop_until(static_cast<std::ptrdiff_t>(is_newest(sequence) ? items_.size() : lower_bound_index(sequence)));
+    drop_until(static_cast<std::ptrdiff_t>(is_newest(sequence) ? items_.size()
+                                                               : lower_bound_index(sequence)));
   }
   void clear() { drop_until(static_cast<std::ptrdiff_t>(items_.size())); }
 

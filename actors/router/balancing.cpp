@@ -21,7 +21,8 @@ std::string to_string(balancing_strategy strategy) {
   return "unknown";
 }
 
-std::size_t choose_round_robin(std::span<const target_load> candidates, std::vector<double>& credit) {
+std::size_t choose_round_robin(std::span<const target_load> candidates,
+                               std::vector<double>& credit) {
   double total = 0;
   std::size_t best = 0;
   for (std::size_t i = 0; i < candidates.size(); ++i) {
@@ -44,14 +45,16 @@ std::size_t choose_least_in_flight(std::span<const target_load> candidates, std:
   return best;
 }
 
-std::size_t choose_power_of_two(std::span<const target_load> candidates, std::uint64_t random_bits) {
+std::size_t choose_power_of_two(std::span<const target_load> candidates,
+                                std::uint64_t random_bits) {
   const auto count = candidates.size();
   if (count == 1) return 0;
   const auto first = static_cast<std::size_t>((random_bits & 0xffffffff) % count);
   // Of the others, so that the two differ.
   auto other = static_cast<std::size_t>((random_bits >> 32) % (count - 1));
   if (other >= first) ++other;
-  return load_with_request(candidates[other]) < load_with_request(candidates[first]) ? other : first;
+  return load_with_request(candidates[other]) < load_with_request(candidates[first]) ? other
+                                                                                     : first;
 }
 
 }  // namespace understudy

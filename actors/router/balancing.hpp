@@ -30,7 +30,8 @@ struct target_load {
 
 /// `credit`: what each target (by its number) has saved up; kept between the calls, grown as
 /// needed.
-std::size_t choose_round_robin(std::span<const target_load> candidates, std::vector<double>& credit);
+std::size_t choose_round_robin(std::span<const target_load> candidates,
+                               std::vector<double>& credit);
 
 /// Equally loaded ones take turns by `rotation`, which the caller increases.
 std::size_t choose_least_in_flight(std::span<const target_load> candidates, std::size_t rotation);

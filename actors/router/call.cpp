@@ -13,7 +13,8 @@ duration resend_timeout(const attempt& a, const call_timing& timing) {
 }  // namespace
 
 bool call::is_in_doubt() const {
-  return std::any_of(attempts.begin(), attempts.end(), [](const attempt& a) { return !a.rejected; });
+  return std::any_of(attempts.begin(), attempts.end(),
+                     [](const attempt& a) { return !a.rejected; });
 }
 
 bool call::is_waiting_for(std::size_t target) const {
@@ -55,7 +56,7 @@ call_step next_step(const call& c, time_point now, const call_timing& timing) {
   if (now - newest->sent_at >= timing.attempt_timeout) return call_step::retry;
   const bool may_hedge = !c.hedged && timing.hedge_delay > duration{0};
   return may_hedge && now - newest->sent_at >= timing.hedge_delay ? call_step::hedge
-                                                                 : call_step::wait;
+                                                                  : call_step::wait;
 }
 
 time_point next_step_at(const call& c, time_point now, const call_timing& timing) {

@@ -25,8 +25,8 @@ struct attempt {
   request_sequence sequence;
   time_point sent_at;
   unsigned send_count = 1;
-  bool rejected = false;  ///< certainly not executed
-  bool timed_out = false;     ///< its node has taken too long or is gone; another one may be asked
+  bool rejected = false;   ///< certainly not executed
+  bool timed_out = false;  ///< its node has taken too long or is gone; another one may be asked
 };
 
 struct call {
@@ -49,8 +49,9 @@ struct call {
 struct call_timing {
   duration attempt_timeout{0};
   duration hedge_delay{0};  ///< 0: no hedging
-  duration budget_poll_interval{0};        ///< between two looks for a retry that the budget did not allow
-  duration unsent_retry_interval{0};       ///< between two tries to send what nobody could be sent
+  duration budget_poll_interval{
+      0};  ///< between two looks for a retry that the budget did not allow
+  duration unsent_retry_interval{0};  ///< between two tries to send what nobody could be sent
 };
 
 enum class call_step : unsigned char {

@@ -40,7 +40,8 @@ call& call_dispatcher::start(request_sequence id, const fill_request& fill,
     created.idempotent = idempotent_types_.contains(request.getType());
     if (index) number_for_target(batch, targets_[*index]);
   };
-  created.request_frame = make_frame<message::SubmitBatch>(channel_.make_envelope(), build, words_hint);
+  created.request_frame =
+      make_frame<message::SubmitBatch>(channel_.make_envelope(), build, words_hint);
   auto& pending = calls_.emplace(id, std::move(created)).first->second;
   if (!index || !send_attempt(id, pending, *index)) (void)send_to_any(id, pending);
   return pending;
@@ -89,7 +90,8 @@ void call_dispatcher::mark_rejected(attempt& rejected) {
 
 void call_dispatcher::remove(request_sequence id) {
   const auto found = calls_.find(id);
-  for (const auto& sent : found->second.attempts) targets_[sent.target].in_flight.erase(sent.sequence);
+  for (const auto& sent : found->second.attempts)
+    targets_[sent.target].in_flight.erase(sent.sequence);
   calls_.erase(found);
 }
 

@@ -16,7 +16,8 @@ constexpr auto no_position = std::numeric_limits<std::size_t>::max();
 double load_bound(std::span<const target_load> candidates, double load_factor) {
   std::size_t total = 1;
   for (const auto& c : candidates) total += c.in_flight;
-  return std::ceil(load_factor * static_cast<double>(total) / static_cast<double>(candidates.size()));
+  return std::ceil(load_factor * static_cast<double>(total) /
+                   static_cast<double>(candidates.size()));
 }
 
 std::size_t position_of(std::span<const target_load> candidates, std::size_t target) {

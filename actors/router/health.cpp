@@ -18,8 +18,8 @@ bool should_panic(std::size_t usable, std::size_t known, double panic_threshold)
 double slow_start_weight(duration since_recovery, duration window) {
   constexpr double weight_min = 0.1;
   if (since_recovery >= window) return 1;
-  return std::max(weight_min,
-                  static_cast<double>(since_recovery.count()) / static_cast<double>(window.count()));
+  return std::max(weight_min, static_cast<double>(since_recovery.count()) /
+                                  static_cast<double>(window.count()));
 }
 
 bool target_health::on_check_sent() {
@@ -47,7 +47,8 @@ void target_health::eject(time_point now) {
   }
   ++ejections_;
   consecutive_failures_ = 0;
-  ejected_until_ = now + std::min<duration>(options_->ejection_time_base * ejections_, options_->ejection_time_max);
+  ejected_until_ = now + std::min<duration>(options_->ejection_time_base * ejections_,
+                                            options_->ejection_time_max);
   recovered_at_ = ejected_until_;
 }
 

@@ -16,13 +16,13 @@
 namespace understudy {
 
 struct health_options {
-  duration check_interval{0};  ///< 0: a quarter of the node's heartbeat_silence_max
+  duration check_interval{0};      ///< 0: a quarter of the node's heartbeat_silence_max
   unsigned missed_checks_max = 3;  ///< checks in a row without an answer: it is down
   unsigned failures_max = 5;
   duration ejection_time_base = std::chrono::seconds{1};  ///< times how often it was ejected
   duration ejection_time_max = std::chrono::seconds{30};
   double ejection_ratio_max = 0.5;  ///< of the known nodes
-  double panic_threshold = 0.3;      ///< fewer than this share usable: use all
+  double panic_threshold = 0.3;     ///< fewer than this share usable: use all
   duration slow_start = std::chrono::seconds{1};
 };
 

@@ -1,7 +1,8 @@
 #include "actors/router/router.hpp"
 
-#include "runtime/caf/post.hpp"
 #include <understudy/service.hpp>
+
+#include "runtime/caf/post.hpp"
 
 #include <algorithm>
 
@@ -45,7 +46,8 @@ std::set<std::uint64_t> idempotent_types(const service& definition) {
 std::shared_ptr<router> router::make(node_ptr node, caf::actor host, actor_key key, options config,
                                      outcome_callback on_outcome) {
   const auto heartbeat_timeout = node->timing.heartbeat_timeout;
-  if (config.health.check_interval <= duration{0}) config.health.check_interval = heartbeat_timeout / 4;
+  if (config.health.check_interval <= duration{0})
+    config.health.check_interval = heartbeat_timeout / 4;
   if (config.attempt_timeout <= duration{0}) config.attempt_timeout = heartbeat_timeout / 2;
   if (config.timeout.count() <= 0) config.timeout = node->timing.request_timeout;
   std::shared_ptr<router> created{
@@ -213,13 +215,15 @@ void router::run_health_checks() {
   auto repeat = [weak = weak_from_this()] {
     if (auto self = weak.lock()) self->run_health_checks();
   };
-  channel_.node().ports.clock->after(options_.health.check_interval, host_, task{std::move(repeat)});
+  channel_.node().ports.clock->after(options_.health.check_interval, host_,
+                                     task{std::move(repeat)});
 }
 
 /// Sends each call that awaits no timely reply and that is safe to send again.
 void router::on_target_up() {
   for (auto& [id, pending] : calls_) {
-    if (pending.latest_open_attempt() != nullptr || (pending.is_in_doubt() && !pending.idempotent)) continue;
+    if (pending.latest_open_attempt() != nullptr || (pending.is_in_doubt() && !pending.idempotent))
+      continue;
     if (pending.attempts.size() < attempts_max && calls_.send_to_any(id, pending))
       schedule(id, pending);
   }
@@ -324,8 +328,8 @@ void router::hedge(request_sequence id, call& pending) {
 }
 
 void router::time_out(request_sequence id, const call& pending) {
-  const auto timeout =
-      std::chrono::duration_cast<std::chrono::milliseconds>(pending.deadline - pending.submitted_at);
+  const auto timeout = std::chrono::duration_cast<std::chrono::milliseconds>(pending.deadline -
+                                                                             pending.submitted_at);
   const auto suffix = " within " + std::to_string(timeout.count()) + " ms";
   if (pending.is_in_doubt())
     complete(id, {outcome_kind::unknown, message::Reason::TIMED_OUT, "no outcome" + suffix, {}});

@@ -45,7 +45,7 @@ class router : public std::enable_shared_from_this<router> {
   struct options {
     std::string service;
     std::set<std::uint64_t> idempotent_types{};  ///< Cap'n Proto type ids; see `idempotent_types`.
-    std::vector<peer> targets{};           ///< An empty list selects all nodes of the cluster.
+    std::vector<peer> targets{};  ///< An empty list selects all nodes of the cluster.
     balancing_options balancing{};
     health_options health{};
     retry_options retries{};
@@ -54,7 +54,7 @@ class router : public std::enable_shared_from_this<router> {
     /// `heartbeat_silence_max`.
     duration attempt_timeout{0};
     std::chrono::milliseconds timeout{0};  ///< 0 selects the node's `request_timeout`.
-    std::size_t pending_max = 100'000;        ///< The maximum number of requests without an outcome.
+    std::size_t pending_max = 100'000;     ///< The maximum number of requests without an outcome.
   };
   struct request_options {
     std::string_view key{};  ///< With consistent hashing, equal keys go to the same node.

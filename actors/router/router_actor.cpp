@@ -1,7 +1,8 @@
 #include "actors/router/router_actor.hpp"
 
-#include "actors/replica/client_messages.hpp"
 #include <understudy/actor.hpp>
+
+#include "actors/replica/client_messages.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -34,8 +35,9 @@ class router_actor final : public node_actor {
     table.add(on<message::WatchLeader>([this](auto, const understudy::sender& from) {
       send_leader_changed(*this, from.reply_address(), {.leader = node().id});
     }));
-    return serve(std::move(table),
-                 {[this](const node_status_changed& change) { router_->on_node_status_changed(change); }});
+    return serve(std::move(table), {[this](const node_status_changed& change) {
+                   router_->on_node_status_changed(change);
+                 }});
   }
 
   void on_exit() override {
@@ -65,7 +67,8 @@ class router_actor final : public node_actor {
   void route(const caller& sender, message::Request::Reader request,
              std::chrono::milliseconds timeout) {
     const auto [is_new, cached] = replies_.check(sender.session, sender.sequence);
-    if (cached != nullptr) send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, *cached);
+    if (cached != nullptr)
+      send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, *cached);
     if (!is_new) return;
     replies_.start(sender.session, sender.sequence);
     inline_result_.reset();
@@ -82,7 +85,8 @@ class router_actor final : public node_actor {
   }
 
   void on_outcome(request_sequence id, const outcome& o) {
-    reply_cache::cached_reply result{message::Outcome::DONE, o.reason, o.text, std::string{o.reply}};
+    reply_cache::cached_reply result{message::Outcome::DONE, o.reason, o.text,
+                                     std::string{o.reply}};
     if (o.kind == outcome_kind::rejected) result.outcome = message::Outcome::REJECTED;
     if (o.kind == outcome_kind::unknown) result.outcome = message::Outcome::UNKNOWN;
     auto it = callers_.find(id);

@@ -38,7 +38,8 @@ void target_monitor::on_session_opened(message::SessionOpened::Reader reply, nod
   const auto index = targets_.find(from);
   if (!index) return;
   auto& peer = targets_[*index];
-  if (!peer.session.is_none() || reply.getNonce() != peer.session_nonce) return;  // A duplicate reply.
+  if (!peer.session.is_none() || reply.getNonce() != peer.session_nonce)
+    return;  // A duplicate reply.
   peer.session = {reply.getSession()};
   peer.session_nonce = 0;
   peer.check_nonce_at_open = peer.last_check_nonce;
@@ -92,7 +93,8 @@ void target_monitor::record_failure(std::size_t index) {
 
 void target_monitor::send_check(target& peer) {
   // Nonces count up from a random start. The shift leaves room to count without an overflow.
-  peer.last_check_nonce = peer.last_check_nonce == 0 ? channel_.node().ports.random->next() >> 1 | 1 : peer.last_check_nonce + 1;
+  peer.last_check_nonce = peer.last_check_nonce == 0 ? channel_.node().ports.random->next() >> 1 | 1
+                                                     : peer.last_check_nonce + 1;
   const auto fill = [&peer](message::HealthCheck::Builder check) {
     check.setNonce(peer.last_check_nonce);
     check.setSession(peer.session.value);

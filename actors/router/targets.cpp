@@ -37,15 +37,17 @@ bool target_table::is_healthy(const target& t, time_point now) const {
 }
 
 std::size_t target_table::healthy_count(time_point now) const {
-  return static_cast<std::size_t>(std::count_if(targets_.begin(), targets_.end(),
-                                                [&](const target& t) { return is_healthy(t, now); }));
+  return static_cast<std::size_t>(std::count_if(
+      targets_.begin(), targets_.end(), [&](const target& t) { return is_healthy(t, now); }));
 }
 
-void target_table::collect_candidates(time_point now, const exclusion_filter& is_excluded, bool healthy_only,
-                           bool draining) {
+void target_table::collect_candidates(time_point now, const exclusion_filter& is_excluded,
+                                      bool healthy_only, bool draining) {
   for (std::size_t i = 0; i < targets_.size(); ++i) {
     const auto& t = targets_[i];
-    if (t.session.is_none() || t.in_flight.size() >= balancing_.in_flight_max || t.draining != draining) continue;
+    if (t.session.is_none() || t.in_flight.size() >= balancing_.in_flight_max ||
+        t.draining != draining)
+      continue;
     if (healthy_only && !is_healthy(t, now)) continue;
     if (is_excluded && is_excluded(i)) continue;
     candidates_.push_back({i, t.in_flight.size(), t.health.weight(now)});
@@ -53,16 +55,22 @@ void target_table::collect_candidates(time_point now, const exclusion_filter& is
 }
 
 std::optional<std::size_t> target_table::choose(std::uint64_t affinity, time_point now,
-                                                random_source& random, const exclusion_filter& is_excluded,
+                                                random_source& random,
+                                                const exclusion_filter& is_excluded,
                                                 tier lowest_tier) {
   // Draining nodes leave on purpose and are not counted; those that are down are.
-  const auto active_count = static_cast<std::size_t>(std::count_if(
-      targets_.begin(), targets_.end(), [](const target& t) { return t.ever_connected && !t.draining; }));
-  const bool panic = lowest_tier == tier::any && should_panic(healthy_count(now), active_count, health_options_.panic_threshold);
+  const auto active_count =
+      static_cast<std::size_t>(std::count_if(targets_.begin(), targets_.end(), [](const target& t) {
+        return t.ever_connected && !t.draining;
+      }));
+  const bool panic = lowest_tier == tier::any && should_panic(healthy_count(now), active_count,
+                                                              health_options_.panic_threshold);
   candidates_.clear();
   if (!panic) collect_candidates(now, is_excluded, true, false);
-  if (lowest_tier == tier::any && candidates_.empty()) collect_candidates(now, is_excluded, false, false);
-  if (lowest_tier == tier::any && candidates_.empty()) collect_candidates(now, is_excluded, false, true);
+  if (lowest_tier == tier::any && candidates_.empty())
+    collect_candidates(now, is_excluded, false, false);
+  if (lowest_tier == tier::any && candidates_.empty())
+    collect_candidates(now, is_excluded, false, true);
   if (candidates_.empty()) return std::nullopt;
   return candidates_[pick(affinity, random)].target;
 }
@@ -71,9 +79,11 @@ std::size_t target_table::pick(std::uint64_t affinity, random_source& random) {
   if (candidates_.size() == 1) return 0;
   switch (balancing_.strategy) {
     case balancing_strategy::round_robin: return choose_round_robin(candidates_, credit_);
-    case balancing_strategy::least_in_flight: return choose_least_in_flight(candidates_, ++rotation_);
+    case balancing_strategy::least_in_flight:
+      return choose_least_in_flight(candidates_, ++rotation_);
     case balancing_strategy::two_choices: return choose_power_of_two(candidates_, random.next());
-    case balancing_strategy::consistent_hash: return ring_.choose(candidates_, affinity, balancing_.load_factor);
+    case balancing_strategy::consistent_hash:
+      return ring_.choose(candidates_, affinity, balancing_.load_factor);
   }
   return 0;
 }

@@ -25,16 +25,18 @@ struct target {
   node_id node;
   std::string name;
   target_health health;
-  session_id session;               ///< none: nothing can be sent
-  std::uint64_t session_nonce = 0;          ///< of the session being opened
-  std::uint64_t last_check_nonce = 0;          ///< nonce of the newest check; they count up
+  session_id session;                     ///< none: nothing can be sent
+  std::uint64_t session_nonce = 0;        ///< of the session being opened
+  std::uint64_t last_check_nonce = 0;     ///< nonce of the newest check; they count up
   std::uint64_t check_nonce_at_open = 0;  ///< as it was when the session began
-  bool ever_connected = false;               ///< it had a session at some time
+  bool ever_connected = false;            ///< it had a session at some time
   bool draining = false;
-  request_sequence next_sequence{1};                           ///< grows across sessions
+  request_sequence next_sequence{1};                       ///< grows across sessions
   std::map<request_sequence, request_sequence> in_flight;  ///< its sequence -> the router's
 
-  request_sequence first_open() const { return in_flight.empty() ? next_sequence : in_flight.begin()->first; }
+  request_sequence first_open() const {
+    return in_flight.empty() ? next_sequence : in_flight.begin()->first;
+  }
 };
 
 struct balancing_options {
@@ -60,7 +62,8 @@ class target_table {
   /// Whom to send to; nullopt when there is none, e.g. as no node has a session and is not
   /// excluded.
   std::optional<std::size_t> choose(std::uint64_t affinity, time_point now, random_source& random,
-                                    const exclusion_filter& is_excluded = {}, tier lowest_tier = tier::any);
+                                    const exclusion_filter& is_excluded = {},
+                                    tier lowest_tier = tier::any);
 
   /// A request failed there; ejects it when that is due and allowed. True: it is ejected now.
   bool record_failure(std::size_t index, time_point now);
@@ -69,7 +72,8 @@ class target_table {
 
  private:
   bool is_healthy(const target& t, time_point now) const;
-  void collect_candidates(time_point now, const exclusion_filter& is_excluded, bool healthy_only, bool draining);
+  void collect_candidates(time_point now, const exclusion_filter& is_excluded, bool healthy_only,
+                          bool draining);
   std::size_t pick(std::uint64_t affinity, random_source& random);
 
   health_options health_options_;

@@ -10,7 +10,8 @@ void execution_table::advance(window& origin_window, request_sequence first_open
   origin_window.requests.erase(origin_window.requests.begin(), end);
 }
 
-execution_table::request_state execution_table::lookup(const request_id& id, request_sequence first_open) {
+execution_table::request_state execution_table::lookup(const request_id& id,
+                                                       request_sequence first_open) {
   auto it = origins_.find(id.origin);
   if (it == origins_.end()) {
     if (origins_.size() >= limits_.origins_max) return request_state::full;
@@ -22,7 +23,8 @@ execution_table::request_state execution_table::lookup(const request_id& id, req
   const auto known = origin_window.requests.find(id.sequence);
   if (known != origin_window.requests.end())
     return known->second.completed ? request_state::completed : request_state::in_progress;
-  return origin_window.requests.size() < limits_.requests_max ? request_state::unseen : request_state::full;
+  return origin_window.requests.size() < limits_.requests_max ? request_state::unseen
+                                                              : request_state::full;
 }
 
 void execution_table::mark_started(const request_id& id) {
@@ -47,7 +49,8 @@ const execution_result* execution_table::find_result(const request_id& id) const
   const auto origin_window = origins_.find(id.origin);
   if (origin_window == origins_.end()) return nullptr;
   const auto it = origin_window->second.requests.find(id.sequence);
-  return it == origin_window->second.requests.end() || !it->second.completed ? nullptr : &it->second.result;
+  return it == origin_window->second.requests.end() || !it->second.completed ? nullptr
+                                                                             : &it->second.result;
 }
 
 }  // namespace understudy::singletons

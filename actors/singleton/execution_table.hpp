@@ -50,9 +50,9 @@ class execution_table {
   enum class request_state {
     unseen,
     in_progress,  ///< its answer will come
-    completed,      ///< see find()
-    stale,       ///< its origin has its outcome
-    full,       ///< no room; may be asked again
+    completed,    ///< see find()
+    stale,        ///< its origin has its outcome
+    full,         ///< no room; may be asked again
   };
 
   execution_table() : execution_table(limits{}) {}
@@ -79,7 +79,9 @@ class execution_table {
     std::map<request_sequence, entry> requests;
   };
 
-  static std::size_t size_bytes(const entry& e) { return e.result.text.size() + e.result.reply.size(); }
+  static std::size_t size_bytes(const entry& e) {
+    return e.result.text.size() + e.result.reply.size();
+  }
   void advance(window& origin_window, request_sequence first_open);
 
   limits limits_;

@@ -34,10 +34,11 @@ caf::behavior singleton_instance::serve_requests(std::vector<request_handler> ha
     if (find_handler(each.request.getProto().getId()) != &each)
       throw std::invalid_argument{"singleton " + context_.name + " has two handlers for " +
                                   each.request.getShortDisplayName().cStr() + ": remove one"};
-  caf::message_handler builtin{local_handlers{[this](const pending_request& request) { handle_request(request); }},
-                           [this](const task& work) {
-                             if (has_lease()) work();
-                           }};
+  caf::message_handler builtin{
+      local_handlers{[this](const pending_request& request) { handle_request(request); }},
+      [this](const task& work) {
+        if (has_lease()) work();
+      }};
   return builtin.or_else(extra_handlers);
 }
 

@@ -7,8 +7,9 @@
 /// is started again. Ends on user_shutdown: at once, unless it sets an exit handler that finishes
 /// first what it has begun (singleton_config::drain long at most).
 
-#include "actors/singleton/pending_request.hpp"
 #include <understudy/actor.hpp>
+
+#include "actors/singleton/pending_request.hpp"
 
 #include <capnp/schema.h>
 
@@ -34,7 +35,8 @@ std::string to_string(start_reason reason);
 /// more.
 class singleton_lease {
  public:
-  explicit singleton_lease(time_point deadline) : expires_at_(deadline.time_since_epoch().count()) {}
+  explicit singleton_lease(time_point deadline)
+      : expires_at_(deadline.time_since_epoch().count()) {}
 
   bool is_valid(time_point now) const { return !revoked_ && now < expires_at(); }
   time_point expires_at() const { return time_point{duration{expires_at_.load()}}; }
@@ -77,8 +79,9 @@ request_handler on_request(F f) {
 /// Answered by the handler, perhaps later: f(Request::Reader, const asked&).
 template <class Request, class F>
 request_handler on_deferred_request(F f) {
-  return {capnp::Schema::from<Request>(),
-          [f = std::move(f)](const pending_request& request) { f(request.read<Request>(), request); }};
+  return {capnp::Schema::from<Request>(), [f = std::move(f)](const pending_request& request) {
+            f(request.read<Request>(), request);
+          }};
 }
 
 class singleton_instance : public node_actor {

@@ -4,7 +4,8 @@
 
 namespace understudy::singletons {
 
-instance_adapter::instance_adapter(manager* target_manager) : manager_(target_manager), actor_(target_manager->handle()) {}
+instance_adapter::instance_adapter(manager* target_manager)
+    : manager_(target_manager), actor_(target_manager->handle()) {}
 
 template <class F>
 void instance_adapter::post_to_manager(F f) {
@@ -16,14 +17,15 @@ void instance_adapter::set_activation(const active_passive::activation& activati
 }
 
 void instance_adapter::watch(caf::actor watcher, event_callback f) {
-  post_to_manager([watcher = std::move(watcher), f = std::move(f)](manager& m) { m.watch(watcher, f); });
+  post_to_manager(
+      [watcher = std::move(watcher), f = std::move(f)](manager& m) { m.watch(watcher, f); });
 }
 
 void instance_adapter::acquire(time_point until, caf::actor receiver, status_callback callback) {
   lease_ = std::make_shared<singleton_lease>(until);
-  post_to_manager([lease = lease_, waiter = manager::completion{std::move(receiver), std::move(callback)}](manager& m) {
-    m.acquire(lease, waiter);
-  });
+  post_to_manager(
+      [lease = lease_, waiter = manager::completion{std::move(receiver), std::move(callback)}](
+          manager& m) { m.acquire(lease, waiter); });
 }
 
 void instance_adapter::hold_until(time_point until) {
@@ -33,9 +35,8 @@ void instance_adapter::hold_until(time_point until) {
 /// Nobody waits for the answer: whoever held it is gone.
 void instance_adapter::release(caf::actor receiver, status_callback callback) {
   const bool force = !receiver;
-  post_to_manager([force, waiter = manager::completion{std::move(receiver), std::move(callback)}](manager& m) {
-    m.release(force, waiter);
-  });
+  post_to_manager([force, waiter = manager::completion{std::move(receiver), std::move(callback)}](
+                      manager& m) { m.release(force, waiter); });
 }
 
 void instance_adapter::probe(duration, caf::actor receiver, probe_callback callback) {

@@ -32,7 +32,7 @@ class instance_adapter final : public vip_manager {
   template <class F>
   void post_to_manager(F f);
 
-  manager* manager_;        ///< used only in its own context, so only while it lives
+  manager* manager_;  ///< used only in its own context, so only while it lives
   caf::actor actor_;  ///< the same
   std::shared_ptr<singleton_lease> lease_;
   std::vector<ip_prefix> no_addresses_;

@@ -33,7 +33,8 @@ void run_completion(const manager::completion& to, const status& result) {
 
 }  // namespace
 
-manager::manager(caf::actor_config& config, node_ptr node, singleton definition, singleton_config settings)
+manager::manager(caf::actor_config& config, node_ptr node, singleton definition,
+                 singleton_config settings)
     : node_actor(config, std::move(node)),
       singleton_(std::move(definition)),
       config_(std::move(settings)),
@@ -57,9 +58,9 @@ void manager::on_exit() {
 
 caf::behavior manager::make_behavior() {
   register_as(manager_key(singleton_.name));
-  return serve(
-      dispatch_table{{on_frame<message::SingletonRequest>(std::bind_front(&manager::handle_request, this))}},
-      {[this](const request_completed& completed) { on_request_completed(completed); }});
+  return serve(dispatch_table{{on_frame<message::SingletonRequest>(
+                   std::bind_front(&manager::handle_request, this))}},
+               {[this](const request_completed& completed) { on_request_completed(completed); }});
 }
 
 void manager::watch(caf::actor watcher, vip_manager::event_callback f) {
@@ -70,7 +71,8 @@ void manager::watch(caf::actor watcher, vip_manager::event_callback f) {
 // -- life
 
 void manager::acquire(std::shared_ptr<understudy::singleton_lease> lease, completion callback) {
-  if (!lease->is_valid(now())) return run_completion(callback, failure{errc::io_failed, "its time is over already"});
+  if (!lease->is_valid(now()))
+    return run_completion(callback, failure{errc::io_failed, "its time is over already"});
   if (instance_) {
     pending_acquire_.emplace(std::move(lease), std::move(callback));
     return stop_instance(true);
@@ -79,8 +81,8 @@ void manager::acquire(std::shared_ptr<understudy::singleton_lease> lease, comple
   watch_lease(++generation_);
   const auto& previous = activation_->previous;
   const auto reason = previous.node.is_none() ? start_reason::first
-                   : previous.graceful  ? start_reason::takeover
-                                      : start_reason::failover;
+                      : previous.graceful     ? start_reason::takeover
+                                              : start_reason::failover;
   start_instance(reason, previous.node);
   run_completion(callback, understudy::done{});
 }
@@ -126,7 +128,9 @@ void manager::stop_instance(bool force) {
 }
 
 void manager::release(bool force, completion callback) {
-  if (pending_acquire_) run_completion(std::exchange(pending_acquire_, std::nullopt)->second, failure{errc::io_failed, "released"});
+  if (pending_acquire_)
+    run_completion(std::exchange(pending_acquire_, std::nullopt)->second,
+                   failure{errc::io_failed, "released"});
   if (!instance_) {
     if (lease_) lease_->revoke();
     lease_.reset();
@@ -154,7 +158,8 @@ void manager::on_instance_stopped() {
   if (lease_) lease_->revoke();
   lease_.reset();
   ++generation_;
-  for (const auto& each : std::exchange(release_waiters_, {})) run_completion(each, understudy::done{});
+  for (const auto& each : std::exchange(release_waiters_, {}))
+    run_completion(each, understudy::done{});
   if (auto next = std::exchange(pending_acquire_, std::nullopt))
     acquire(std::move(next->first), std::move(next->second));
 }
@@ -217,8 +222,9 @@ bool manager::is_serving() const {
 
 manager::instance_record_ptr manager::find_instance(std::uint64_t instance_id) const {
   if (current_ && current_->instance_id == instance_id) return current_;
-  const auto it = std::find_if(past_.begin(), past_.end(),
-                               [instance_id](const auto& each) { return each->instance_id == instance_id; });
+  const auto it = std::find_if(past_.begin(), past_.end(), [instance_id](const auto& each) {
+    return each->instance_id == instance_id;
+  });
   return it == past_.end() ? nullptr : *it;
 }
 
@@ -230,7 +236,8 @@ void manager::handle_request(const frame& f, const understudy::sender& from) {
   const auto record = find_instance(request.getInstance());
   if (!record) {
     instance_record gone{request.getInstance(), from.epoch, {}};
-    return send_reply(gone, id, from.reply_address(), unknown_result("the node has restarted since it was sent"));
+    return send_reply(gone, id, from.reply_address(),
+                      unknown_result("the node has restarted since it was sent"));
   }
   if (from.epoch != record->epoch) return report_dropped(node(), f, "other_epoch");
   switch (record->executions.lookup(id, {request.getFirstOpen()})) {
@@ -239,7 +246,8 @@ void manager::handle_request(const frame& f, const understudy::sender& from) {
       // That it is not taken must stay true.
       if (record == current_ && lease_) stop_accepting();
       return send_reply(*record, id, from.reply_address(), not_accepted_result());
-    case execution_state::completed: return send_reply(*record, id, from.reply_address(), *record->executions.find_result(id));
+    case execution_state::completed:
+      return send_reply(*record, id, from.reply_address(), *record->executions.find_result(id));
     case execution_state::full: return report_dropped(node(), f, "singleton_overloaded");
     case execution_state::in_progress:
     case execution_state::stale: return;
@@ -258,7 +266,8 @@ void manager::on_request_completed(const request_completed& completed) {
   auto open = deliveries_.extract(completed.ticket);
   if (!open) return;
   const auto& delivered = open.mapped();
-  if (delivered.instance->executions.complete(delivered.id, completed.result)) send_reply(*delivered.instance, delivered.id, delivered.reply_to, completed.result);
+  if (delivered.instance->executions.complete(delivered.id, completed.result))
+    send_reply(*delivered.instance, delivered.id, delivered.reply_to, completed.result);
 }
 
 /// The instance is down, so it answers nothing more. Answers that it gave before are on their way
@@ -267,13 +276,16 @@ void manager::fail_open_requests() {
   for (auto it = deliveries_.begin(); it != deliveries_.end();) {
     auto& delivered = it->second;
     auto expected = request_phase::delivered;
-    const bool untouched = delivered.phase->compare_exchange_strong(expected, request_phase::withdrawn);
+    const bool untouched =
+        delivered.phase->compare_exchange_strong(expected, request_phase::withdrawn);
     if (!untouched && expected == request_phase::completed) {
       ++it;
       continue;
     }
-    const auto result = untouched ? not_accepted_result() : unknown_result("the instance ended before it answered");
-    if (delivered.instance->executions.complete(delivered.id, result)) send_reply(*delivered.instance, delivered.id, delivered.reply_to, result);
+    const auto result =
+        untouched ? not_accepted_result() : unknown_result("the instance ended before it answered");
+    if (delivered.instance->executions.complete(delivered.id, result))
+      send_reply(*delivered.instance, delivered.id, delivered.reply_to, result);
     it = deliveries_.erase(it);
   }
   past_.push_front(std::move(current_));
@@ -281,8 +293,8 @@ void manager::fail_open_requests() {
   if (past_.size() > past_instances_max) past_.pop_back();
 }
 
-void manager::send_reply(const instance_record& record, const request_id& id, const understudy::address& to,
-                 const execution_result& result) {
+void manager::send_reply(const instance_record& record, const request_id& id,
+                         const understudy::address& to, const execution_result& result) {
   (void)send_frame<message::SingletonReply>(
       to, record.epoch,
       [&](message::SingletonReply::Builder out) {
@@ -293,7 +305,8 @@ void manager::send_reply(const instance_record& record, const request_id& id, co
         out.setReason(result.reason);
         if (!result.text.empty()) out.setText(result.text);
         if (!result.reply.empty())
-          out.setBody({reinterpret_cast<const kj::byte*>(result.reply.data()), result.reply.size()});
+          out.setBody(
+              {reinterpret_cast<const kj::byte*>(result.reply.data()), result.reply.size()});
       },
       24 + (result.reply.size() + result.text.size()) / 8);
 }

@@ -12,10 +12,11 @@
 /// Errors: an instance that ends by itself, or does not start, is started again after a backoff;
 /// once it did so too often, the seat hears that this node fails.
 
+#include <understudy/actor.hpp>
+#include <understudy/singleton.hpp>
+
 #include "actors/active_passive/group.hpp"
 #include "actors/singleton/execution_table.hpp"
-#include <understudy/singleton.hpp>
-#include <understudy/actor.hpp>
 #include "runtime/ports/vip_manager.hpp"
 
 #include <atomic>
@@ -35,7 +36,8 @@ class manager final : public node_actor {
     vip_manager::status_callback callback;
   };
 
-  manager(caf::actor_config& config, node_ptr node, singleton definition, singleton_config settings);
+  manager(caf::actor_config& config, node_ptr node, singleton definition,
+          singleton_config settings);
 
   const char* name() const override { return "singleton host"; }
   void on_exit() override;
@@ -82,7 +84,8 @@ class manager final : public node_actor {
   void deliver(const frame& f, const request_id& id, const understudy::address& from);
   void on_request_completed(const request_completed& completed);
   void fail_open_requests();
-  void send_reply(const instance_record& record, const request_id& id, const understudy::address& to, const execution_result& result);
+  void send_reply(const instance_record& record, const request_id& id,
+                  const understudy::address& to, const execution_result& result);
   void announce(bool live);
   void schedule_announcement(std::uint64_t instance_id);
   void stop_accepting();
@@ -97,7 +100,7 @@ class manager final : public node_actor {
   std::optional<active_passive::activation> activation_;
   std::shared_ptr<understudy::singleton_lease> lease_;  ///< null: not this node's turn
   caf::actor instance_;
-  bool stopping_ = false;           ///< the instance is to end; nothing is handed to it
+  bool stopping_ = false;                 ///< the instance is to end; nothing is handed to it
   instance_record_ptr current_;           ///< of the instance, until it is down
   std::deque<instance_record_ptr> past_;  ///< newest first
   std::map<std::uint64_t, delivery> deliveries_;
@@ -105,7 +108,8 @@ class manager final : public node_actor {
   std::uint64_t generation_ = 0;  ///< tells timers of former instances and terms
 
   std::vector<completion> release_waiters_;  ///< to be answered once it is down
-  std::optional<std::pair<std::shared_ptr<understudy::singleton_lease>, completion>> pending_acquire_;  ///< to start then
+  std::optional<std::pair<std::shared_ptr<understudy::singleton_lease>, completion>>
+      pending_acquire_;  ///< to start then
 
   supervision::restart_window restart_window_;
   supervision::failure_streak streak_;

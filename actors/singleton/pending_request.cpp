@@ -1,7 +1,8 @@
 #include "actors/singleton/pending_request.hpp"
 
-#include "runtime/caf/post.hpp"
 #include <understudy/service.hpp>
+
+#include "runtime/caf/post.hpp"
 
 #include <utility>
 
@@ -16,11 +17,13 @@ struct pending_request::state {
       notify_manager({.outcome = message::SingletonOutcome::NOT_ACCEPTED});
     else if (previous == request_phase::started)
       notify_manager({message::SingletonOutcome::UNKNOWN,
-            message::Reason::FAILED,
-            "the instance let go of the request before it answered",
-            {}});
+                      message::Reason::FAILED,
+                      "the instance let go of the request before it answered",
+                      {}});
   }
-  void notify_manager(singletons::execution_result result) { post(manager, request_completed{ticket, std::move(result)}); }
+  void notify_manager(singletons::execution_result result) {
+    post(manager, request_completed{ticket, std::move(result)});
+  }
 
   opened_frame opened;
   caf::actor manager;
@@ -56,7 +59,8 @@ void pending_request::reject(message::Reason reason, std::string text) const {
 
 void pending_request::finish(singletons::execution_result result) const {
   const auto previous = state_->phase->exchange(request_phase::completed);
-  if (previous == request_phase::delivered || previous == request_phase::started) state_->notify_manager(std::move(result));
+  if (previous == request_phase::delivered || previous == request_phase::started)
+    state_->notify_manager(std::move(result));
 }
 
 }  // namespace understudy

@@ -5,9 +5,10 @@
 /// read is then certainly not executed; otherwise its outcome is unknown. If the instance ends
 /// before the request is read, the request is withdrawn and can no longer be read.
 
+#include <understudy/record.hpp>
+
 #include "actors/singleton/execution_table.hpp"
 #include "messages/frame.hpp"
-#include <understudy/record.hpp>
 
 #include <caf/actor.hpp>
 #include <capnp/message.h>

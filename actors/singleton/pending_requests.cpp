@@ -8,13 +8,15 @@ constexpr int stale_epoch_timeouts = 5;  ///< silences
 
 // -- which instance is live
 
-instance_locator::change instance_locator::observe(const instance_address& instance, bool live, time_point now) {
+instance_locator::change instance_locator::observe(const instance_address& instance, bool live,
+                                                   time_point now) {
   const bool same = instance == newest_;
   if (!same) {
     const auto since_contact = now - last_contact_;
     if (instance.epoch == newest_.epoch && live_ && since_contact < timeout_) return change::none;
     // A late copy; unless disks were lost, and the newer epoch with them.
-    if (instance.epoch < newest_.epoch && since_contact < timeout_ * stale_epoch_timeouts) return change::none;
+    if (instance.epoch < newest_.epoch && since_contact < timeout_ * stale_epoch_timeouts)
+      return change::none;
     // An end that is heard first only says that it was there.
     newest_ = instance;
     live_ = false;
@@ -56,15 +58,17 @@ std::vector<request_sequence> pending_requests::sent_to(std::uint64_t instance) 
   return found;
 }
 
-void pending_requests::mark_sent(request_sequence sequence, const instance_address& to, time_point now) {
+void pending_requests::mark_sent(request_sequence sequence, const instance_address& to,
+                                 time_point now) {
   auto& r = requests_.at(sequence);
   r.instance = to;
   r.sent_at = now;
   ++r.attempts;
 }
 
-pending_requests::reply_action pending_requests::on_reply(request_sequence sequence, std::uint64_t instance,
-                                             message::SingletonOutcome outcome) {
+pending_requests::reply_action pending_requests::on_reply(request_sequence sequence,
+                                                          std::uint64_t instance,
+                                                          message::SingletonOutcome outcome) {
   const auto it = requests_.find(sequence);
   if (it == requests_.end()) return reply_action::ignore;
   auto& r = it->second;
@@ -76,7 +80,8 @@ pending_requests::reply_action pending_requests::on_reply(request_sequence seque
   return reply_action::requeue;
 }
 
-pending_requests::timeouts pending_requests::check_timeouts(time_point now, const instance_address& newest) {
+pending_requests::timeouts pending_requests::check_timeouts(time_point now,
+                                                            const instance_address& newest) {
   timeouts found;
   for (auto& [sequence, r] : requests_) {
     if (now >= r.deadline) {

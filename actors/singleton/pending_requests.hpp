@@ -61,13 +61,14 @@ class pending_requests {
  public:
   struct options {
     std::size_t requests_max = 10'000;
-    duration retry_interval = std::chrono::milliseconds{100};  ///< the first time; then twice, three times
+    duration retry_interval =
+        std::chrono::milliseconds{100};  ///< the first time; then twice, three times
     duration failover_grace = std::chrono::milliseconds{500};
   };
   enum class reply_action {
-    ignore,   ///< of a request that has its outcome, or of an instance it was not sent to
+    ignore,    ///< of a request that has its outcome, or of an instance it was not sent to
     complete,  ///< the answer is its outcome; call end()
-    requeue,  ///< it waits anew
+    requeue,   ///< it waits anew
   };
   /// What time brings.
   struct timeouts {
@@ -86,9 +87,11 @@ class pending_requests {
   std::vector<request_sequence> sent_to(std::uint64_t instance) const;
   void mark_sent(request_sequence sequence, const instance_address& to, time_point now);
   /// Of one that was sent.
-  const instance_address& destination(request_sequence sequence) const { return *requests_.at(sequence).instance; }
+  const instance_address& destination(request_sequence sequence) const {
+    return *requests_.at(sequence).instance;
+  }
   reply_action on_reply(request_sequence sequence, std::uint64_t instance,
-                   message::SingletonOutcome outcome);
+                        message::SingletonOutcome outcome);
   /// `newest`: the newest instance known of.
   timeouts check_timeouts(time_point now, const instance_address& newest);
   void erase(request_sequence sequence) { requests_.erase(sequence); }

@@ -1,9 +1,10 @@
 #include "actors/singleton/proxy.hpp"
 
+#include <understudy/singleton.hpp>
+
 #include "actors/replica/client_messages.hpp"
 #include "actors/singleton/keys.hpp"
 #include "actors/singleton/pending_requests.hpp"
-#include <understudy/singleton.hpp>
 
 #include <caf/actor_system.hpp>
 
@@ -41,8 +42,8 @@ class proxy final : public node_actor {
         replies_(this->node().ports.random->next()),
         locator_(config_.heartbeat * config_.missed_heartbeats),
         pending_({.requests_max = config_.requests_max,
-               .retry_interval = config_.heartbeat,
-               .failover_grace = config_.heartbeat * 5}) {
+                  .retry_interval = config_.heartbeat,
+                  .failover_grace = config_.heartbeat * 5}) {
     set_stop_handler([this] { stop(); });
   }
 
@@ -57,16 +58,16 @@ class proxy final : public node_actor {
   caf::behavior make_behavior() override {
     register_as(singleton_key(config_.name));
     check_timeouts();
-    return serve(
-        dispatch_table{{on<message::OpenSession>([this](auto request, const understudy::sender& from) {
-                          open_session(*this, replies_, request, from);
-                        }),
-                        on_frame<message::SubmitBatch>(std::bind_front(&proxy::handle_submit_batch, this)),
-                        on<message::WatchLeader>([this](auto, const understudy::sender& from) {
-                          send_leader_changed(*this, from.reply_address(), {.leader = node().id});
-                        }),
-                        on<message::SingletonLocation>(std::bind_front(&proxy::handle_location, this)),
-                        on<message::SingletonReply>(std::bind_front(&proxy::handle_reply, this))}});
+    return serve(dispatch_table{
+        {on<message::OpenSession>([this](auto request, const understudy::sender& from) {
+           open_session(*this, replies_, request, from);
+         }),
+         on_frame<message::SubmitBatch>(std::bind_front(&proxy::handle_submit_batch, this)),
+         on<message::WatchLeader>([this](auto, const understudy::sender& from) {
+           send_leader_changed(*this, from.reply_address(), {.leader = node().id});
+         }),
+         on<message::SingletonLocation>(std::bind_front(&proxy::handle_location, this)),
+         on<message::SingletonReply>(std::bind_front(&proxy::handle_reply, this))}});
   }
 
  private:
@@ -90,19 +91,22 @@ class proxy final : public node_actor {
     const milliseconds timeout{batch.getTimeoutMillis() - batch.getTimeoutMillis() / 20};
     const auto requests = batch.getRequests();
     for (unsigned i = 0; i < requests.size(); ++i)
-      accept_request({from.reply_address(), session, {requests[i].getSequence()}, f, i}, now() + timeout);
+      accept_request({from.reply_address(), session, {requests[i].getSequence()}, f, i},
+                     now() + timeout);
   }
 
   void accept_request(caller sender, time_point deadline) {
     const auto [is_new, cached] = replies_.check(sender.session, sender.sequence);
-    if (cached != nullptr) send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, *cached);
+    if (cached != nullptr)
+      send_single_reply(*this, sender.reply_to, sender.session, sender.sequence, *cached);
     if (!is_new) return;
     replies_.start(sender.session, sender.sequence);
     if (is_stopping())
-      return reply_to_caller(sender, error_reply(Outcome::REJECTED, Reason::STOPPING, "this node stops"));
+      return reply_to_caller(sender,
+                             error_reply(Outcome::REJECTED, Reason::STOPPING, "this node stops"));
     if (pending_.is_full())
       return reply_to_caller(sender, error_reply(Outcome::REJECTED, Reason::OVERLOADED,
-                                  "too many requests wait for an outcome"));
+                                                 "too many requests wait for an outcome"));
     const auto sequence = next_sequence_;
     next_sequence_ = next_sequence_.next();
     pending_.add(sequence, deadline);
@@ -135,10 +139,12 @@ class proxy final : public node_actor {
     for (const auto sequence : pending_.unsent()) send_to(sequence, to);
   }
 
-  void handle_location(message::SingletonLocation::Reader location, const understudy::sender& from) {
+  void handle_location(message::SingletonLocation::Reader location,
+                       const understudy::sender& from) {
     if (!node().has_node(from.node) || location.getInstance() == 0) return;
     const auto previous = locator_.newest();
-    switch (locator_.observe({from.epoch, location.getInstance(), from.reply_address()}, location.getLive(), now())) {
+    switch (locator_.observe({from.epoch, location.getInstance(), from.reply_address()},
+                             location.getLive(), now())) {
       case instance_locator::change::none: return;
       case instance_locator::change::stopped: break;
       case instance_locator::change::started: send_waiting(); break;
@@ -146,7 +152,8 @@ class proxy final : public node_actor {
     // What became of those that an instance of the past was sent, its host may know.
     if (!previous.none())
       for (const auto sequence : pending_.sent_to(previous.instance))
-        if (location.getInstance() != previous.instance || !location.getLive()) send_to(sequence, previous);
+        if (location.getInstance() != previous.instance || !location.getLive())
+          send_to(sequence, previous);
   }
 
   void handle_reply(message::SingletonReply::Reader reply, const understudy::sender& from) {
@@ -154,7 +161,9 @@ class proxy final : public node_actor {
     const request_sequence sequence{reply.getSequence()};
     switch (pending_.on_reply(sequence, reply.getInstance(), reply.getOutcome())) {
       case pending_requests::reply_action::ignore: return;
-      case pending_requests::reply_action::requeue: locator_.mark_stopped(reply.getInstance()); return send_waiting();
+      case pending_requests::reply_action::requeue:
+        locator_.mark_stopped(reply.getInstance());
+        return send_waiting();
       case pending_requests::reply_action::complete: break;
     }
     const auto body = reply.getBody().asChars();
@@ -167,13 +176,14 @@ class proxy final : public node_actor {
   // -- ends
   void check_timeouts() {
     const auto due = pending_.check_timeouts(now(), locator_.newest());
-    for (const auto sequence : due.resend) send_to(sequence, instance_address{pending_.destination(sequence)});
+    for (const auto sequence : due.resend)
+      send_to(sequence, instance_address{pending_.destination(sequence)});
     for (const auto sequence : due.rejected)
       finish(sequence, error_reply(Outcome::REJECTED, Reason::NO_LEADER,
-                                "no instance was live within the time of the request"));
+                                   "no instance was live within the time of the request"));
     for (const auto sequence : due.unknown)
       finish(sequence, error_reply(Outcome::UNKNOWN, Reason::TIMED_OUT,
-                                "the instance that it was sent to did not answer"));
+                                   "the instance that it was sent to did not answer"));
     send_waiting();
     after(config_.heartbeat / 2, [this] { check_timeouts(); });
   }
@@ -198,7 +208,7 @@ class proxy final : public node_actor {
   void stop() {
     for (const auto& [sequence, sent] : pending_.all())
       finish(sequence, error_reply(sent ? Outcome::UNKNOWN : Outcome::REJECTED, Reason::STOPPING,
-                                "this node stops"));
+                                   "this node stops"));
     // What is in the mailbox now is answered, even if only with a refusal.
     defer([this] { quit(); });
   }

@@ -9,8 +9,9 @@
 /// its client is taken once. Bounded: beyond `requests_max` without outcome it rejects as
 /// overloaded. On user_shutdown every request ends, then the proxy.
 
-#include "runtime/config/singleton_config.hpp"
 #include <understudy/actor.hpp>
+
+#include "runtime/config/singleton_config.hpp"
 
 #include <caf/actor.hpp>
 #include <caf/fwd.hpp>

@@ -1,8 +1,8 @@
 #include <understudy/singleton.hpp>
 
 #include "actors/active_passive/role_supervisor.hpp"
-#include "actors/singleton/manager.hpp"
 #include "actors/singleton/instance_adapter.hpp"
+#include "actors/singleton/manager.hpp"
 #include "actors/singleton/proxy.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -26,7 +26,9 @@ active_passive::group make_failover_group(const singleton_parts& parts) {
   auto result = active_passive::make_group(parts.definition.name, parts.config);
   result.release_before_handover = true;
   result.vip = parts.adapter;
-  result.on_activation = [adapter = parts.adapter](const auto& activation) { adapter->set_activation(activation); };
+  result.on_activation = [adapter = parts.adapter](const auto& activation) {
+    adapter->set_activation(activation);
+  };
   result.directory = "singleton-" + parts.definition.name;
   return result;
 }
@@ -44,7 +46,8 @@ child_spec role_supervisor_child(const node_ptr& node, const singleton_parts_ptr
   return {.name = "seat",
           .start =
               [node, parts](caf::actor_system& system) {
-                return active_passive::spawn_role_supervisor(system, node, make_failover_group(*parts));
+                return active_passive::spawn_role_supervisor(system, node,
+                                                             make_failover_group(*parts));
               },
           .drain_timeout = parts->config.drain_timeout + std::chrono::seconds{2}};
 }
@@ -65,16 +68,18 @@ child_spec lifecycle_child(const node_ptr& node, const singleton_parts_ptr& part
 
 }  // namespace
 
-caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node, const singleton& definition,
-                           const singleton_config& config) {
+caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node,
+                           const singleton& definition, const singleton_config& config) {
   auto parts = std::make_shared<singleton_parts>(singleton_parts{definition, config, nullptr});
   parts->config.name = definition.name;
   supervisor_spec spec;
   spec.name = "singleton " + definition.name;
-  spec.children = {
-      {.name = "proxy",
-       .start = [node, parts](caf::actor_system& actors) { return spawn_proxy(actors, node, parts->config); }},
-      lifecycle_child(node, parts)};
+  spec.children = {{.name = "proxy",
+                    .start =
+                        [node, parts](caf::actor_system& actors) {
+                          return spawn_proxy(actors, node, parts->config);
+                        }},
+                   lifecycle_child(node, parts)};
   return spawn_supervisor(system, node, std::move(spec)).root;
 }
 

@@ -40,13 +40,13 @@ class no_records final : public request_view_base {
 
 }  // namespace
 
-caf::actor spawn_stateless_worker(caf::actor_system& system, const node_ptr& node, service definition,
-                                std::size_t frame_bytes) {
+caf::actor spawn_stateless_worker(caf::actor_system& system, const node_ptr& node,
+                                  service definition, std::size_t frame_bytes) {
   return system.spawn<stateless_worker>(node, std::move(definition), frame_bytes);
 }
 
 stateless_worker::stateless_worker(caf::actor_config& config, node_ptr node, service definition,
-                               std::size_t frame_bytes)
+                                   std::size_t frame_bytes)
     : node_actor(config, std::move(node)),
       service_(std::move(definition)),
       frame_bytes_(frame_bytes),
@@ -61,10 +61,11 @@ void stateless_worker::on_exit() {
 
 caf::behavior stateless_worker::make_behavior() {
   register_as(replica_key(service_.name()));
-  start_periodic_tasks(*this, service_, service_.name(), [this](const service::periodic_task& periodic) {
-    no_records records{node().cluster_time_ms()};
-    return std::optional{understudy::execute(periodic, records, *node().ports.busy_heartbeat)};
-  });
+  start_periodic_tasks(
+      *this, service_, service_.name(), [this](const service::periodic_task& periodic) {
+        no_records records{node().cluster_time_ms()};
+        return std::optional{understudy::execute(periodic, records, *node().ports.busy_heartbeat)};
+      });
   return serve(dispatch_table{
       {on<message::SubmitBatch>(std::bind_front(&stateless_worker::handle_submit_batch, this)),
        on<message::HealthCheck>(std::bind_front(&stateless_worker::handle_health_check, this)),
@@ -72,16 +73,19 @@ caf::behavior stateless_worker::make_behavior() {
          if (!is_stopping()) open_session(*this, replies_, request, from);
        }),
        on<message::WatchLeader>([this](auto, const understudy::sender& from) {
-         if (from.node == node().id) send_leader_changed(*this, from.reply_address(), {.leader = node().id});
+         if (from.node == node().id)
+           send_leader_changed(*this, from.reply_address(), {.leader = node().id});
        }),
-       on<message::StatusRequest>([this](auto, const understudy::sender& from) { send_status(from); }),
+       on<message::StatusRequest>(
+           [this](auto, const understudy::sender& from) { send_status(from); }),
        on<message::DrainAck>([this](auto, const understudy::sender& from) {
          awaiting_drain_ack_.erase(from.reply_address());
          if (is_stopping() && awaiting_drain_ack_.empty()) finish_drain();
        })}});
 }
 
-void stateless_worker::handle_submit_batch(message::SubmitBatch::Reader batch, const understudy::sender& from) {
+void stateless_worker::handle_submit_batch(message::SubmitBatch::Reader batch,
+                                           const understudy::sender& from) {
   const session_id session{batch.getSession()};
   replies_.advance(session, {batch.getFirstPending()});
   std::vector<request_reply> replies;
@@ -89,23 +93,24 @@ void stateless_worker::handle_submit_batch(message::SubmitBatch::Reader batch, c
   for (auto request : batch.getRequests())
     if (auto result = execute_one(session, request))
       replies.push_back({{request.getSequence()},
-                     result->outcome,
-                     result->reason,
-                     std::move(result->text),
-                     std::move(result->body)});
+                         result->outcome,
+                         result->reason,
+                         std::move(result->text),
+                         std::move(result->body)});
   if (replies.empty()) return;
   for (const auto& chunk :
        encode_replies({node().id, key()}, from, {}, {session, {}, {}}, replies, frame_bytes_ / 4))
     (void)node().send(from.node, chunk);
 }
 
-std::optional<reply_cache::cached_reply> stateless_worker::execute_one(session_id session,
-                                                                message::Request::Reader request) {
+std::optional<reply_cache::cached_reply> stateless_worker::execute_one(
+    session_id session, message::Request::Reader request) {
   const request_sequence sequence{request.getSequence()};
   const auto [is_new, cached] = replies_.check(session, sequence);
   if (cached != nullptr) return *cached;
   if (!is_new) return std::nullopt;
-  auto result = stopped_ ? rejected_reply(message::Reason::STOPPING, "this node stops") : run_handler(request);
+  auto result = stopped_ ? rejected_reply(message::Reason::STOPPING, "this node stops")
+                         : run_handler(request);
   // What was refused stays refused too: a copy that comes late must not be executed after all.
   const auto* type = service_.find(request.getType());
   if (type != nullptr && !type->idempotent) replies_.complete(session, sequence, result);
@@ -114,12 +119,15 @@ std::optional<reply_cache::cached_reply> stateless_worker::execute_one(session_i
 
 reply_cache::cached_reply stateless_worker::run_handler(message::Request::Reader request) {
   no_records records{node().cluster_time_ms()};
-  auto executed = understudy::execute(service_, request, records, *node().ports.busy_heartbeat, frame_bytes_ / 8 * 5);
-  if (executed.error) return rejected_reply(executed.error->reason, std::move(executed.error->text));
+  auto executed = understudy::execute(service_, request, records, *node().ports.busy_heartbeat,
+                                      frame_bytes_ / 8 * 5);
+  if (executed.error)
+    return rejected_reply(executed.error->reason, std::move(executed.error->text));
   return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(executed.reply)};
 }
 
-void stateless_worker::handle_health_check(message::HealthCheck::Reader check, const understudy::sender& from) {
+void stateless_worker::handle_health_check(message::HealthCheck::Reader check,
+                                           const understudy::sender& from) {
   if (routers_.size() < routers_max || routers_.contains(from.reply_address()))
     routers_[from.reply_address()] = now();
   (void)send_frame<message::HealthReply>(

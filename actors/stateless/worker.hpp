@@ -12,10 +12,11 @@
 /// each has noted it (so nothing of theirs is on its way any more) or drain_max has passed, then
 /// refuses what is left in its mailbox as stopping, and ends.
 
-#include "actors/replica/reply_cache.hpp"
-#include "actors/replica/replies.hpp"
 #include <understudy/actor.hpp>
 #include <understudy/service.hpp>
+
+#include "actors/replica/replies.hpp"
+#include "actors/replica/reply_cache.hpp"
 
 #include <map>
 #include <optional>
@@ -28,14 +29,15 @@
 namespace understudy {
 
 /// `frame_bytes`: the longest frame that links carry.
-caf::actor spawn_stateless_worker(caf::actor_system& system, const node_ptr& node, service definition,
-                                std::size_t frame_bytes = 64u << 20);
+caf::actor spawn_stateless_worker(caf::actor_system& system, const node_ptr& node,
+                                  service definition, std::size_t frame_bytes = 64u << 20);
 
 class stateless_worker final : public node_actor {
  public:
   static constexpr duration drain_timeout = std::chrono::milliseconds{500};
 
-  stateless_worker(caf::actor_config& config, node_ptr node, service definition, std::size_t frame_bytes);
+  stateless_worker(caf::actor_config& config, node_ptr node, service definition,
+                   std::size_t frame_bytes);
 
   const char* name() const override { return "stateless seat"; }
   void on_exit() override;
@@ -47,7 +49,7 @@ class stateless_worker final : public node_actor {
   void handle_submit_batch(message::SubmitBatch::Reader batch, const understudy::sender& from);
   /// nullopt: it gets no answer.
   std::optional<reply_cache::cached_reply> execute_one(session_id session,
-                                                  message::Request::Reader request);
+                                                       message::Request::Reader request);
   reply_cache::cached_reply run_handler(message::Request::Reader request);
   void handle_health_check(message::HealthCheck::Reader check, const understudy::sender& from);
   void send_status(const understudy::sender& to);
@@ -59,7 +61,7 @@ class stateless_worker final : public node_actor {
   std::size_t frame_bytes_;
   reply_cache replies_;
   std::map<understudy::address, time_point> routers_;  ///< last heard
-  std::set<understudy::address> awaiting_drain_ack_;              ///< while draining
+  std::set<understudy::address> awaiting_drain_ack_;   ///< while draining
   bool stopped_ = false;
 };
 

@@ -15,8 +15,10 @@ constexpr duration check_interval_max = std::chrono::milliseconds{50};
 
 }  // namespace
 
-std::optional<std::string> cluster_invariants::check_replica(const std::string& node, std::uint64_t start_count,
-                                                const inspectable& replica, duration time) {
+std::optional<std::string> cluster_invariants::check_replica(const std::string& node,
+                                                             std::uint64_t start_count,
+                                                             const inspectable& replica,
+                                                             duration time) {
   const auto view = replica.view();
   auto& group = group_of(view.service);
   auto& previous = replica_at(group, node);
@@ -31,28 +33,34 @@ std::optional<std::string> cluster_invariants::check_replica(const std::string& 
            std::to_string(view.commit_index.value);
   previous.epoch = view.epoch;
   const auto voters = view.members.first(view.voters);
-  if (!std::ranges::equal(previous.voters, voters)) previous.voters.assign(voters.begin(), voters.end());
+  if (!std::ranges::equal(previous.voters, voters))
+    previous.voters.assign(voters.begin(), voters.end());
   if (view.role == "leader")
     if (auto violation = check_leader(group, node, view)) return violation;
   if (auto violation = check_stale_leader(group, previous, view, time)) return violation;
-  return view.commit_index > previous.commit ? check_entries(group, previous, replica, view.commit_index)
-                                    : std::nullopt;
+  return view.commit_index > previous.commit
+             ? check_entries(group, previous, replica, view.commit_index)
+             : std::nullopt;
 }
 
-std::optional<std::string> cluster_invariants::check_convergence(group_state& group, replica_state& previous,
-                                                       const replica_view& view,
-                                                       const inspectable& replica) {
-  if (std::exchange(previous.entries, view.entries_digest) == view.entries_digest) return std::nullopt;
+std::optional<std::string> cluster_invariants::check_convergence(group_state& group,
+                                                                 replica_state& previous,
+                                                                 const replica_view& view,
+                                                                 const inspectable& replica) {
+  if (std::exchange(previous.entries, view.entries_digest) == view.entries_digest)
+    return std::nullopt;
   // A digest reads all records. The same sets are looked at on every replica.
   const auto sample_period = view.applied_index.value / full_check_entries + 1;
   if ((view.entries_digest >> 1) % sample_period != 0) return std::nullopt;
   const auto digest = replica.state_digest();
-  if (group.state_digests.emplace(view.entries_digest, digest).first->second == digest) return std::nullopt;
+  if (group.state_digests.emplace(view.entries_digest, digest).first->second == digest)
+    return std::nullopt;
   return "it holds other records than another replica did after the same entries";
 }
 
-std::optional<std::string> cluster_invariants::check_leader(group_state& group, const std::string& node,
-                                                        const replica_view& view) {
+std::optional<std::string> cluster_invariants::check_leader(group_state& group,
+                                                            const std::string& node,
+                                                            const replica_view& view) {
   const auto known = group.leaders.find(view.epoch);
   if (known == group.leaders.end()) {
     if (view.elected_after_loss) discard_lost_entries(group);
@@ -64,10 +72,11 @@ std::optional<std::string> cluster_invariants::check_leader(group_state& group, 
 }
 
 std::optional<std::string> cluster_invariants::check_stale_leader(const group_state& group,
-                                                          replica_state& previous,
-                                                          const replica_view& view,
-                                                          duration time) const {
-  const auto elapsed = std::min(time - std::exchange(previous.checked_at, time), check_interval_max);
+                                                                  replica_state& previous,
+                                                                  const replica_view& view,
+                                                                  duration time) const {
+  const auto elapsed =
+      std::min(time - std::exchange(previous.checked_at, time), check_interval_max);
   const bool is_stale = view.role == "leader" && view.epoch < group.leaders.rbegin()->first;
   previous.stale_leader_time = is_stale ? previous.stale_leader_time + elapsed : duration{0};
   if (previous.stale_leader_time <= stale_leader_max_) return std::nullopt;
@@ -79,19 +88,23 @@ std::optional<std::string> cluster_invariants::check_stale_leader(const group_st
 /// All voted, each after its last start: what was committed then, the leader has.
 void cluster_invariants::discard_lost_entries(group_state& group) {
   log_index surviving_commit;
-  for (const auto& replica : group.replicas) surviving_commit = std::max(surviving_commit, replica.commit);
-  if (group.entry_digests.size() > surviving_commit.value) group.entry_digests.resize(surviving_commit.value);
+  for (const auto& replica : group.replicas)
+    surviving_commit = std::max(surviving_commit, replica.commit);
+  if (group.entry_digests.size() > surviving_commit.value)
+    group.entry_digests.resize(surviving_commit.value);
 }
 
-std::optional<std::string> cluster_invariants::check_entries(group_state& group, replica_state& previous,
-                                                         const inspectable& replica,
-                                                         log_index commit) {
+std::optional<std::string> cluster_invariants::check_entries(group_state& group,
+                                                             replica_state& previous,
+                                                             const inspectable& replica,
+                                                             log_index commit) {
   if (group.entry_digests.size() < commit.value) group.entry_digests.resize(commit.value, 0);
   while (previous.commit < commit) {
     previous.commit = previous.commit.next();
     const auto entry_ms = replica.entry_time_ms(previous.commit).value_or(previous.last_entry_ms);
     if (entry_ms < previous.last_entry_ms)
-      return "entry " + std::to_string(previous.commit.value) + " was made before the one before it";
+      return "entry " + std::to_string(previous.commit.value) +
+             " was made before the one before it";
     previous.last_entry_ms = entry_ms;
     const auto digest = replica.entry_digest(previous.commit);
     if (!digest) continue;
@@ -116,7 +129,8 @@ log_index cluster_invariants::commit_index(std::string_view service) const {
   return {group == nullptr ? 0 : group->entry_digests.size()};
 }
 
-std::vector<std::vector<node_id>> cluster_invariants::last_known_voters(std::string_view service) const {
+std::vector<std::vector<node_id>> cluster_invariants::last_known_voters(
+    std::string_view service) const {
   std::vector<std::vector<node_id>> voter_sets;
   if (const auto* group = find(service))
     for (const auto& replica : group->replicas) voter_sets.push_back(replica.voters);
@@ -136,7 +150,8 @@ cluster_invariants::group_state& cluster_invariants::group_of(std::string_view s
   return groups_.back();
 }
 
-cluster_invariants::replica_state& cluster_invariants::replica_at(group_state& group, const std::string& node) {
+cluster_invariants::replica_state& cluster_invariants::replica_at(group_state& group,
+                                                                  const std::string& node) {
   for (auto& replica : group.replicas)
     if (replica.node == node) return replica;
   group.replicas.emplace_back().node = node;

@@ -35,7 +35,7 @@ class cluster_invariants {
   /// A replica of `node`, started for the `start`-th time, after an event. What is wrong, or
   /// nullopt. `at`: the time since the run began.
   std::optional<std::string> check_replica(const std::string& node, std::uint64_t start_count,
-                                  const inspectable& replica, duration time);
+                                           const inspectable& replica, duration time);
 
   /// The leader of the newest epoch so far; nullopt before the first.
   std::optional<leadership> latest_leadership(std::string_view service) const;
@@ -51,7 +51,8 @@ class cluster_invariants {
     time_point opened_at{};
     understudy::epoch epoch;
     log_index commit;
-    std::int64_t last_entry_ms = 0;  ///< by the group's time, of the newest entry that was looked at
+    std::int64_t last_entry_ms =
+        0;  ///< by the group's time, of the newest entry that was looked at
     duration checked_at{0};
     duration stale_leader_time{0};  ///< how long it leads on while a newer leader exists
     std::vector<node_id> voters = {};
@@ -63,7 +64,8 @@ class cluster_invariants {
     std::map<understudy::epoch, std::string> leaders;
     std::vector<std::uint64_t> entry_digests;  ///< of entry 1, 2, ...; 0: committed, not seen
     std::vector<replica_state> replicas;
-    std::map<std::uint64_t, std::uint64_t> state_digests;  ///< where all write: by the set of entries
+    std::map<std::uint64_t, std::uint64_t>
+        state_digests;  ///< where all write: by the set of entries
   };
 
   group_state& group_of(std::string_view service);
@@ -73,9 +75,10 @@ class cluster_invariants {
   static std::optional<std::string> check_leader(group_state& group, const std::string& node,
                                                  const replica_view& view);
   std::optional<std::string> check_stale_leader(const group_state& group, replica_state& previous,
-                                            const replica_view& view, duration time) const;
+                                                const replica_view& view, duration time) const;
   static std::optional<std::string> check_convergence(group_state& group, replica_state& previous,
-                                                const replica_view& view, const inspectable& replica);
+                                                      const replica_view& view,
+                                                      const inspectable& replica);
   static std::optional<std::string> check_entries(group_state& group, replica_state& previous,
                                                   const inspectable& replica, log_index commit);
 

@@ -1,6 +1,7 @@
 #include "actors/testkit/simulated_client.hpp"
 
 #include <understudy/actor.hpp>
+
 #include "runtime/simulation/sim_node.hpp"
 
 #include <caf/actor_system.hpp>
@@ -41,7 +42,8 @@ struct simulated_client::connection {
   void on_disconnect() {
     client.reset();
     for (auto& [sequence, call] : std::exchange(pending, {}))
-      call->complete({outcome_kind::unknown, message::Reason::NONE, "the client's node went down", {}});
+      call->complete(
+          {outcome_kind::unknown, message::Reason::NONE, "the client's node went down", {}});
   }
 };
 
@@ -50,8 +52,9 @@ namespace {
 template <class Connection>
 class client_actor final : public node_actor {
  public:
-  client_actor(caf::actor_config& config, node_ptr node, std::shared_ptr<Connection> shared_connection,
-               service_client::options options, std::uint32_t partitions, std::string name)
+  client_actor(caf::actor_config& config, node_ptr node,
+               std::shared_ptr<Connection> shared_connection, service_client::options options,
+               std::uint32_t partitions, std::string name)
       : node_actor(config, std::move(node)),
         connection_(std::move(shared_connection)),
         options_(std::move(options)),
@@ -67,11 +70,13 @@ class client_actor final : public node_actor {
   caf::behavior make_behavior() override {
     const auto key = actor_key_of(name_);
     register_as(key);
-    connection_->client = partitioned_client::make(
-        shared_node(), handle(), key, options_, partitions_,
-        [shared_connection = std::weak_ptr{connection_}](request_sequence sequence, const understudy::outcome& result) {
-          if (auto connection = shared_connection.lock()) connection->complete(sequence, result);
-        });
+    connection_->client =
+        partitioned_client::make(shared_node(), handle(), key, options_, partitions_,
+                                 [shared_connection = std::weak_ptr{connection_}](
+                                     request_sequence sequence, const understudy::outcome& result) {
+                                   if (auto connection = shared_connection.lock())
+                                     connection->complete(sequence, result);
+                                 });
     return serve(dispatch_table{connection_->client->handlers()});
   }
 
@@ -104,8 +109,8 @@ std::size_t simulated_client::pending_count() const {
 void simulated_client::connect() {
   if (connection_ && connection_->client) return;
   connection_ = std::make_shared<connection>();
-  const auto name =
-      "client/" + service_ + "/" + std::to_string(client_index_) + "/" + std::to_string(++connection_count_);
+  const auto name = "client/" + service_ + "/" + std::to_string(client_index_) + "/" +
+                    std::to_string(++connection_count_);
   node_.spawn([&](caf::actor_system& system, const node_ptr& context) {
     return caf::actor_cast<caf::actor>(system.spawn<client_actor<connection>>(
         context, connection_,
@@ -121,7 +126,8 @@ std::vector<std::shared_ptr<detail::call_state>> simulated_client::submit(
   for (auto& each : calls) {
     each = std::make_shared<detail::call_state>();
     if (!node_.running())
-      each->complete({outcome_kind::rejected, message::Reason::NONE, node_.name() + " is down", {}});
+      each->complete(
+          {outcome_kind::rejected, message::Reason::NONE, node_.name() + " is down", {}});
   }
   if (!node_.running() || builders.empty()) return calls;
   connect();

@@ -1,11 +1,11 @@
+#include <understudy/config.hpp>
 #include <understudy/simulated_cluster.hpp>
 
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "actors/singleton/keys.hpp"
-#include <understudy/config.hpp>
-#include "runtime/storage/log/change_log.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/storage/log/change_log.hpp"
 
 #include <algorithm>
 #include <stdexcept>
@@ -42,7 +42,7 @@ app_factory shared_app_factory(const app& application) {
 }
 
 node_program per_start_program(const app_factory& factory, const app& first,
-                                const cluster_config& config) {
+                               const cluster_config& config) {
   (void)make_program(first, config);  // report errors now, not when a node starts
   return [factory, config](caf::actor_system& system, const node_ptr& node) {
     return make_program(factory(), config)(system, node);
@@ -78,8 +78,10 @@ cluster_config simulated_config(const std::string& service, const cluster_option
 }
 
 fault_plan fault_plan_of(const cluster_options& options) {
-  if (options.plan) return expand_plan(*options.plan, options.seed, node_names(options.nodes + options.spares));
-  return make_fault_plan(options.seed, node_names(options.nodes + options.spares), options.fault_intensity, options.fault_duration);
+  if (options.plan)
+    return expand_plan(*options.plan, options.seed, node_names(options.nodes + options.spares));
+  return make_fault_plan(options.seed, node_names(options.nodes + options.spares),
+                         options.fault_intensity, options.fault_duration);
 }
 
 std::vector<std::string> witnesses_of(const cluster_options& options) {
@@ -101,17 +103,19 @@ simulated_cluster::simulated_cluster(cluster_options options, const service& sha
 simulated_cluster::simulated_cluster(cluster_options options, const app& application)
     : simulated_cluster(std::move(options), shared_app_factory(application)) {}
 
-simulated_cluster::simulated_cluster(cluster_options options, const app_factory& factory, const app& first)
+simulated_cluster::simulated_cluster(cluster_options options, const app_factory& factory,
+                                     const app& first)
     : simulated_cluster(
-          options, per_start_program(factory, first, simulated_config(first_service(first), options)),
+          options,
+          per_start_program(factory, first, simulated_config(first_service(first), options)),
           first_service(first), first_service_partitioning(first, options.partitions)) {
   targets_.emplace();
   for (const auto& each : first.services) targets_->emplace(each.name(), actor_key{});
   for (const auto& each : first.singletons) targets_->emplace(each.name, singleton_key(each.name));
 }
 
-simulated_cluster::simulated_cluster(cluster_options options, node_program program, std::string service,
-                                     partitioning partitions)
+simulated_cluster::simulated_cluster(cluster_options options, node_program program,
+                                     std::string service, partitioning partitions)
     : service_(std::move(service)),
       partitions_(std::move(partitions)),
       spare_program_(options.spares > 0 ? program : node_program{}),
@@ -157,12 +161,13 @@ void simulated_cluster::start_spares() {
 simulated_client& simulated_cluster::client_at(std::string_view node, unsigned client_index) {
   auto& client = clients_[{std::string{node}, client_index, ""}];
   if (!client)
-    client = std::make_unique<simulated_client>(sim_.node(node), service_, client_index, partitions_);
+    client =
+        std::make_unique<simulated_client>(sim_.node(node), service_, client_index, partitions_);
   return *client;
 }
 
 simulated_client& simulated_cluster::client_for(std::string_view name, std::string_view node,
-                                               unsigned client_index) {
+                                                unsigned client_index) {
   if (name == service_) return client_at(node, client_index);
   auto target = singleton_key(name);
   if (targets_) {
@@ -174,7 +179,8 @@ simulated_client& simulated_cluster::client_for(std::string_view name, std::stri
   }
   auto& client = clients_[{std::string{node}, client_index, std::string{name}}];
   if (!client)
-    client = std::make_unique<simulated_client>(sim_.node(node), std::string{name}, client_index, target);
+    client = std::make_unique<simulated_client>(sim_.node(node), std::string{name}, client_index,
+                                                target);
   return *client;
 }
 
@@ -198,7 +204,8 @@ std::vector<std::pair<std::string, const inspectable*>> simulated_cluster::repli
 }
 
 /// Detects a replica that leads or campaigns although its priority is 0.
-bool simulated_cluster::violates_zero_priority(const std::string& name, const inspectable& replica) const {
+bool simulated_cluster::violates_zero_priority(const std::string& name,
+                                               const inspectable& replica) const {
   const auto it = priorities_.find(name);
   if (it == priorities_.end() || it->second > 0) return false;
   const auto view = replica.view();
@@ -252,12 +259,16 @@ bool simulated_cluster::wait_for_leader(duration limit) {
   return advance_until(all_have_leaders, limit);
 }
 
-bool simulated_cluster::wait_for_leader_among(const std::vector<std::string>& candidates, duration limit) {
-  const auto has_leader = [&] { return std::ranges::find(candidates, leader()) != candidates.end(); };
+bool simulated_cluster::wait_for_leader_among(const std::vector<std::string>& candidates,
+                                              duration limit) {
+  const auto has_leader = [&] {
+    return std::ranges::find(candidates, leader()) != candidates.end();
+  };
   return advance_until(has_leader, limit);
 }
 
-void simulated_cluster::request_leadership_transfer(std::string_view name, std::uint32_t partition) {
+void simulated_cluster::request_leadership_transfer(std::string_view name,
+                                                    std::uint32_t partition) {
   const auto current = leader(partition);
   const auto context = current.empty() ? nullptr : sim_.node(current).context();
   if (!context) return;
@@ -272,7 +283,8 @@ bool simulated_cluster::transfer_leadership(std::string_view name, duration limi
   const auto deadline = now() + limit;
   while (leader() != name && now() < deadline) {
     request_leadership_transfer(name);
-    (void)advance_until([&] { return leader() == name; }, std::min<duration>(100ms, deadline - now()));
+    (void)advance_until([&] { return leader() == name; },
+                        std::min<duration>(100ms, deadline - now()));
   }
   return leader() == name;
 }
@@ -291,8 +303,9 @@ std::string simulated_cluster::describe_divergence(std::uint32_t partition) cons
     const auto is_on_node = [&](const auto& each) { return each.first == name; };
     if (std::ranges::none_of(running, is_on_node)) return name + " has no running replica" + suffix;
   }
-  std::erase_if(
-      running, [&](const auto& each) { return std::ranges::find(group, each.first) == group.end(); });
+  std::erase_if(running, [&](const auto& each) {
+    return std::ranges::find(group, each.first) == group.end();
+  });
   std::erase_if(running, [](const auto& each) { return each.second->view().witness; });
   if (running.empty()) return {};
   const auto& [first_name, first] = running.front();
@@ -341,7 +354,8 @@ void simulated_cluster::run_liveness_phase(duration limit) {
   std::vector<std::uint32_t> pending;
   for (std::uint32_t i = 0; i < groups_.size(); ++i) pending.push_back(i);
   while (true) {
-    std::erase_if(pending, [this](auto i) { return is_caught_up(i) && describe_divergence(i).empty(); });
+    std::erase_if(pending,
+                  [this](auto i) { return is_caught_up(i) && describe_divergence(i).empty(); });
     if (pending.empty()) return;
     if (now() >= deadline) break;
     sim_.run_for(10ms);
@@ -355,8 +369,9 @@ bool simulated_cluster::may_lose_disk(const std::string& name) const {
   if (replication_ == replication_pattern::leader_leader)
     return true;  // no quorum depends on the disk
   for (std::uint32_t i = 0; i < groups_.size(); ++i) {
-    const bool allowed = replication_ == replication_pattern::leaderless ? other_replicas_agree(name, i)
-                                                                     : may_lose_replica(name, i);
+    const bool allowed = replication_ == replication_pattern::leaderless
+                             ? other_replicas_agree(name, i)
+                             : may_lose_replica(name, i);
     if (!allowed) return false;
   }
   return true;
@@ -364,7 +379,8 @@ bool simulated_cluster::may_lose_disk(const std::string& name) const {
 
 /// Returns true if all other replicas hold the same entries. A quorum write is stored on at least
 /// one of these replicas, so then each of them has every acknowledged write.
-bool simulated_cluster::other_replicas_agree(const std::string& name, std::uint32_t partition) const {
+bool simulated_cluster::other_replicas_agree(const std::string& name,
+                                             std::uint32_t partition) const {
   auto others = replicas(partition);
   std::erase_if(others, [&](const auto& each) { return each.first == name; });
   if (others.empty()) return false;
@@ -381,22 +397,26 @@ bool simulated_cluster::other_replicas_agree(const std::string& name, std::uint3
 /// replica has seen, because each of these configurations may be in force.
 bool simulated_cluster::may_lose_replica(const std::string& name, std::uint32_t partition) const {
   if (replicas(partition).empty()) return false;
-  return std::ranges::all_of(invariants_.last_known_voters(groups_[partition]), [&](const auto& voters) {
-    std::size_t lost = 0;
-    for (const auto voter : voters)
-      for (const auto& other : sim_.nodes())
-        if (node_id_of(other) == voter && (other == name || !disk_counts_for_quorum(other, partition)))
-          ++lost;
-    // At least this many members of any majority keep records. One of their disks must survive.
-    const auto witnesses = std::min(witnesses_.size(), voters.size() / 2);
-    const auto full_replicas = voters.size() / 2 + 1 - witnesses;
-    const bool is_witness = std::ranges::find(witnesses_, name) != witnesses_.end();
-    const auto tolerated = (voters.size() - 1) / 2;
-    return !voters.empty() && lost <= (is_witness ? tolerated : std::min(tolerated, full_replicas - 1));
-  });
+  return std::ranges::all_of(
+      invariants_.last_known_voters(groups_[partition]), [&](const auto& voters) {
+        std::size_t lost = 0;
+        for (const auto voter : voters)
+          for (const auto& other : sim_.nodes())
+            if (node_id_of(other) == voter &&
+                (other == name || !disk_counts_for_quorum(other, partition)))
+              ++lost;
+        // At least this many members of any majority keep records. One of their disks must survive.
+        const auto witnesses = std::min(witnesses_.size(), voters.size() / 2);
+        const auto full_replicas = voters.size() / 2 + 1 - witnesses;
+        const bool is_witness = std::ranges::find(witnesses_, name) != witnesses_.end();
+        const auto tolerated = (voters.size() - 1) / 2;
+        return !voters.empty() &&
+               lost <= (is_witness ? tolerated : std::min(tolerated, full_replicas - 1));
+      });
 }
 
-bool simulated_cluster::disk_counts_for_quorum(const std::string& name, std::uint32_t partition) const {
+bool simulated_cluster::disk_counts_for_quorum(const std::string& name,
+                                               std::uint32_t partition) const {
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim_.node(name).disk()));
   const auto log = log_directory_of(service_, {partition, partitions_.count});
   auto recovery = load_recovery_state(*disk, recovery_state_file(log));

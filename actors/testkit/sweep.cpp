@@ -7,7 +7,7 @@
 namespace understudy {
 
 scenario_error run_scenario(const std::function<void(const cluster_options&)>& scenario,
-                       const cluster_options& options) {
+                            const cluster_options& options) {
   try {
     scenario(options);
     return std::nullopt;
@@ -25,15 +25,15 @@ std::string seed_failure::report(const std::string& replay_command) const {
   return text + "replay: " + replay_command + "\n";
 }
 
-std::optional<seed_failure> run_seed(const cluster_options& options, const checked_scenario& scenario,
-                                     std::size_t shrink_runs) {
+std::optional<seed_failure> run_seed(const cluster_options& options,
+                                     const checked_scenario& scenario, std::size_t shrink_runs) {
   auto run_options = options;
   run_options.final_timeline = std::make_shared<std::string>();
   run_options.plan = fault_plan_of(options);
   auto outcome = scenario(run_options);
   if (!outcome) return std::nullopt;
   seed_failure failure{options.seed, *run_options.plan, run_options.plan->faults.size(), *outcome,
-                      *run_options.final_timeline};
+                       *run_options.final_timeline};
   const auto fails = [&](const fault_plan& plan) {
     run_options.plan = plan;
     auto error = scenario(run_options);

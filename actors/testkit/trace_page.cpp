@@ -62,22 +62,24 @@ std::string_view name_of(sim::frame_event::outcome result) {
 }
 
 std::string trace_data_script(const trace_record& run) {
-  const auto nodes = json_array(run.nodes, [](const auto& name) { return script_json_string(name); });
+  const auto nodes =
+      json_array(run.nodes, [](const auto& name) { return script_json_string(name); });
   const auto spans = json_array(run.spans, [](const trace_span& s) {
-    return fmt::format("[{},{},{},{:.6f},{:.6f}]", script_json_string(s.node), script_json_string(s.state), s.epoch,
-                       seconds(s.from), seconds(s.to));
+    return fmt::format("[{},{},{},{:.6f},{:.6f}]", script_json_string(s.node),
+                       script_json_string(s.state), s.epoch, seconds(s.from), seconds(s.to));
   });
   const auto faults = json_array(run.faults, [](const fault& f) {
     return fmt::format("[{:.6f},{:.6f},{}]", seconds(f.at), seconds(f.at + f.lasts),
                        script_json_string(to_string(f)));
   });
   const auto frames = json_array(run.frames, [](const trace_frame& f) {
-    return fmt::format("[{},{},{},{:.6f},{:.6f},{}]", script_json_string(f.from), script_json_string(f.to),
-                       script_json_string(f.type), seconds(f.sent_at), seconds(f.arrives_at),
-                       script_json_string(name_of(f.result)));
+    return fmt::format("[{},{},{},{:.6f},{:.6f},{}]", script_json_string(f.from),
+                       script_json_string(f.to), script_json_string(f.type), seconds(f.sent_at),
+                       seconds(f.arrives_at), script_json_string(name_of(f.result)));
   });
   const auto events = json_array(run.events, [](const sim::timeline_entry& e) {
-    return fmt::format("[{:.6f},{},{}]", seconds(e.time), script_json_string(e.node), script_json_string(e.message));
+    return fmt::format("[{:.6f},{},{}]", seconds(e.time), script_json_string(e.node),
+                       script_json_string(e.message));
   });
   return fmt::format(
       "const run = {{length: {:.6f}, nodes: {}, spans: {},\nfaults: {},\nframes: {},\nevents: "

@@ -60,7 +60,8 @@ void trace_recorder::sample_nodes() {
     auto& lane = lanes_[name];
     if (lane.state == state && lane.epoch == epoch) continue;
     const auto now = cluster_.now();
-    if (!lane.state.empty()) record_.spans.push_back({name, lane.state, lane.epoch, lane.since, now});
+    if (!lane.state.empty())
+      record_.spans.push_back({name, lane.state, lane.epoch, lane.since, now});
     lane = {std::move(state), epoch, now};
   }
 }
@@ -73,8 +74,8 @@ void trace_recorder::on_frame(const sim::frame_event& event) {
     ++record_.frames_omitted;
     return;
   }
-  record_.frames.push_back({record_.nodes[event.from], record_.nodes[event.to], type_name(event.type),
-                            event.sent_at, event.arrives_at, event.result});
+  record_.frames.push_back({record_.nodes[event.from], record_.nodes[event.to],
+                            type_name(event.type), event.sent_at, event.arrives_at, event.result});
 }
 
 trace_record trace_recorder::record(const std::string& failure) const {

@@ -20,7 +20,8 @@ bool is_ip_address(const std::string& text) {
          inet_pton(AF_INET6, text.c_str(), &parsed) == 1;
 }
 
-std::string read_name(const understudy::toml_reader& from, const char* key, const std::string& name) {
+std::string read_name(const understudy::toml_reader& from, const char* key,
+                      const std::string& name) {
   if (name != understudy::dns::apex && !understudy::dns::is_valid_name(name))
     from.fail(key,
               "\"" + name +
@@ -28,14 +29,16 @@ std::string read_name(const understudy::toml_reader& from, const char* key, cons
   return name;
 }
 
-std::uint32_t read_seconds(const understudy::toml_reader& from, const char* key, std::uint32_t fallback) {
+std::uint32_t read_seconds(const understudy::toml_reader& from, const char* key,
+                           std::uint32_t fallback) {
   return static_cast<std::uint32_t>(from.integer_or(key, 0, day_s, fallback));
 }
 
 void read_zone(const understudy::toml_reader& file, understudy::dns::zone& out) {
   auto from = file.table("zone");
   if (!from) file.fail("zone", "missing; add a table [zone] with the name of the zone");
-  from->allow_only({"name", "ttl_s", "negative_ttl_s", "static_ttl_s", "all_down", "answers_max", "ns"});
+  from->allow_only(
+      {"name", "ttl_s", "negative_ttl_s", "static_ttl_s", "all_down", "answers_max", "ns"});
   out.name = from->string("name");
   if (!understudy::dns::is_valid_name(out.name))
     from->fail("name", "\"" + out.name + "\" is no name of a zone, such as \"example.test\"");
@@ -43,15 +46,15 @@ void read_zone(const understudy::toml_reader& file, understudy::dns::zone& out) 
   out.negative_ttl_s = read_seconds(*from, "negative_ttl_s", out.negative_ttl_s);
   out.static_ttl_s = read_seconds(*from, "static_ttl_s", out.static_ttl_s);
   out.all_down = from->choice_or("all_down", {"open", "servfail"}, "open") == "open"
-                      ? understudy::dns::all_down_policy::answer_all
-                      : understudy::dns::all_down_policy::servfail;
-  out.answers_max = static_cast<std::size_t>(from->integer_or(
-      "answers_max", 1, backends_max, static_cast<std::int64_t>(out.answers_max)));
+                     ? understudy::dns::all_down_policy::answer_all
+                     : understudy::dns::all_down_policy::servfail;
+  out.answers_max = static_cast<std::size_t>(
+      from->integer_or("answers_max", 1, backends_max, static_cast<std::int64_t>(out.answers_max)));
 }
 
 // Where strangers reach a node's responder: what [zone.ns] says, else where it listens.
-void read_name_servers(const understudy::toml_reader& file, const understudy::cluster_config& cluster,
-                       understudy::dns::zone& out) {
+void read_name_servers(const understudy::toml_reader& file,
+                       const understudy::cluster_config& cluster, understudy::dns::zone& out) {
   const auto zone = *file.table("zone");
   const auto ns_table = zone.table("ns");
   std::vector<std::string> dns_nodes;
@@ -86,7 +89,8 @@ class backend_validator {
                               "\" is the name of a backend and of what is served; choose another "
                               "for one of them");
     auto description = b.service + " at " + b.address + " port " + std::to_string(b.port);
-    if (!endpoints_.insert(description).second) from.fail("address", "another backend serves " + description);
+    if (!endpoints_.insert(description).second)
+      from.fail("address", "another backend serves " + description);
   }
 
  private:
@@ -95,18 +99,20 @@ class backend_validator {
   std::set<std::string> endpoints_;
 };
 
-understudy::dns::backend read_backend(const understudy::toml_reader& from, const understudy::dns::zone& zone) {
+understudy::dns::backend read_backend(const understudy::toml_reader& from,
+                                      const understudy::dns::zone& zone) {
   from.allow_only({"name", "serves", "srv", "address", "weight", "check"});
   understudy::dns::backend b;
   b.name = read_name(from, "name", from.string("name"));
-  if (b.name == understudy::dns::apex || b.name.find('.') != std::string::npos || b.name.size() > 63)
+  if (b.name == understudy::dns::apex || b.name.find('.') != std::string::npos ||
+      b.name.size() > 63)
     from.fail("name", "\"" + b.name + "\" must be one label");
   b.service = read_name(from, "serves", from.string_or("serves", b.service));
   if (from.has("srv")) b.srv = read_name(from, "srv", from.string("srv"));
   if (!b.srv.empty() && !b.srv.starts_with('_'))
     from.fail("srv", "\"" + b.srv + "\" must be like \"_http._tcp\"");
-  for (const auto& name :
-       {understudy::dns::absolute_name(zone, b.name), b.srv + "." + understudy::dns::absolute_name(zone, b.service)})
+  for (const auto& name : {understudy::dns::absolute_name(zone, b.name),
+                           b.srv + "." + understudy::dns::absolute_name(zone, b.service)})
     if (name.size() > 253) from.fail("name", "\"" + name + "\" is longer than a name may be (253)");
   auto address = understudy::parse_endpoint(from.string("address"));
   if (!address) from.fail("address", address.error().text);
@@ -119,7 +125,8 @@ understudy::dns::backend read_backend(const understudy::toml_reader& from, const
   return b;
 }
 
-understudy::check_config with_target(understudy::check_config check, const understudy::dns::backend& b) {
+understudy::check_config with_target(understudy::check_config check,
+                                     const understudy::dns::backend& b) {
   check.probe.address = {b.address, b.port};
   return check;
 }

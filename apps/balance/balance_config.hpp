@@ -3,8 +3,9 @@
 /// docs/dns.md has an example of everything.
 
 #include <understudy/config.hpp>
-#include "runtime/dns/zone.hpp"
+
 #include "runtime/cluster/health_check.hpp"
+#include "runtime/dns/zone.hpp"
 
 #include <string>
 #include <vector>
@@ -13,8 +14,8 @@ namespace balance {
 
 struct config {
   understudy::dns::zone zone;
-  std::vector<understudy::check_target> checks;         ///< one per backend, in its order
-  std::uint32_t responses_per_second = 10'000;  ///< to one network over UDP; 0: no limit
+  std::vector<understudy::check_target> checks;  ///< one per backend, in its order
+  std::uint32_t responses_per_second = 10'000;   ///< to one network over UDP; 0: no limit
   std::size_t tcp_connections_max = 256;
 };
 

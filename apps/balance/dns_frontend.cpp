@@ -2,9 +2,9 @@
 
 #include "actors/dns/zone_actor.hpp"
 #include "apps/balance/balance_config.hpp"
+#include "runtime/live/probes/live_prober.hpp"
 #include "runtime/net/dns/dns_tcp.hpp"
 #include "runtime/net/dns/dns_udp.hpp"
-#include "runtime/live/probes/live_prober.hpp"
 
 #include <map>
 #include <memory>
@@ -34,11 +34,14 @@ struct responders {
   std::unique_ptr<understudy::dns_tcp> tcp;
 };
 
-understudy::result<caf::actor> start_frontend(const shared_state_ptr& app, caf::actor_system& system,
-                             const understudy::node_ptr& node, const understudy::endpoint& address) {
+understudy::result<caf::actor> start_frontend(const shared_state_ptr& app,
+                                              caf::actor_system& system,
+                                              const understudy::node_ptr& node,
+                                              const understudy::endpoint& address) {
   const auto& settings = app->settings;
   const auto answers = std::make_shared<understudy::dns::answer_table_holder>();
-  const understudy::dns_udp_options udp_options{settings.responses_per_second, node->ports.random->next()};
+  const understudy::dns_udp_options udp_options{settings.responses_per_second,
+                                                node->ports.random->next()};
   auto udp = understudy::dns_udp::open(address, udp_options, answers, node->metrics);
   if (!udp) return udp.error();
   const understudy::dns_tcp_options tcp_options{.connections_max = settings.tcp_connections_max};
@@ -72,17 +75,22 @@ void add_status(const shared_state_ptr& app, const understudy::node_context& nod
 
 understudy::app make_app() {
   auto app = std::make_shared<shared_state>();
-  understudy::frontend dns{"dns", "",
-               [app](caf::actor_system& system, const understudy::node_ptr& node, const understudy::endpoint& address,
-                     const understudy::service_config&) { return start_frontend(app, system, node, address); },
-               true};
+  understudy::frontend dns{
+      "dns", "",
+      [app](caf::actor_system& system, const understudy::node_ptr& node,
+            const understudy::endpoint& address, const understudy::service_config&) {
+        return start_frontend(app, system, node, address);
+      },
+      true};
   understudy::app result{"balance", {}, {std::move(dns)}};
   result.description = "a DNS zone for any servers, which names only those that live";
   result.config_tables = config_table_names();
-  result.read_config = [app](const understudy::toml_reader& file, const understudy::cluster_config& cluster) {
+  result.read_config = [app](const understudy::toml_reader& file,
+                             const understudy::cluster_config& cluster) {
     app->settings = read_config(file, cluster);
   };
-  result.add_status = [app](const understudy::node_context& node, understudy::message::NodeStatus::Builder out) {
+  result.add_status = [app](const understudy::node_context& node,
+                            understudy::message::NodeStatus::Builder out) {
     add_status(app, node, out);
   };
   return result;

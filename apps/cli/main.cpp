@@ -206,7 +206,8 @@ void add_commands(CLI::App& parser, cli_options& cli, const app& application) {
   call->footer(call_help_text(application));
 }
 
-int dispatch(const CLI::App& parser, cli_options& cli, const app& application, const app_factory& make_app) {
+int dispatch(const CLI::App& parser, cli_options& cli, const app& application,
+             const app_factory& make_app) {
   const bool losses = parser.got_subcommand("losses");
   if (losses && !cli.losses.replay) return list_losses(application, cli.losses);
   auto config = load_config(cli.config, config_language_of(application));
@@ -243,7 +244,7 @@ int main(int argc, char** argv, const app_factory& make_app) {
   // called.
   cli.config = default_config_file(application.name);
   CLI::App parser{application.name + ": " + application.description + " (understudy " +
-                std::string{version()} + ")"};
+                  std::string{version()} + ")"};
   parser.name(application.name);
   parser.footer(help_footer(application));
   parser.set_version_flag("--version", std::string{version()});
@@ -267,11 +268,14 @@ int main(int argc, char** argv, std::function<service()> single_service) {
 }
 
 int main(int argc, char** argv, app application) {
-  return understudy::main(argc, argv, app_factory{[shared_app = std::move(application)] { return shared_app; }});
+  return understudy::main(
+      argc, argv, app_factory{[shared_app = std::move(application)] { return shared_app; }});
 }
 
 int main(int argc, char** argv, service single_service) {
-  return understudy::main(argc, argv, single_service_app([single_service = std::move(single_service)] { return single_service; }));
+  return understudy::main(
+      argc, argv,
+      single_service_app([single_service = std::move(single_service)] { return single_service; }));
 }
 
 }  // namespace understudy

@@ -50,16 +50,17 @@ understudy::active_passive::group_timing profile_timing(const std::string& profi
 void read_vip(const toml_reader& file, config& out) {
   const auto from = file.table("vip");
   if (!from) file.fail("vip", "missing; add a table [vip] with the addresses");
-  from->allow_only({"addresses", "safety", "heartbeat_ms", "missed", "lease_ms", "drift_ppm", "preempt",
-               "preempt_delay_ms", "announce_every_s", "kernel_lifetime_s", "flap_max",
-               "flap_window_s"});
+  from->allow_only({"addresses", "safety", "heartbeat_ms", "missed", "lease_ms", "drift_ppm",
+                    "preempt", "preempt_delay_ms", "announce_every_s", "kernel_lifetime_s",
+                    "flap_max", "flap_window_s"});
   out.addresses = understudy::read_addresses(*from);
   out.safety = from->choice_or("safety", {"heartbeat", "lease"}, "heartbeat") == "lease"
-                    ? safety::lease
-                    : safety::heartbeat;
+                   ? safety::lease
+                   : safety::heartbeat;
   auto& timing = out.timing = profile_timing(out.cluster.profile);
   timing.heartbeat = read_ms(*from, "heartbeat_ms", timing.heartbeat, 5);
-  timing.missed_heartbeats = static_cast<unsigned>(from->integer_or("missed", 2, 100, timing.missed_heartbeats));
+  timing.missed_heartbeats =
+      static_cast<unsigned>(from->integer_or("missed", 2, 100, timing.missed_heartbeats));
   timing.lease = read_ms(*from, "lease_ms", timing.heartbeat * 5);
   timing.drift_ppm = from->integer_or("drift_ppm", 0, 100'000, timing.drift_ppm);
   timing.preempt_delay = read_ms(*from, "preempt_delay_ms", timing.preempt_delay, 0);
@@ -79,7 +80,8 @@ void read_servers(const toml_reader& file, config& out) {
     from.allow_only({"address", "check"});
     understudy::check_config fallback;
     if (from.has("address"))
-      fallback.probe.address = understudy::read_endpoint(from.location("address"), from.string("address"));
+      fallback.probe.address =
+          understudy::read_endpoint(from.location("address"), from.string("address"));
     const auto check_table = from.table("check");
     const auto check = check_table ? understudy::read_check(*check_table, fallback) : fallback;
     if (check.probe.kind != understudy::probe_kind::command && !from.has("address"))
@@ -106,7 +108,8 @@ void read_node(const toml_reader& from, understudy::node_validator& checks, conf
   node.name = from.string("name");
   understudy::check_name(from.location("name"), node.name);
   node.address = understudy::read_endpoint(from.location("address"), from.string("address"));
-  if (from.has("admin")) node.admin = understudy::read_endpoint(from.location("admin"), from.string("admin"));
+  if (from.has("admin"))
+    node.admin = understudy::read_endpoint(from.location("admin"), from.string("admin"));
   node.data = from.string("data");
   if (node.data.empty()) from.fail("data", "must be a directory, is empty");
   node_settings local;
@@ -127,9 +130,10 @@ void read_node(const toml_reader& from, understudy::node_validator& checks, conf
 }
 
 void validate_nodes(const toml_reader& file, const config& parsed) {
-  if (parsed.cluster.nodes.empty()) file.fail("node", "missing; add a table [[node]] for each node");
+  if (parsed.cluster.nodes.empty())
+    file.fail("node", "missing; add a table [[node]] for each node");
   const auto eligible = std::count_if(parsed.nodes.begin(), parsed.nodes.end(),
-                                  [](const auto& node) { return !node.second.witness; });
+                                      [](const auto& node) { return !node.second.witness; });
   if (eligible == 0) file.fail("node", "every node is a witness; who should be active?");
   if (parsed.safety == safety::lease && parsed.cluster.nodes.size() < 3)
     file.fail("vip.safety",
@@ -155,11 +159,13 @@ config read_file(const toml_reader& from, const std::string& file) {
 }  // namespace
 
 understudy::result<config> parse(std::string_view text, const std::string& file) {
-  return understudy::read_toml(text, file, [&](const toml_reader& from) { return read_file(from, file); });
+  return understudy::read_toml(text, file,
+                               [&](const toml_reader& from) { return read_file(from, file); });
 }
 
 understudy::result<config> load(const std::string& file) {
-  return understudy::load_toml(file, [&](const toml_reader& from) { return read_file(from, file); });
+  return understudy::load_toml(file,
+                               [&](const toml_reader& from) { return read_file(from, file); });
 }
 
 }  // namespace guard

@@ -4,10 +4,11 @@
 ///
 /// Errors: every mistake is one line "file:line: key: what is wrong and what would be right".
 
-#include "actors/active_passive/group.hpp"
 #include <understudy/config.hpp>
-#include "runtime/config/ip_prefix.hpp"
+
+#include "actors/active_passive/group.hpp"
 #include "runtime/cluster/health_check.hpp"
+#include "runtime/config/ip_prefix.hpp"
 
 #include <chrono>
 #include <map>

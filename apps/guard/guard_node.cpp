@@ -1,10 +1,10 @@
 #include "apps/guard/guard_node.hpp"
 
 #include "actors/active_passive/roles.hpp"
-#include "actors/node/vip_setup.hpp"
-#include "actors/node/admin/admin_responses.hpp"
-#include "actors/node/admin/admin_client.hpp"
 #include "actors/client/service_client.hpp"
+#include "actors/node/admin/admin_client.hpp"
+#include "actors/node/admin/admin_responses.hpp"
+#include "actors/node/vip_setup.hpp"
 #include "apps/guard/hook_runner.hpp"
 #include "runtime/live/probes/live_prober.hpp"
 
@@ -13,9 +13,9 @@
 namespace guard {
 
 understudy::result<std::unique_ptr<guard_node>> guard_node::open(understudy::live_system& system,
-                                                         const config& settings,
-                                                         const std::string& name,
-                                                         understudy::log_style style) {
+                                                                 const config& settings,
+                                                                 const std::string& name,
+                                                                 understudy::log_style style) {
   std::unique_ptr<guard_node> result{new guard_node{system, settings, name}};
   if (auto prepared = result->prepare(std::move(style)); !prepared) return prepared.error();
   return result;
@@ -73,9 +73,11 @@ caf::actor guard_node::start() {
     if (auto group_supervisor = node->registry->find(understudy::replica_key(group_name)))
       understudy::post(group_supervisor, understudy::active_passive::peer_connection_refused{peer});
   });
-  auto root = make_program(settings_, name_, {vip_, hook_executor_, std::make_shared<understudy::live_prober>()})(
+  auto root = make_program(settings_, name_,
+                           {vip_, hook_executor_, std::make_shared<understudy::live_prober>()})(
       system_.actors(), node());
-  api_ = std::make_unique<understudy::admin_api>(node(), std::vector{understudy::service{group_name}});
+  api_ =
+      std::make_unique<understudy::admin_api>(node(), std::vector{understudy::service{group_name}});
   if (admin_)
     admin_->serve([this](understudy::http_request request, const understudy::http_reply& reply) {
       handle_http(std::move(request), reply);
@@ -92,7 +94,8 @@ void guard_node::stop() {
   if (live_) live_->stop();
 }
 
-void guard_node::handle_http(understudy::http_request request, const understudy::http_reply& reply) const {
+void guard_node::handle_http(understudy::http_request request,
+                             const understudy::http_reply& reply) const {
   if (request.method != "POST") return api_->handle(std::move(request), reply);
   const auto rejection = understudy::reject_if_misdirected(*node(), request);
   reply.send(rejection ? *rejection : handle_post(request.path));

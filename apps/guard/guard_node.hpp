@@ -7,11 +7,11 @@
 #include "actors/node/admin/admin_api.hpp"
 #include "apps/guard/guard_config.hpp"
 #include "runtime/live/addresses/live_vip_manager.hpp"
-#include "runtime/net/datagrams/datagram_network.hpp"
-#include "runtime/net/http/http_server.hpp"
 #include "runtime/live/live_executor.hpp"
 #include "runtime/live/live_node.hpp"
 #include "runtime/live/live_system.hpp"
+#include "runtime/net/datagrams/datagram_network.hpp"
+#include "runtime/net/http/http_server.hpp"
 #include "runtime/node/program.hpp"
 #include "runtime/ports/log_sink.hpp"
 #include "runtime/ports/prober.hpp"
@@ -25,8 +25,9 @@ class guard_node {
  public:
   /// Errors are one line for a person: a missing capability, interface or address.
   static understudy::result<std::unique_ptr<guard_node>> open(understudy::live_system& system,
-                                                      const config& settings,
-                                                      const std::string& name, understudy::log_style style);
+                                                              const config& settings,
+                                                              const std::string& name,
+                                                              understudy::log_style style);
   ~guard_node();
 
   const understudy::node_ptr& node() const { return live_->node(); }
@@ -51,7 +52,8 @@ class guard_node {
   std::unique_ptr<understudy::http_server> admin_;
   std::shared_ptr<understudy::datagram_network> network_;
   std::shared_ptr<understudy::live_vip_manager> vip_;
-  std::shared_ptr<understudy::live_executor> hook_executor_ = std::make_shared<understudy::live_executor>();
+  std::shared_ptr<understudy::live_executor> hook_executor_ =
+      std::make_shared<understudy::live_executor>();
   std::unique_ptr<understudy::live_node> live_;
   std::unique_ptr<understudy::admin_api> api_;
 };
@@ -64,6 +66,7 @@ struct node_dependencies {
 };
 
 /// What the node runs: checker, guardian, seat and status, under one supervisor.
-understudy::node_program make_program(const config& settings, const std::string& name, node_dependencies dependencies);
+understudy::node_program make_program(const config& settings, const std::string& name,
+                                      node_dependencies dependencies);
 
 }  // namespace guard

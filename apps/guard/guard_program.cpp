@@ -1,10 +1,10 @@
 #include "actors/active_passive/role_supervisor.hpp"
 #include "actors/node/admin/admin_actor.hpp"
+#include "actors/node/health/health_checker.hpp"
 #include "apps/guard/guard_node.hpp"
 #include "apps/guard/hook_runner.hpp"
-#include "actors/node/health/health_checker.hpp"
-#include "runtime/cluster/node_status.hpp"
 #include "runtime/cluster/cluster_id_actor.hpp"
+#include "runtime/cluster/node_status.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>
@@ -22,7 +22,8 @@ struct node_plan {
   config settings;
   std::string name;
   node_dependencies dependencies;
-  std::shared_ptr<understudy::node_status_table> node_table = std::make_shared<understudy::node_status_table>();
+  std::shared_ptr<understudy::node_status_table> node_table =
+      std::make_shared<understudy::node_status_table>();
   caf::actor hook_runner;  ///< the current one: who depends on it is started after it
 };
 using plan_ptr = std::shared_ptr<node_plan>;
@@ -48,31 +49,35 @@ understudy::supervisor_spec root_spec(const understudy::node_ptr& node, const pl
   spec.name = "node " + node->name;
   spec.strategy = understudy::strategy::rest_for_one;
   spec.children.push_back({.name = "guardian", .start = [node, plan](caf::actor_system& system) {
-                             plan->hook_runner = spawn_hook_runner(system, node, plan->settings,
-                                                             plan->dependencies.hook_executor);
+                             plan->hook_runner = spawn_hook_runner(
+                                 system, node, plan->settings, plan->dependencies.hook_executor);
                              return plan->hook_runner;
                            }});
   if (!plan->settings.checks.empty())
     spec.children.push_back({.name = "checker", .start = [node, plan](caf::actor_system& system) {
-                               return understudy::spawn_checker(system, node, plan->dependencies.prober,
-                                                        plan->settings.checks, plan->hook_runner);
+                               return understudy::spawn_checker(
+                                   system, node, plan->dependencies.prober, plan->settings.checks,
+                                   plan->hook_runner);
                              }});
   spec.children.push_back({.name = "seat", .start = [node, plan](caf::actor_system& system) {
-                             return spawn_role_supervisor(system, node, make_vip_group(node, *plan));
+                             return spawn_role_supervisor(system, node,
+                                                          make_vip_group(node, *plan));
                            }});
   spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
                              return understudy::spawn_cluster_id_actor(system, node);
                            }});
   spec.children.push_back({.name = "admin", .start = [node, plan](caf::actor_system& system) {
-                             return understudy::spawn_admin(system, node, {understudy::reported_service{group_name}},
-                                                    plan->node_table);
+                             return understudy::spawn_admin(
+                                 system, node, {understudy::reported_service{group_name}},
+                                 plan->node_table);
                            }});
   return spec;
 }
 
 }  // namespace
 
-understudy::node_program make_program(const config& settings, const std::string& name, node_dependencies dependencies) {
+understudy::node_program make_program(const config& settings, const std::string& name,
+                                      node_dependencies dependencies) {
   auto plan = std::make_shared<node_plan>();
   plan->settings = settings;
   plan->name = name;

@@ -1,10 +1,11 @@
 #include "apps/guard/hook_runner.hpp"
 
+#include <understudy/actor.hpp>
+
 #include "actors/active_passive/roles.hpp"
 #include "actors/client/service_client.hpp"
 #include "actors/node/health/health_checker.hpp"
 #include "runtime/live/probes/live_command.hpp"
-#include <understudy/actor.hpp>
 
 #include <caf/actor_system.hpp>
 
@@ -15,22 +16,24 @@ namespace guard {
 
 namespace {
 
-using understudy::active_passive::role_changed;
 using understudy::active_passive::role;
+using understudy::active_passive::role_changed;
 
 /// What a hook is told, as arguments and as environment: event, group, epoch, reason.
 understudy::command_line hook_command(const understudy::node_context& node, const config& settings,
-                           std::vector<std::string> argv, const std::string& event,
-                           understudy::epoch epoch, const std::string& reason) {
+                                      std::vector<std::string> argv, const std::string& event,
+                                      understudy::epoch epoch, const std::string& reason) {
   std::string addresses;
   for (const auto& address : settings.addresses)
     addresses += (addresses.empty() ? "" : " ") + understudy::address_text(address);
   understudy::command_line command;
-  command.environment = {"UNDERSTUDY_EVENT=" + event,    "UNDERSTUDY_GROUP=" + std::string{group_name},
-                      "UNDERSTUDY_NODE=" + node.name, "UNDERSTUDY_EPOCH=" + to_string(epoch),
-                      "UNDERSTUDY_REASON=" + reason,     "UNDERSTUDY_ADDRESSES=" + addresses};
+  command.environment = {
+      "UNDERSTUDY_EVENT=" + event,    "UNDERSTUDY_GROUP=" + std::string{group_name},
+      "UNDERSTUDY_NODE=" + node.name, "UNDERSTUDY_EPOCH=" + to_string(epoch),
+      "UNDERSTUDY_REASON=" + reason,  "UNDERSTUDY_ADDRESSES=" + addresses};
   command.arguments = std::move(argv);
-  for (const auto& argument : {event, to_string(epoch), reason}) command.arguments.push_back(argument);
+  for (const auto& argument : {event, to_string(epoch), reason})
+    command.arguments.push_back(argument);
   command.timeout = settings.hooks.timeout;
   return command;
 }
@@ -38,8 +41,10 @@ understudy::command_line hook_command(const understudy::node_context& node, cons
 class hook_runner final : public understudy::node_actor {
  public:
   hook_runner(caf::actor_config& system, understudy::node_ptr node, const guard::config& settings,
-           std::shared_ptr<understudy::executor> hook_executor)
-      : node_actor(system, std::move(node)), settings_(settings), hook_executor_(std::move(hook_executor)) {
+              std::shared_ptr<understudy::executor> hook_executor)
+      : node_actor(system, std::move(node)),
+        settings_(settings),
+        hook_executor_(std::move(hook_executor)) {
     for (const auto& check : settings_.checks) failing_checks_[check.name] = "no result yet";
   }
 
@@ -52,9 +57,10 @@ class hook_runner final : public understudy::node_actor {
 
  private:
   void on_check_changed(const understudy::check_changed& change) {
-    node().ports.log->write(understudy::severity::event, "check " + change.target + " is " +
-                                                     understudy::to_string(change.state) +
-                                                     (change.reason.empty() ? "" : ": " + change.reason));
+    node().ports.log->write(understudy::severity::event,
+                            "check " + change.target + " is " +
+                                understudy::to_string(change.state) +
+                                (change.reason.empty() ? "" : ": " + change.reason));
     if (change.state == understudy::check_state::up)
       failing_checks_.erase(change.target);
     else
@@ -65,7 +71,8 @@ class hook_runner final : public understudy::node_actor {
   void report_health() {
     understudy::active_passive::health_changed health;
     if (!failing_checks_.empty())
-      health.health_error = "check " + failing_checks_.begin()->first + ": " + failing_checks_.begin()->second;
+      health.health_error =
+          "check " + failing_checks_.begin()->first + ": " + failing_checks_.begin()->second;
     if (auto group_supervisor = node().registry->find(understudy::replica_key(group_name)))
       understudy::post(group_supervisor, std::move(health));
   }
@@ -74,7 +81,9 @@ class hook_runner final : public understudy::node_actor {
     update_role_metrics(*node().metrics, transition);
     // A seat that was started anew knows nothing of the checks.
     if (!failing_checks_.empty()) report_health();
-    if (transition.new_role == role::candidate || std::exchange(last_hook_role_, transition.new_role) == transition.new_role) return;
+    if (transition.new_role == role::candidate ||
+        std::exchange(last_hook_role_, transition.new_role) == transition.new_role)
+      return;
     switch (transition.new_role) {
       case role::active: return run_hook("active", settings_.hooks.active, transition);
       case role::ineligible: return run_hook("fault", settings_.hooks.fault, transition);
@@ -83,17 +92,18 @@ class hook_runner final : public understudy::node_actor {
   }
 
   void run_hook(const std::string& event, const std::vector<std::string>& argv,
-           const role_changed& transition) {
+                const role_changed& transition) {
     if (argv.empty()) return;
-    auto command = hook_command(node(), settings_, argv, event, transition.epoch, transition.reason);
+    auto command =
+        hook_command(node(), settings_, argv, event, transition.epoch, transition.reason);
     auto log = node().ports.log;
-    hook_executor_->run(
-        understudy::lane::log,
-        [command = std::move(command), event, log] {
-          if (auto result = understudy::run_command(command); !result.succeeded)
-            log->write(understudy::severity::warning, "hook_failed", {{"hook", event}, {"why", result.reason}});
-        },
-        {}, {});
+    hook_executor_->run(understudy::lane::log,
+                        [command = std::move(command), event, log] {
+                          if (auto result = understudy::run_command(command); !result.succeeded)
+                            log->write(understudy::severity::warning, "hook_failed",
+                                       {{"hook", event}, {"why", result.reason}});
+                        },
+                        {}, {});
   }
 
   guard::config settings_;
@@ -104,27 +114,32 @@ class hook_runner final : public understudy::node_actor {
 
 }  // namespace
 
-caf::actor spawn_hook_runner(caf::actor_system& system, understudy::node_ptr node, const config& settings,
-                          std::shared_ptr<understudy::executor> hook_executor) {
+caf::actor spawn_hook_runner(caf::actor_system& system, understudy::node_ptr node,
+                             const config& settings,
+                             std::shared_ptr<understudy::executor> hook_executor) {
   return system.spawn<hook_runner>(std::move(node), settings, std::move(hook_executor));
 }
 
-understudy::active_passive::fence_function make_fence(const understudy::node_ptr& node, const config& settings,
-                                              std::shared_ptr<understudy::executor> hook_executor) {
+understudy::active_passive::fence_function make_fence(
+    const understudy::node_ptr& node, const config& settings,
+    std::shared_ptr<understudy::executor> hook_executor) {
   if (settings.hooks.fence.empty()) return {};
   return [node, settings, hook_executor = std::move(hook_executor)](
              const understudy::active_passive::fence_request& request, caf::actor receiver,
              understudy::active_passive::fence_callback callback) {
     auto argv = settings.hooks.fence;
     argv.push_back(request.victim);
-    auto command = hook_command(*node, settings, std::move(argv), "fence", request.epoch, request.reason);
+    auto command =
+        hook_command(*node, settings, std::move(argv), "fence", request.epoch, request.reason);
     command.environment.push_back("UNDERSTUDY_VICTIM=" + request.victim);
     auto result = std::make_shared<understudy::command_result>();
     // Not behind a hook that takes its time.
     hook_executor->run(
-        understudy::lane::bulk, [command = std::move(command), result] { *result = understudy::run_command(command); },
-        std::move(receiver),
-        understudy::task{[result, callback = std::move(callback)] { callback(result->succeeded, result->reason); }});
+        understudy::lane::bulk,
+        [command = std::move(command), result] { *result = understudy::run_command(command); },
+        std::move(receiver), understudy::task{[result, callback = std::move(callback)] {
+          callback(result->succeeded, result->reason);
+        }});
   };
 }
 

@@ -21,11 +21,13 @@ namespace guard {
 constexpr const char* group_name = "vip";
 
 /// `hooks`: runs them; its lanes are not the node's.
-caf::actor spawn_hook_runner(caf::actor_system& system, understudy::node_ptr node, const config& settings,
-                          std::shared_ptr<understudy::executor> hook_executor);
+caf::actor spawn_hook_runner(caf::actor_system& system, understudy::node_ptr node,
+                             const config& settings,
+                             std::shared_ptr<understudy::executor> hook_executor);
 
 /// The fence hook as the group wants it; empty when none is configured.
-understudy::active_passive::fence_function make_fence(const understudy::node_ptr& node, const config& settings,
-                                              std::shared_ptr<understudy::executor> hook_executor);
+understudy::active_passive::fence_function make_fence(
+    const understudy::node_ptr& node, const config& settings,
+    std::shared_ptr<understudy::executor> hook_executor);
 
 }  // namespace guard

@@ -40,8 +40,7 @@ void add_commands(CLI::App& parser, cli_options& cli) {
   status->add_flag("--json", cli.json, "As JSON");
   status->footer("Exit code 0 when a node is active, else 1.");
   add_command(parser, cli, "handover", "Have the active hand over to the best passive");
-  add_command(parser, cli, "check",
-              "Read the configuration, and say what it has or what is wrong");
+  add_command(parser, cli, "check", "Read the configuration, and say what it has or what is wrong");
   auto* maintenance = add_command(parser, cli, "maintenance", "Keep a node aside, or no longer");
   maintenance->add_option("-n,--node", cli.node, "Which node")->required();
   maintenance->add_option("STATE", cli.maintenance, "on or off")
@@ -71,7 +70,7 @@ int main(int argc, char** argv) {
   cli_options cli;
   cli.config = understudy::default_config_file("guard");
   CLI::App parser{"guard: keeps a virtual IP address on a living server; made with understudy " +
-                std::string{understudy::version()}};
+                  std::string{understudy::version()}};
   parser.name("guard");
   parser.footer(
       "On each machine, with the same file:\n"

@@ -1,5 +1,5 @@
-#include "actors/node/admin/json.hpp"
 #include "actors/node/admin/admin_client.hpp"
+#include "actors/node/admin/json.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"
 
@@ -23,9 +23,12 @@ constexpr std::chrono::milliseconds admin_timeout{2500};
 constexpr std::chrono::milliseconds handover_timeout{3000};
 constexpr std::chrono::milliseconds handover_poll_interval{50};
 
-understudy::result<std::string> fetch_status(const config& settings, const understudy::node_config& node) {
-  if (node.admin.port == 0) return understudy::failure{understudy::errc::not_found, "it has no admin address"};
-  auto response = understudy::call_node(settings.cluster, node, {"GET", "/api/v1/status", ""}, admin_timeout);
+understudy::result<std::string> fetch_status(const config& settings,
+                                             const understudy::node_config& node) {
+  if (node.admin.port == 0)
+    return understudy::failure{understudy::errc::not_found, "it has no admin address"};
+  auto response =
+      understudy::call_node(settings.cluster, node, {"GET", "/api/v1/status", ""}, admin_timeout);
   if (!response) return response.error();
   if (response->status != 200)
     return understudy::failure{understudy::errc::unreachable, "it answers " + response->body};
@@ -39,21 +42,24 @@ struct group_row {
   std::string active;
 };
 
-understudy::result<std::vector<group_row>> parse_groups(const understudy::node_config& node, const std::string& body) {
+understudy::result<std::vector<group_row>> parse_groups(const understudy::node_config& node,
+                                                        const std::string& body) {
   capnp::MallocMessageBuilder arena;
   auto status = arena.initRoot<understudy::message::NodeStatus>();
   if (auto parsed = understudy::from_json(body, status, understudy::unknown_fields::skip); !parsed)
     return parsed.error();
   const std::string responder = status.asReader().getNode();
   if (responder != node.name)
-    return understudy::failure{understudy::errc::unreachable, "node " + responder + " answers at its address"};
+    return understudy::failure{understudy::errc::unreachable,
+                               "node " + responder + " answers at its address"};
   std::vector<group_row> rows;
   for (auto group : status.asReader().getServices())
     rows.push_back({group.getRole().cStr(), group.getEpoch(), group.getLeader().cStr()});
   return rows;
 }
 
-understudy::result<std::vector<group_row>> fetch_groups(const config& settings, const understudy::node_config& node) {
+understudy::result<std::vector<group_row>> fetch_groups(const config& settings,
+                                                        const understudy::node_config& node) {
   const auto body = fetch_status(settings, node);
   if (!body) return body.error();
   return parse_groups(node, *body);
@@ -111,29 +117,34 @@ int show_status(const config& settings, bool json) {
 int hand_over(const config& settings) {
   const auto* previous = find_active_node(settings);
   if (previous == nullptr) return understudy::report_failure("no node says that it is active");
-  if (const auto exit_code = post_to_node(settings, previous->name, "/api/v1/handover"); exit_code != exit_ok)
+  if (const auto exit_code = post_to_node(settings, previous->name, "/api/v1/handover");
+      exit_code != exit_ok)
     return exit_code;
   const auto deadline = std::chrono::steady_clock::now() + handover_timeout;
   while (std::chrono::steady_clock::now() < deadline) {
-    if (const auto* current = find_active_node(settings); current != nullptr && current != previous) {
+    if (const auto* current = find_active_node(settings);
+        current != nullptr && current != previous) {
       std::printf("%s took over from %s\n", current->name.c_str(), previous->name.c_str());
       return exit_ok;
     }
     std::this_thread::sleep_for(handover_poll_interval);
   }
   return understudy::report_failure("nobody took over from " + previous->name +
-                    "; guard status tells what the others are");
+                                    "; guard status tells what the others are");
 }
 
 int post_to_node(const config& settings, const std::string& name, const std::string& path) {
   const auto* node = settings.cluster.find_node(name);
-  if (node == nullptr) return understudy::usage_error(understudy::unknown_node_message(settings.cluster, name));
+  if (node == nullptr)
+    return understudy::usage_error(understudy::unknown_node_message(settings.cluster, name));
   if (node->admin.port == 0)
     return understudy::usage_error(settings.cluster.file + ": node " + name +
-                           " has no admin address, so it cannot be asked for anything");
-  auto response = understudy::call_node(settings.cluster, *node, {"POST", path, "{}"}, admin_timeout);
+                                   " has no admin address, so it cannot be asked for anything");
+  auto response =
+      understudy::call_node(settings.cluster, *node, {"POST", path, "{}"}, admin_timeout);
   if (response && response->status == 202) return exit_ok;
-  return understudy::report_failure(name + ": " + (response ? response->body : response.error().text));
+  return understudy::report_failure(name + ": " +
+                                    (response ? response->body : response.error().text));
 }
 
 int print_config_summary(const config& settings) {

@@ -41,18 +41,21 @@ understudy::checkers::search_limits limits_of(const check_options& options) {
   return limits;
 }
 
-understudy::result<understudy::checkers::history> load_history(const check_options& options,
-                                       understudy::checkers::object_model model) {
-  const auto format = options.format == "porcupine" ? understudy::checkers::history_format::porcupine
-                                                   : understudy::checkers::history_format::json_lines;
+understudy::result<understudy::checkers::history> load_history(
+    const check_options& options, understudy::checkers::object_model model) {
+  const auto format = options.format == "porcupine"
+                          ? understudy::checkers::history_format::porcupine
+                          : understudy::checkers::history_format::json_lines;
   if (options.file == "-")
     return understudy::checkers::read_history(std::cin, "standard input", model, format);
   std::error_code error;
   if (std::filesystem::is_directory(options.file, error))
-    return understudy::failure{understudy::errc::invalid_input, options.file + ": is a directory, not a history"};
+    return understudy::failure{understudy::errc::invalid_input,
+                               options.file + ": is a directory, not a history"};
   std::ifstream in{options.file, std::ios::binary};
   if (!in)
-    return understudy::failure{understudy::errc::invalid_input, options.file + ": cannot be opened for reading"};
+    return understudy::failure{understudy::errc::invalid_input,
+                               options.file + ": cannot be opened for reading"};
   return understudy::checkers::read_history(in, options.file, model, format);
 }
 
@@ -83,7 +86,8 @@ int run_check(const check_options& options) {
     std::cerr << options.file << ": has no operation, so there is nothing to check" << std::endl;
     return exit_unreadable;
   }
-  return print_verdict(understudy::checkers::check_linearizable(*loaded, model, limits_of(options)));
+  return print_verdict(
+      understudy::checkers::check_linearizable(*loaded, model, limits_of(options)));
 }
 
 int check_within_memory(const check_options& options) {

@@ -1,6 +1,6 @@
 // The lab: experiments with clusters, and checkers of what clients saw.
-#include "apps/lab/compare/command.hpp"
 #include "apps/lab/check_command.hpp"
+#include "apps/lab/compare/command.hpp"
 #include "apps/lab/notes_service.hpp"
 #include "apps/lab/simulate_command.hpp"
 

@@ -6,23 +6,23 @@ namespace lab {
 
 namespace {
 
-using message::GetNote;
-using message::PutNote;
-using message::NoteRecord;
 using message::Empty;
+using message::GetNote;
+using message::NoteRecord;
 using message::Ping;
+using message::PutNote;
 
 understudy::service notes_service() {
   understudy::service s{"notes"};
   s.on<PutNote, Empty>([](PutNote::Reader note) { return note.getName(); },
-                      [](understudy::record<NoteRecord>& record, PutNote::Reader note, Empty::Builder) {
-                        record.reset().setText(note.getText());
-                      });
-  s.on<GetNote, NoteRecord>([](GetNote::Reader request) { return request.getName(); },
-                    [](understudy::record<NoteRecord>& record, GetNote::Reader, NoteRecord::Builder reply) {
-                      record.read_only();
-                      reply.setText(record.read().getText());
-                    });
+                       [](understudy::record<NoteRecord>& record, PutNote::Reader note,
+                          Empty::Builder) { record.reset().setText(note.getText()); });
+  s.on<GetNote, NoteRecord>(
+      [](GetNote::Reader request) { return request.getName(); },
+      [](understudy::record<NoteRecord>& record, GetNote::Reader, NoteRecord::Builder reply) {
+        record.read_only();
+        reply.setText(record.read().getText());
+      });
   return s;
 }
 
@@ -44,12 +44,15 @@ understudy::compare::experiment notes_experiment() {
     note.setName(random_note_name(random));
     note.setText("sixteen letters.");
   });
-  notes.reads<GetNote>(
-      [](GetNote::Builder request, understudy::random_source& random) { request.setName(random_note_name(random)); });
+  notes.reads<GetNote>([](GetNote::Builder request, understudy::random_source& random) {
+    request.setName(random_note_name(random));
+  });
   understudy::compare::workload pings;
   pings.writes<Ping>([](Ping::Builder, understudy::random_source&) {});
-  return {
-      .service = notes_service, .load = notes, .stateless_service = ping_service, .stateless_load = pings};
+  return {.service = notes_service,
+          .load = notes,
+          .stateless_service = ping_service,
+          .stateless_load = pings};
 }
 
 }  // namespace lab

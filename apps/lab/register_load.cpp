@@ -20,7 +20,7 @@ register_load::register_load(understudy::simulated_cluster& cluster, load_option
 
 void register_load::start() {
   cluster_.run_every(understudy::duration{std::chrono::seconds{1}} / options_.requests_per_second,
-                 [this] { return issue_request(); });
+                     [this] { return issue_request(); });
 }
 
 bool register_load::issue_request() {
@@ -49,10 +49,9 @@ understudy::simulated_client& register_load::connection(std::uint32_t client) {
   return cluster_.client_at(nodes[node_index], client);
 }
 
-understudy::checkers::history::index register_load::record_invocation(std::uint32_t client, const char* f,
-                                                  const std::string& key,
-                                                  understudy::checkers::history_value input,
-                                                  understudy::checkers::history_value expected) {
+understudy::checkers::history::index register_load::record_invocation(
+    std::uint32_t client, const char* f, const std::string& key,
+    understudy::checkers::history_value input, understudy::checkers::history_value expected) {
   busy_[client] = true;
   ++issued_;
   understudy::checkers::invocation call;
@@ -65,8 +64,10 @@ understudy::checkers::history::index register_load::record_invocation(std::uint3
   return history_.invoke(std::move(call));
 }
 
-void register_load::record_completion(std::uint32_t client, understudy::checkers::history::index op_index, understudy::outcome_kind outcome,
-                        understudy::checkers::completion result) {
+void register_load::record_completion(std::uint32_t client,
+                                      understudy::checkers::history::index op_index,
+                                      understudy::outcome_kind outcome,
+                                      understudy::checkers::completion result) {
   busy_[client] = false;
   result.time_ns = cluster_.now().count();
   switch (outcome) {
@@ -88,7 +89,8 @@ void register_load::record_completion(std::uint32_t client, understudy::checkers
 void register_load::read(std::uint32_t client, const std::string& key) {
   const auto op_index = record_invocation(client, "read", key, {});
   connection(client)
-      .call<message::Read, message::Register>([&](message::Read::Builder request) { request.setKey(key); })
+      .call<message::Read, message::Register>(
+          [&](message::Read::Builder request) { request.setKey(key); })
       .then([this, client, op_index](const understudy::simulated_call<message::Register>& call) {
         understudy::checkers::completion result;
         if (call.done() && call.reply().getWritten())

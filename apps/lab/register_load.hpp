@@ -6,6 +6,7 @@
 /// not happen; what is unknown stays open.
 
 #include <understudy/simulated_cluster.hpp>
+
 #include "runtime/checkers/history/history.hpp"
 
 #include <cstdint>
@@ -50,11 +51,11 @@ class register_load {
   void write(std::uint32_t client, const std::string& key);
   void cas(std::uint32_t client, const std::string& key);
   understudy::simulated_client& connection(std::uint32_t client);
-  understudy::checkers::history::index record_invocation(std::uint32_t client, const char* f, const std::string& key,
-                                     understudy::checkers::history_value input,
-                                     understudy::checkers::history_value expected = {});
-  void record_completion(std::uint32_t client, understudy::checkers::history::index op_index, understudy::outcome_kind outcome,
-           understudy::checkers::completion result);
+  understudy::checkers::history::index record_invocation(
+      std::uint32_t client, const char* f, const std::string& key,
+      understudy::checkers::history_value input, understudy::checkers::history_value expected = {});
+  void record_completion(std::uint32_t client, understudy::checkers::history::index op_index,
+                         understudy::outcome_kind outcome, understudy::checkers::completion result);
 
   understudy::simulated_cluster& cluster_;
   load_options options_;

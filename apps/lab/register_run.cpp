@@ -9,11 +9,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
-void check_history(understudy::simulated_cluster& cluster, const understudy::checkers::history& history) {
+void check_history(understudy::simulated_cluster& cluster,
+                   const understudy::checkers::history& history) {
   understudy::checkers::search_limits limits;
   limits.memory_bytes = std::size_t{1} << 30u;
-  const auto result =
-      understudy::checkers::check_linearizable(history, understudy::checkers::object_model::cas_register, limits);
+  const auto result = understudy::checkers::check_linearizable(
+      history, understudy::checkers::object_model::cas_register, limits);
   if (result.verdict == understudy::checkers::verdict::not_linearizable)
     cluster.world().fail("not linearizable: " + result.explanation);
   if (result.verdict == understudy::checkers::verdict::undecided)

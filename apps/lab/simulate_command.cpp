@@ -62,11 +62,13 @@ void print_progress(const sweep_result& progress, std::uint64_t seeds) {
   const auto step = std::max<std::uint64_t>(seeds / 10, 1);
   if (!terminal && progress.seeds % step != 0) return;
   std::fprintf(stderr, "%s%llu of %llu seeds, %zu failed%s", terminal ? "\r" : "",
-               static_cast<unsigned long long>(progress.seeds), static_cast<unsigned long long>(seeds),
-               progress.failures.size(), terminal && progress.seeds < seeds ? "" : "\n");
+               static_cast<unsigned long long>(progress.seeds),
+               static_cast<unsigned long long>(seeds), progress.failures.size(),
+               terminal && progress.seeds < seeds ? "" : "\n");
 }
 
-std::string replay_command_line(const simulate_options& args, std::uint64_t seed, const std::string& plan) {
+std::string replay_command_line(const simulate_options& args, std::uint64_t seed,
+                                const std::string& plan) {
   return "lab simulate" + (args.config.empty() ? "" : " --config " + args.config) + " --seed " +
          std::to_string(seed) + (plan.empty() ? "" : " --plan " + plan) + " --trace seed-" +
          std::to_string(seed) + ".html";
@@ -77,11 +79,13 @@ void print_failure(const simulate_options& args, run_options options, std::uint6
   std::fprintf(stderr, "looking for the shortest fault plan with which seed %llu fails\n",
                static_cast<unsigned long long>(seed));
   options.cluster.seed = seed;
-  const auto failure = understudy::run_seed(options.cluster, [&](const understudy::cluster_options& cluster) {
-    auto rerun = options;
-    rerun.cluster = cluster;
-    return understudy::run_scenario([&](const understudy::cluster_options&) { (void)run_register(rerun); }, cluster);
-  });
+  const auto failure =
+      understudy::run_seed(options.cluster, [&](const understudy::cluster_options& cluster) {
+        auto rerun = options;
+        rerun.cluster = cluster;
+        return understudy::run_scenario(
+            [&](const understudy::cluster_options&) { (void)run_register(rerun); }, cluster);
+      });
   if (!failure) throw std::runtime_error{"seed " + std::to_string(seed) + " failed and then held"};
   const auto file = "seed-" + std::to_string(seed) + ".toml";
   const bool saved = static_cast<bool>(std::ofstream{file} << understudy::to_toml(failure->plan));
@@ -141,8 +145,9 @@ int run_one(const simulate_options& args, run_options options) {
   }
   if (trace) {
     trace->failure = error;
-    saved =
-        write_file(args.trace, understudy::trace_page(*trace, "seed " + std::to_string(*args.seed))) && saved;
+    saved = write_file(args.trace,
+                       understudy::trace_page(*trace, "seed " + std::to_string(*args.seed))) &&
+            saved;
   }
   if (!error.empty()) {
     std::cout << error << std::endl;
@@ -200,8 +205,7 @@ void add_simulate_command(CLI::App& app, int& exit_code) {
   command->add_option("--seeds", args->seeds, "How many")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1} << 40u))
       ->capture_default_str();
-  command->add_option("--first-seed", args->first_seed, "The first of them")
-      ->capture_default_str();
+  command->add_option("--first-seed", args->first_seed, "The first of them")->capture_default_str();
   command->add_option("--jobs", args->jobs, "Seeds at a time")
       ->check(CLI::Range(1u, 4096u))
       ->capture_default_str();

@@ -9,8 +9,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::uint32_t read_count(const understudy::toml_reader& reader, const char* key, std::int64_t maximum,
-                     std::uint32_t default_value) {
+std::uint32_t read_count(const understudy::toml_reader& reader, const char* key,
+                         std::int64_t maximum, std::uint32_t default_value) {
   return static_cast<std::uint32_t>(reader.integer_or(key, 1, maximum, default_value));
 }
 

@@ -14,8 +14,9 @@
 ///
 /// Errors: one line naming file, line and key.
 
-#include "apps/lab/register_run.hpp"
 #include <understudy/error.hpp>
+
+#include "apps/lab/register_run.hpp"
 
 #include <string>
 

@@ -37,7 +37,8 @@ void post_after(std::chrono::nanoseconds delay, caf::actor_system& system, const
 void kill_now(const caf::actor& actor) {
   if (!actor) return;
   actor->enqueue(nullptr, caf::make_message_id(caf::message_priority::high),
-               caf::make_message(caf::exit_msg{actor.address(), caf::exit_reason::kill}), nullptr);
+                 caf::make_message(caf::exit_msg{actor.address(), caf::exit_reason::kill}),
+                 nullptr);
 }
 
 }  // namespace understudy

@@ -21,7 +21,8 @@ search_limits bounded_limits(std::size_t polls_max) {
 }
 
 /// The operations that end, in the order of their ends.
-std::vector<std::size_t> sort_by_completion(const history& hist, const std::vector<std::size_t>& subset) {
+std::vector<std::size_t> sort_by_completion(const history& hist,
+                                            const std::vector<std::size_t>& subset) {
   std::vector<std::size_t> completed;
   for (const auto index : subset)
     if (hist[index].completed_at != operation::never) completed.push_back(index);
@@ -30,7 +31,7 @@ std::vector<std::size_t> sort_by_completion(const history& hist, const std::vect
 }
 
 bool prefix_fails(const history& hist, const std::vector<std::size_t>& subset, object_model model,
-                 std::size_t until, const search_limits& limits) {
+                  std::size_t until, const search_limits& limits) {
   const auto states = make_object_states(hist, subset, model, until);
   return search_frontier(*states, limits).verdict == verdict::not_linearizable;
 }
@@ -58,21 +59,24 @@ std::size_t first_failing(const history& hist, const std::vector<std::size_t>& s
 }
 
 /// What can be placed by somebody who stops listening at `until`.
-std::vector<std::size_t> operations_in_prefix(const history& hist, const std::vector<std::size_t>& subset,
-                                    std::size_t until) {
+std::vector<std::size_t> operations_in_prefix(const history& hist,
+                                              const std::vector<std::size_t>& subset,
+                                              std::size_t until) {
   std::vector<std::size_t> visible;
   for (const auto index : subset) {
     const auto& op = hist[index];
     const bool completed = op.completed_at < until;
-    const bool is_mutation = op.f != "read" && op.f != "get" && op.outcome != operation_outcome::failed;
+    const bool is_mutation =
+        op.f != "read" && op.f != "get" && op.outcome != operation_outcome::failed;
     if (op.invoked_at < until && (completed || is_mutation)) visible.push_back(index);
   }
   return visible;
 }
 
 template <class Model>
-std::vector<std::size_t> linearize_prefix(const history& hist, const std::vector<std::size_t>& subset,
-                                     std::size_t until) {
+std::vector<std::size_t> linearize_prefix(const history& hist,
+                                          const std::vector<std::size_t>& subset,
+                                          std::size_t until) {
   const auto visible = operations_in_prefix(hist, subset, until);
   const Model model;
   const auto limits = bounded_limits(2048);
@@ -83,7 +87,7 @@ std::vector<std::size_t> linearize_prefix(const history& hist, const std::vector
 }  // namespace
 
 search_result find_counterexample(const history& hist, const std::vector<std::size_t>& subset,
-                          object_model model, std::size_t blocked) {
+                                  object_model model, std::size_t blocked) {
   search_result result;
   result.verdict = verdict::not_linearizable;
   result.blocked = first_failing(hist, subset, model, blocked);

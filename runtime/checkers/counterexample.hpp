@@ -13,6 +13,6 @@ namespace understudy::checkers {
 
 /// `blocked`: the operation at whose end the search of the whole history had no candidate left.
 search_result find_counterexample(const history& hist, const std::vector<std::size_t>& subset,
-                          object_model model, std::size_t blocked);
+                                  object_model model, std::size_t blocked);
 
 }  // namespace understudy::checkers

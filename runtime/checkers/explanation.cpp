@@ -11,8 +11,8 @@ namespace {
 constexpr std::size_t linearized_shown_max = 6;
 constexpr std::size_t unplaced_shown_max = 12;
 
-std::string format_operations(const history& hist, const std::vector<std::size_t>& indices, std::size_t from,
-                     std::size_t to) {
+std::string format_operations(const history& hist, const std::vector<std::size_t>& indices,
+                              std::size_t from, std::size_t to) {
   std::string text;
   for (auto i = from; i < to; ++i) text += "    " + to_text_with_location(hist[indices[i]]) + "\n";
   return text;

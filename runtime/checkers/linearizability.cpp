@@ -18,7 +18,8 @@ bool is_relevant(const operation& op) {
 
 }  // namespace
 
-std::vector<std::pair<std::string, std::vector<std::size_t>>> operations_by_key(const history& hist) {
+std::vector<std::pair<std::string, std::vector<std::size_t>>> operations_by_key(
+    const history& hist) {
   std::map<std::string, std::vector<std::size_t>> keys;
   for (std::size_t i = 0; i < hist.size(); ++i)
     if (is_relevant(hist[i])) keys[hist[i].key].push_back(i);
@@ -26,7 +27,7 @@ std::vector<std::pair<std::string, std::vector<std::size_t>>> operations_by_key(
 }
 
 linearizability_result check_linearizable(const history& hist, object_model model,
-                                   const search_limits& limits) {
+                                          const search_limits& limits) {
   return check_keys(hist, [&](const std::vector<std::size_t>& subset) {
     const auto states = make_object_states(hist, subset, model, hist.event_count());
     const auto outcome = search_frontier(*states, limits);

@@ -22,15 +22,16 @@ struct linearizability_result {
   enum verdict verdict = verdict::linearizable;
   std::string key;          ///< the first one that is not linearizable, or not decided
   std::string explanation;  ///< lines for a person; empty when linearizable
-  search_result details;      ///< of that key; indices are of the whole history
+  search_result details;    ///< of that key; indices are of the whole history
 };
 
 /// By the two models of ours.
 linearizability_result check_linearizable(const history& hist, object_model model,
-                                   const search_limits& limits = {});
+                                          const search_limits& limits = {});
 
 /// What the checkers of single keys see: the operations that matter, by key.
-std::vector<std::pair<std::string, std::vector<std::size_t>>> operations_by_key(const history& hist);
+std::vector<std::pair<std::string, std::vector<std::size_t>>> operations_by_key(
+    const history& hist);
 
 /// Why a key's operations are not linearizable, in lines.
 std::string explain(const history& hist, const std::string& key, const search_result& search);
@@ -55,7 +56,7 @@ linearizability_result check_keys(const history& hist, Search search) {
 /// By any sequential model.
 template <sequential_model Model>
 linearizability_result check_linearizable(const history& hist, const Model& model,
-                                   const search_limits& limits = {}) {
+                                          const search_limits& limits = {}) {
   return check_keys(hist, [&](const std::vector<std::size_t>& subset) {
     return wing_gong_search<Model>{hist, subset, model, limits}.run();
   });

@@ -38,7 +38,8 @@ const std::string* first_difference(const replica_contents& a, const replica_con
 
 }  // namespace
 
-reconciliation_result reconcile(const request_outcomes& outcomes, const std::vector<std::string>& applied) {
+reconciliation_result reconcile(const request_outcomes& outcomes,
+                                const std::vector<std::string>& applied) {
   std::map<std::string, std::size_t> apply_counts;
   for (const auto& name : applied) ++apply_counts[name];
   reconciliation_result result;
@@ -62,8 +63,9 @@ convergence_result check_convergence(const std::map<std::string, replica_content
     const auto* key = first_difference(contents, other);
     if (key == nullptr) continue;
     return {false, first, name, *key,
-            "key " + format_value(*key) + ": replica " + first + " has " + describe_value(contents, *key) +
-                ", replica " + name + " has " + describe_value(other, *key) + "\n"};
+            "key " + format_value(*key) + ": replica " + first + " has " +
+                describe_value(contents, *key) + ", replica " + name + " has " +
+                describe_value(other, *key) + "\n"};
   }
   return {};
 }
@@ -73,8 +75,8 @@ convergence_result check_convergence(const std::map<std::string, std::string>& d
     const auto& [first, expected] = *digests.begin();
     if (digest == expected) continue;
     return {false, first, name, "",
-            "replica " + first + " has digest " + format_value(expected) + ", replica " + name + " has " +
-                format_value(digest) + "\n"};
+            "replica " + first + " has digest " + format_value(expected) + ", replica " + name +
+                " has " + format_value(digest) + "\n"};
   }
   return {};
 }

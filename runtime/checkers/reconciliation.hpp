@@ -24,14 +24,15 @@ struct request_outcomes {
 struct reconciliation_result {
   std::vector<std::string> lost;        ///< acknowledged, and not there
   std::vector<std::string> duplicated;  ///< there more than once
-  std::vector<std::string> unexpected;     ///< there, though rejected or never asked
+  std::vector<std::string> unexpected;  ///< there, though rejected or never asked
   std::string explanation;              ///< empty when all is as it should be
   bool ok() const { return lost.empty() && duplicated.empty() && unexpected.empty(); }
 };
 
 /// `applied`: the requests whose effect the final state has, in any order, each as often as it has
 /// it.
-reconciliation_result reconcile(const request_outcomes& outcomes, const std::vector<std::string>& applied);
+reconciliation_result reconcile(const request_outcomes& outcomes,
+                                const std::vector<std::string>& applied);
 
 using replica_contents = std::map<std::string, std::string>;  ///< key to value, or key to digest
 

@@ -1,7 +1,8 @@
 #include "runtime/cluster/cluster_id_actor.hpp"
 
-#include "runtime/cluster/node_discovered.hpp"
 #include <understudy/actor.hpp>
+
+#include "runtime/cluster/node_discovered.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -53,7 +54,7 @@ class cluster_id_actor final : public node_actor {
     for (const auto& other : node().nodes)
       if (other.id != node().id)
         (void)send_frame<message::ClusterIdQuery>({other.id, key()}, {},
-                                                [this](auto query) { query.setRound(round_); });
+                                                  [this](auto query) { query.setRound(round_); });
     maybe_generate_id();
     after(node().timing.heartbeat_timeout / 4, [this] { query_peers(); });
   }
@@ -66,7 +67,8 @@ class cluster_id_actor final : public node_actor {
   }
 
   void maybe_generate_id() {
-    if (is_first_node() && peers_without_id_.size() == peer_count()) persist({node().ports.random->next() | 1});
+    if (is_first_node() && peers_without_id_.size() == peer_count())
+      persist({node().ports.random->next() | 1});
   }
 
   /// On the disk first: what others have learnt must not be made anew after a crash.
@@ -75,7 +77,8 @@ class cluster_id_actor final : public node_actor {
     run_job(
         lane::bulk,
         [id, disk = node().ports.disk] {
-          return load_cluster_id(*disk) == id ? status{understudy::done{}} : store_cluster_id(*disk, id);
+          return load_cluster_id(*disk) == id ? status{understudy::done{}}
+                                              : store_cluster_id(*disk, id);
         },
         [this, id](const status& stored) {
           storing_ = false;  // after a failure the next round or start tries again

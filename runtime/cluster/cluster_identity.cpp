@@ -57,12 +57,13 @@ std::string format_cluster_id(cluster_id id) {
 namespace rules {
 
 std::string check_same_cluster(const std::string& cluster, const node_identity& self,
-                     const node_identity& other, const endpoint& expected_address) {
+                               const node_identity& other, const endpoint& expected_address) {
   if (mutant(bug::foreign_nodes_linked)) return {};
   if (!self.id.is_none() && !other.id.is_none()) {
     if (self.id == other.id) return {};
-    return "node '" + other.name + "' (cluster id " + format_cluster_id(other.id) + ") and node '" + self.name +
-           "' (" + format_cluster_id(self.id) + ") belong to two clusters that are both named '" + cluster +
+    return "node '" + other.name + "' (cluster id " + format_cluster_id(other.id) + ") and node '" +
+           self.name + "' (" + format_cluster_id(self.id) +
+           ") belong to two clusters that are both named '" + cluster +
            "': correct the address in the configuration file of one of them, or the data "
            "directory if it was taken from the other cluster";
   }
@@ -70,8 +71,8 @@ std::string check_same_cluster(const std::string& cluster, const node_identity& 
   const auto claimed = parse_endpoint(other.address);
   if (claimed && may_be_same_endpoint(*claimed, expected_address)) return {};
   return "node '" + other.name + "' is at " + other.address +
-         " by its own configuration file and at " + to_string(expected_address) + " by that of node '" +
-         self.name + "': they belong to two clusters named '" + cluster +
+         " by its own configuration file and at " + to_string(expected_address) +
+         " by that of node '" + self.name + "': they belong to two clusters named '" + cluster +
          "', or the files have to be made the same";
 }
 

@@ -10,8 +10,9 @@
 ///
 /// cluster_identity is thread-safe; the functions on files block.
 
-#include "messages/ids.hpp"
 #include <understudy/config.hpp>
+
+#include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
 #include "runtime/ports/disk.hpp"
 
@@ -64,7 +65,7 @@ struct node_identity {
 /// Why `other` is taken for a node of another cluster named `cluster`; empty: it is not.
 /// `known_at`: where this node's configuration has it.
 std::string check_same_cluster(const std::string& cluster, const node_identity& self,
-                     const node_identity& other, const endpoint& expected_address);
+                               const node_identity& other, const endpoint& expected_address);
 
 }  // namespace rules
 }  // namespace understudy

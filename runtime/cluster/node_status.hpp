@@ -32,7 +32,7 @@ struct node_status_changed {
   node_id node;
   node_state state = node_state::unknown;
   std::uint64_t version = 0;
-  std::string reason;     ///< plain words to follow its name: "was not heard for 412 ms"
+  std::string reason;          ///< plain words to follow its name: "was not heard for 412 ms"
   bool process_ended = false;  ///< the process that was heard before has died, as it seems
 };
 

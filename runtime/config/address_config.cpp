@@ -1,6 +1,7 @@
 #include "runtime/config/address_config.hpp"
 
 #include <understudy/config.hpp>
+
 #include "runtime/config/toml_reader.hpp"
 
 #include <algorithm>
@@ -19,7 +20,8 @@ std::vector<ip_prefix> read_addresses(const toml_reader& from) {
   for (const auto& text : from.strings_or("addresses", {})) {
     auto address = parse_ip_prefix(text);
     if (!address) from.fail("addresses", address.error().text);
-    if (std::ranges::any_of(addresses, [&](const auto& each) { return is_same_address(each, *address); }))
+    if (std::ranges::any_of(addresses,
+                            [&](const auto& each) { return is_same_address(each, *address); }))
       from.fail("addresses", text + " stands twice");
     addresses.push_back(*address);
   }
@@ -29,7 +31,7 @@ std::vector<ip_prefix> read_addresses(const toml_reader& from) {
 }
 
 void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix>& addresses,
-                   const std::vector<node_config>& nodes) {
+                            const std::vector<node_config>& nodes) {
   const auto check = [&](const std::string& node, const std::string& key, const endpoint& bound) {
     const auto node_address = parse_ip_prefix(bound.host);
     for (const auto& address : addresses)
@@ -45,11 +47,13 @@ void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix
   }
 }
 
-address_config read_address_group(const toml_reader& from, std::size_t nodes, const timing& timings) {
-  address_config config{default_group(nodes, timings, address_lease_heartbeats), read_addresses(from)};
+address_config read_address_group(const toml_reader& from, std::size_t nodes,
+                                  const timing& timings) {
+  address_config config{default_group(nodes, timings, address_lease_heartbeats),
+                        read_addresses(from)};
   read_group(from, nodes, config);
-  config.kernel_lifetime_s =
-      static_cast<unsigned>(from.integer_or("kernel_lifetime_s", 0, 3600, config.kernel_lifetime_s));
+  config.kernel_lifetime_s = static_cast<unsigned>(
+      from.integer_or("kernel_lifetime_s", 0, 3600, config.kernel_lifetime_s));
   config.announce_interval = std::chrono::seconds{
       from.integer_or("announce_every_s", 1, 86'400, config.announce_interval.count())};
   return config;

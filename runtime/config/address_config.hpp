@@ -31,9 +31,10 @@ std::vector<ip_prefix> read_addresses(const toml_reader& from);
 /// None of them may be what a node listens at: it is on one machine at a time. Throws config_error,
 /// with the place of `addresses`.
 void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix>& addresses,
-                   const std::vector<node_config>& nodes);
+                            const std::vector<node_config>& nodes);
 
 /// All of them but `interface`; throws config_error.
-address_config read_address_group(const toml_reader& from, std::size_t nodes, const timing& timings);
+address_config read_address_group(const toml_reader& from, std::size_t nodes,
+                                  const timing& timings);
 
 }  // namespace understudy

@@ -21,8 +21,8 @@ probe_kind read_kind(const toml_reader& from, probe_kind fallback) {
   return chosen == "command" ? probe_kind::command : probe_kind::tcp;
 }
 
-void require_probe_kind(const toml_reader& from, std::initializer_list<const char*> keys, probe_kind kind,
-              probe_kind actual) {
+void require_probe_kind(const toml_reader& from, std::initializer_list<const char*> keys,
+                        probe_kind kind, probe_kind actual) {
   for (const auto* key : keys)
     if (kind != actual && from.has(key))
       from.fail(key, std::string{"is for type = \""} + name_of(kind) + "\"; this check is \"" +
@@ -61,12 +61,13 @@ void read_command(const toml_reader& from, probe_request& out) {
 }  // namespace
 
 check_config read_check(const toml_reader& from, const check_config& fallback) {
-  from.allow_only({"type", "interval_ms", "timeout_ms", "rise", "fall", "path", "host", "status_min",
-              "status_max", "command"});
+  from.allow_only({"type", "interval_ms", "timeout_ms", "rise", "fall", "path", "host",
+                   "status_min", "status_max", "command"});
   auto check = fallback;
   auto& probe = check.probe;
   probe.kind = read_kind(from, probe.kind);
-  require_probe_kind(from, {"path", "host", "status_min", "status_max"}, probe_kind::http, probe.kind);
+  require_probe_kind(from, {"path", "host", "status_min", "status_max"}, probe_kind::http,
+                     probe.kind);
   require_probe_kind(from, {"command"}, probe_kind::command, probe.kind);
   check.interval =
       milliseconds{from.integer_or("interval_ms", 5, hour_ms, fallback.interval.count())};

@@ -6,8 +6,8 @@
 /// ["/path", "argument"]). What a check does not say is as in `otherwise`.
 /// Errors: throws config_error.
 
-#include "runtime/config/toml_reader.hpp"
 #include "runtime/cluster/health_check.hpp"
+#include "runtime/config/toml_reader.hpp"
 
 namespace understudy {
 

@@ -9,8 +9,8 @@ namespace understudy {
 namespace {
 
 template <class Named>
-std::string unknown_name_message(const cluster_config& config, std::string_view kind, std::string_view name,
-                       const std::vector<Named>& candidates) {
+std::string unknown_name_message(const cluster_config& config, std::string_view kind,
+                                 std::string_view name, const std::vector<Named>& candidates) {
   std::string names;
   for (const auto& each : candidates) names += (names.empty() ? "" : ", ") + each.name;
   return config.file + ": there is no " + std::string{kind} + " " + std::string{name} +

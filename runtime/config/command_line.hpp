@@ -1,7 +1,7 @@
 #pragma once
 /// What every program does before its command: it takes standard descriptors of its own, finds its
-/// configuration file, and says what is wrong with a name. A command that was given a wrong name must say so, and never that
-/// all is well.
+/// configuration file, and says what is wrong with a name. A command that was given a wrong name
+/// must say so, and never that all is well.
 
 #include <understudy/config.hpp>
 
@@ -10,9 +10,9 @@
 
 namespace understudy {
 
-/// First of all in main(). A program may be started with standard descriptors closed (`kv run >&-`).
-/// The next files that it opens would take their numbers, and what is printed would be written into
-/// these: log lines into the change log. So closed ones lead to /dev/null.
+/// First of all in main(). A program may be started with standard descriptors closed (`kv run
+/// >&-`). The next files that it opens would take their numbers, and what is printed would be
+/// written into these: log lines into the change log. So closed ones lead to /dev/null.
 void reserve_standard_descriptors();
 
 /// The file that is read without --config: the one that UNDERSTUDY_CONFIG names, else PROGRAM.toml

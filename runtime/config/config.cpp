@@ -18,7 +18,7 @@ void read_duration(const toml_reader& from, const char* key, milliseconds& out) 
 
 void read_timing(const toml_reader& from, timing& out) {
   from.allow_only({"heartbeat_ms", "heartbeat_silence_max_ms", "phi_threshold", "leader_beat_ms",
-              "election_timeout_min_ms", "work_max_ms", "request_timeout_ms"});
+                   "election_timeout_min_ms", "work_max_ms", "request_timeout_ms"});
   read_duration(from, "heartbeat_ms", out.heartbeat);
   read_duration(from, "heartbeat_silence_max_ms", out.heartbeat_timeout);
   out.phi_threshold = from.number_or("phi_threshold", 1, 100, out.phi_threshold);
@@ -27,7 +27,8 @@ void read_timing(const toml_reader& from, timing& out) {
   read_duration(from, "work_max_ms", out.stall_timeout);
   read_duration(from, "request_timeout_ms", out.request_timeout);
   // Otherwise clients would send the next leader the request that made the last one fail.
-  if (!from.has("work_max_ms")) out.stall_timeout = std::max(out.stall_timeout, 2 * out.request_timeout);
+  if (!from.has("work_max_ms"))
+    out.stall_timeout = std::max(out.stall_timeout, 2 * out.request_timeout);
   if (out.stall_timeout <= out.request_timeout)
     from.fail("work_max_ms", "must be more than request_timeout_ms (" +
                                  std::to_string(out.request_timeout.count()) + "), is " +
@@ -38,7 +39,8 @@ void read_timing(const toml_reader& from, timing& out) {
                                               std::to_string(out.heartbeat_timeout.count()));
   if (out.election_timeout_min < 2 * out.leader_heartbeat)
     from.fail("election_timeout_min_ms", "must be at least twice leader_beat_ms (" +
-                                             std::to_string(out.leader_heartbeat.count()) + "), is " +
+                                             std::to_string(out.leader_heartbeat.count()) +
+                                             "), is " +
                                              std::to_string(out.election_timeout_min.count()));
 }
 
@@ -164,16 +166,16 @@ void read_services(const toml_reader& file, const config_schema& schema, cluster
       file.fail("service." + name, "missing; add a table [service." + name + "]");
 }
 
-void read_singletons(const toml_reader& file, const config_schema& schema,
-                     cluster_config& out) {
+void read_singletons(const toml_reader& file, const config_schema& schema, cluster_config& out) {
   const auto& known = schema.singletons;
   for (const auto& name : known)
     out.singletons.push_back(default_singleton(name, out.nodes.size(), out.timing));
   for (const auto& [name, from] : file.tables_of("singleton")) {
     const auto it = std::find(known.begin(), known.end(), name);
     if (it == known.end())
-      from.fail("", known.empty() ? "this program has no singletons"
-                                  : "this program has no such singleton; it has " + join_with_or(known));
+      from.fail("", known.empty()
+                        ? "this program has no singletons"
+                        : "this program has no such singleton; it has " + join_with_or(known));
     out.singletons[static_cast<std::size_t>(it - known.begin())] =
         read_singleton(name, from, out.nodes.size(), out.timing);
   }
@@ -261,7 +263,7 @@ void check_priorities(const toml_reader& file, const cluster_config& config) {
 
 /// Each would take the address away from the other.
 void check_addresses_unique(const toml_reader& from, const std::vector<ip_prefix>& addresses,
-                     const std::vector<service_config>& others) {
+                            const std::vector<service_config>& others) {
   for (const auto& other : others)
     for (const auto& address : addresses)
       if (other.addresses && std::ranges::any_of(other.addresses->addresses, [&](const auto& each) {
@@ -294,7 +296,7 @@ void read_service_addresses(const toml_reader& file, cluster_config& out) {
 
 void read_log(const toml_reader& from, log_config& out) {
   from.allow_only({"retain_bytes", "retain_seconds", "snapshot_bytes", "snapshot_bytes_per_second",
-              "snapshots_at_once", "segment_bytes", "losses_bytes"});
+                   "snapshots_at_once", "segment_bytes", "losses_bytes"});
   const auto bytes = [&from](const char* key, std::int64_t low, std::uint64_t& value) {
     value = static_cast<std::uint64_t>(
         from.integer_or(key, low, std::int64_t{1} << 40, static_cast<std::int64_t>(value)));

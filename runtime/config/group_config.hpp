@@ -14,7 +14,7 @@ class toml_reader;
 struct group_config {
   bool uses_lease = true;  ///< else "heartbeat": two may be active on two sides of a partition
   std::chrono::milliseconds heartbeat{100};
-  unsigned missed_heartbeats = 4;         ///< heartbeats: then the active one's node is taken for gone
+  unsigned missed_heartbeats = 4;  ///< heartbeats: then the active one's node is taken for gone
   unsigned lease_heartbeats = 10;  ///< of the default of lease_length
   std::chrono::milliseconds lease_duration{1000};
   std::int64_t drift_ppm = 10'000;  ///< no clock runs faster or slower than that

@@ -49,9 +49,11 @@ result<ip_prefix> parse_ip_prefix(std::string_view text) {
     const auto* last = digits.data() + digits.size();
     const auto [end, error] = std::from_chars(digits.data(), last, parsed.length);
     if (error != std::errc{} || end != last || parsed.length == 0 || parsed.length > length_max)
-      return invalid_prefix(text, parsed.v6 ? "the prefix must be 1 to 128" : "the prefix must be 1 to 32");
+      return invalid_prefix(
+          text, parsed.v6 ? "the prefix must be 1 to 128" : "the prefix must be 1 to 32");
   }
-  if (is_reserved(parsed)) return invalid_prefix(text, "multicast, loopback and unspecified do not move");
+  if (is_reserved(parsed))
+    return invalid_prefix(text, "multicast, loopback and unspecified do not move");
   return parsed;
 }
 

@@ -50,7 +50,7 @@ void node_validator::add(const toml_reader& from, const node_config& node) {
 
 // Two nodes on two machines may both listen at the wildcard address, but not one node twice.
 void node_validator::add_listener(const toml_reader& from, const node_config& node,
-                               const std::string& key, const endpoint& address) {
+                                  const std::string& key, const endpoint& address) {
   for (const auto& other : listeners_) {
     if (other.address.port != address.port) continue;
     auto same_node = other.node == node.name;
@@ -59,7 +59,8 @@ void node_validator::add_listener(const toml_reader& from, const node_config& no
     if (same_node ? same_host || overlaps : same_host && !overlaps)
       from.fail(key, to_string(address) + " is taken by node " + other.node + "'s " + other.key);
   }
-  const bool is_public = std::find(public_keys_.begin(), public_keys_.end(), key) != public_keys_.end();
+  const bool is_public =
+      std::find(public_keys_.begin(), public_keys_.end(), key) != public_keys_.end();
   if (!address.is_loopback() && !insecure_ && !is_public)
     from.fail(key, to_string(address) +
                        " is beyond loopback: that needs TLS, which is not available yet, or "

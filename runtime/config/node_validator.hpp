@@ -2,8 +2,9 @@
 /// Compares the nodes of a configuration: no two may share a name, a listener or a data directory.
 /// Used only inside runtime/config; throws config_error.
 
-#include "messages/ids.hpp"
 #include <understudy/config.hpp>
+
+#include "messages/ids.hpp"
 #include "runtime/config/toml_reader.hpp"
 
 #include <map>
@@ -38,7 +39,8 @@ class node_validator {
   std::vector<std::string> public_keys_;
   std::map<node_id, std::string> names_;
   std::vector<listener> listeners_;
-  std::map<std::pair<std::string, std::string>, std::string> data_directories_;  ///< (host, directory): node
+  std::map<std::pair<std::string, std::string>, std::string>
+      data_directories_;  ///< (host, directory): node
 };
 
 }  // namespace understudy

@@ -13,7 +13,8 @@ constexpr std::string_view needs_replication_to_acknowledge =
     "there is nothing to acknowledge with replication = \"none\"; leave it out";
 constexpr std::string_view needs_replication =
     "there is nothing to keep with replication = \"none\"; leave it out";
-constexpr std::string_view needs_leader_follower = "needs replication = \"leader-follower\"; leave it out";
+constexpr std::string_view needs_leader_follower =
+    "needs replication = \"leader-follower\"; leave it out";
 
 constexpr std::string_view needs_multi_writer =
     "conflicts arise only with replication = \"leader-leader\" or \"leaderless\"; leave it out";
@@ -82,7 +83,8 @@ constexpr pattern_labels stateless_labels{
     "is not replicated: every node answers, and nobody leads it",
     "is not replicated: the configuration file says which nodes run it"};
 
-constexpr pattern_labels leader_follower_labels{"leader", "follower", "leads", "follows", "LEADER", "", ""};
+constexpr pattern_labels leader_follower_labels{"leader", "follower", "leads", "follows",
+                                                "LEADER", "",         ""};
 
 constexpr pattern_labels leader_leader_labels{
     "leader",
@@ -105,11 +107,12 @@ constexpr pattern_labels leaderless_labels{
     "stays on the nodes that it began with: its copies do not move"};
 
 constexpr std::array<pattern_traits, 4> patterns{{
-    {replication_pattern::none, "none", acknowledgement::quorum, none_rejects, std::nullopt, stateless_labels},
+    {replication_pattern::none, "none", acknowledgement::quorum, none_rejects, std::nullopt,
+     stateless_labels},
     {replication_pattern::leader_follower, "leader-follower", acknowledgement::quorum,
      leader_follower_rejects, "", leader_follower_labels},
-    {replication_pattern::leader_leader, "leader-leader", acknowledgement::async, leader_leader_rejects,
-     "/leaders", leader_leader_labels},
+    {replication_pattern::leader_leader, "leader-leader", acknowledgement::async,
+     leader_leader_rejects, "/leaders", leader_leader_labels},
     {replication_pattern::leaderless, "leaderless", acknowledgement::quorum, leaderless_rejects,
      "/owners", leaderless_labels, true, true},
 }};

@@ -27,9 +27,10 @@ singleton_config read_singleton(std::string name, const toml_reader& from, std::
       {"safety", "heartbeat_ms", "missed", "lease_ms", "drift_ppm", "drain_ms", "requests_max"});
   auto config = default_singleton(std::move(name), nodes, timings);
   read_group(from, nodes, config);
-  config.drain_timeout = milliseconds{from.integer_or("drain_ms", 1, 3'600'000, config.drain_timeout.count())};
-  config.requests_max = static_cast<std::uint64_t>(
-      from.integer_or("requests_max", 1, 1'000'000, static_cast<std::int64_t>(config.requests_max)));
+  config.drain_timeout =
+      milliseconds{from.integer_or("drain_ms", 1, 3'600'000, config.drain_timeout.count())};
+  config.requests_max = static_cast<std::uint64_t>(from.integer_or(
+      "requests_max", 1, 1'000'000, static_cast<std::int64_t>(config.requests_max)));
   return config;
 }
 

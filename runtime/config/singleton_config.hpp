@@ -13,7 +13,7 @@ namespace understudy {
 struct singleton_config : group_config {
   std::string name{};
   std::chrono::milliseconds drain_timeout{5000};  ///< what an instance may take to end in order
-  std::uint64_t requests_max = 10'000;    ///< that a node keeps without outcome
+  std::uint64_t requests_max = 10'000;            ///< that a node keeps without outcome
 };
 
 /// See default_group().

@@ -4,8 +4,9 @@
 /// Errors: invalid_config: "file: cannot be read: why", "file:line: not valid TOML: why", or what
 /// the reader threw as config_error.
 
-#include "runtime/config/toml_reader.hpp"
 #include <understudy/error.hpp>
+
+#include "runtime/config/toml_reader.hpp"
 
 #include <functional>
 #include <string>

@@ -99,7 +99,8 @@ void toml_reader::fail(std::string_view key, const std::string& problem) const {
   location(key).fail(problem);
 }
 
-void toml_reader::fail_wrong_type(std::string_view key, const toml::node& actual, const char* expected) const {
+void toml_reader::fail_wrong_type(std::string_view key, const toml::node& actual,
+                                  const char* expected) const {
   fail(key, std::string{"must be "} + expected + ", is " + type_name(actual));
 }
 
@@ -113,7 +114,7 @@ void toml_reader::allow_only(const std::vector<std::string>& keys) const {
   if (first == nullptr) return;
   auto suggestion = closest_match(first->str(), keys);
   fail(first->str(), suggestion.empty() ? "unknown key; known are " + join_with_or(keys)
-                                   : "unknown key; did you mean " + suggestion + "?");
+                                        : "unknown key; did you mean " + suggestion + "?");
 }
 
 std::string toml_reader::string(std::string_view key) const {
@@ -172,7 +173,7 @@ bool toml_reader::boolean_or(std::string_view key, bool fallback) const {
 }
 
 std::vector<std::string> toml_reader::strings_or(std::string_view key,
-                                               std::vector<std::string> fallback) const {
+                                                 std::vector<std::string> fallback) const {
   const auto* node = find(key);
   if (node == nullptr) return fallback;
   if (!node->is_array()) fail_wrong_type(key, *node, "an array of strings");
@@ -193,7 +194,8 @@ std::vector<std::string> toml_reader::keys() const {
 std::optional<toml_reader> toml_reader::table(std::string_view key) const {
   const auto* node = find(key);
   if (node == nullptr) return std::nullopt;
-  if (!node->is_table()) fail_wrong_type(key, *node, ("a table: [" + dotted_key(key) + "]").c_str());
+  if (!node->is_table())
+    fail_wrong_type(key, *node, ("a table: [" + dotted_key(key) + "]").c_str());
   return toml_reader{*node->as_table(), dotted_key(key), *file_};
 }
 

@@ -61,7 +61,8 @@ class toml_reader {
   bool boolean_or(std::string_view key, bool fallback) const;
 
   /// An array of strings.
-  std::vector<std::string> strings_or(std::string_view key, std::vector<std::string> fallback) const;
+  std::vector<std::string> strings_or(std::string_view key,
+                                      std::vector<std::string> fallback) const;
   /// Every key, in alphabetical order.
   std::vector<std::string> keys() const;
 
@@ -74,7 +75,8 @@ class toml_reader {
   const toml::node* find(std::string_view key) const { return table_->get(key); }
   std::string dotted_key(std::string_view key) const;
   std::uint32_t line_of(std::string_view key) const;
-  [[noreturn]] void fail_wrong_type(std::string_view key, const toml::node& actual, const char* expected) const;
+  [[noreturn]] void fail_wrong_type(std::string_view key, const toml::node& actual,
+                                    const char* expected) const;
 
   const toml::table* table_;
   std::string path_;

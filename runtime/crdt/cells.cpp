@@ -10,22 +10,28 @@ namespace {
 
 enum cell_flags : unsigned char { cell_resets = 1, cell_sets = 2, cell_increments = 4 };
 
-void reset_cell(cell& target, const cell_change* change, const entry& writer_entry, const cell_map::tag_resolver& dot_of) {
-  std::erase_if(target.siblings, [&](const sibling& each) { return writer_entry.supersedes(dot_of(each.tag)); });
+void reset_cell(cell& target, const cell_change* change, const entry& writer_entry,
+                const cell_map::tag_resolver& dot_of) {
+  std::erase_if(target.siblings,
+                [&](const sibling& each) { return writer_entry.supersedes(dot_of(each.tag)); });
   if (change == nullptr) return;
   for (const auto& each : change->observed_totals)
-    reset_contribution(target, {each.origin, writer_entry.context[each.origin]}, each.total, dot_of);
+    reset_contribution(target, {each.origin, writer_entry.context[each.origin]}, each.total,
+                       dot_of);
 }
 
-void add_increment(cell& target, const cell_change::counter_increment& increment, const entry& writer_entry, std::uint64_t tag,
-         const cell_map::tag_resolver& dot_of) {
-  const auto existing = std::ranges::find_if(
-      target.contributions, [&](const contribution& each) { return dot_of(each.tag).origin == writer_entry.id.origin; });
+void add_increment(cell& target, const cell_change::counter_increment& increment,
+                   const entry& writer_entry, std::uint64_t tag,
+                   const cell_map::tag_resolver& dot_of) {
+  const auto existing = std::ranges::find_if(target.contributions, [&](const contribution& each) {
+    return dot_of(each.tag).origin == writer_entry.id.origin;
+  });
   if (existing != target.contributions.end()) {
     existing->tag = tag;
     existing->total = increment.total;
   } else {  // what it had added before was taken, if anything
-    target.contributions.push_back({tag, increment.total, writer_entry.id.number - 1, wrapping_sub(increment.total, increment.amount)});
+    target.contributions.push_back({tag, increment.total, writer_entry.id.number - 1,
+                                    wrapping_sub(increment.total, increment.amount)});
   }
 }
 
@@ -74,9 +80,11 @@ std::int64_t cell::counter_value(std::int64_t base) const {
   return static_cast<std::int64_t>(std::clamp<wide>(result, bounds::min(), bounds::max()));
 }
 
-void reset_contribution(cell& target, const dot& until, std::int64_t total, const cell_map::tag_resolver& dot_of) {
-  const auto it = std::ranges::find_if(
-      target.contributions, [&](const contribution& each) { return dot_of(each.tag).origin == until.origin; });
+void reset_contribution(cell& target, const dot& until, std::int64_t total,
+                        const cell_map::tag_resolver& dot_of) {
+  const auto it = std::ranges::find_if(target.contributions, [&](const contribution& each) {
+    return dot_of(each.tag).origin == until.origin;
+  });
   if (it == target.contributions.end() || until.number <= it->reset_until) return;
   it->reset_until = until.number;
   it->reset_total = total;
@@ -97,7 +105,8 @@ void cell_map::drop_empty() {
   std::erase_if(cells_, [](const cell& each) { return each.empty(); });
 }
 
-void cell_map::apply(const cell_delta& delta, const entry& writer_entry, std::uint64_t tag, const tag_resolver& dot_of) {
+void cell_map::apply(const cell_delta& delta, const entry& writer_entry, std::uint64_t tag,
+                     const tag_resolver& dot_of) {
   const auto find_change = [&](std::string_view wanted_id) -> const cell_change* {
     const auto it = std::ranges::lower_bound(delta.changes, wanted_id, {}, &cell_change::id);
     return it != delta.changes.end() && it->id == wanted_id ? &*it : nullptr;
@@ -118,22 +127,25 @@ void cell_map::remove_superseded(const entry& writer_entry, const tag_resolver& 
   drop_empty();
 }
 
-std::vector<observed_total> observed_totals_of(const cell& observed, const cell_map::tag_resolver& dot_of) {
+std::vector<observed_total> observed_totals_of(const cell& observed,
+                                               const cell_map::tag_resolver& dot_of) {
   std::vector<observed_total> totals;
-  for (const auto& each : observed.contributions) totals.push_back({dot_of(each.tag).origin, each.total});
+  for (const auto& each : observed.contributions)
+    totals.push_back({dot_of(each.tag).origin, each.total});
   return totals;
 }
 
 cell_delta cell_map::make_reset_delta(const tag_resolver& dot_of) const {
   cell_delta delta{true, {}};
   for (const auto& each : cells_)
-    if (!each.contributions.empty()) delta.changes.push_back({each.id, true, observed_totals_of(each, dot_of)});
+    if (!each.contributions.empty())
+      delta.changes.push_back({each.id, true, observed_totals_of(each, dot_of)});
   return delta;
 }
 
-std::optional<cell_change::counter_increment> cell_map::make_increment(origin_id origin, std::string_view id,
-                                                   std::int64_t old_value, std::int64_t new_value,
-                                                   const tag_resolver& dot_of) const {
+std::optional<cell_change::counter_increment> cell_map::make_increment(
+    origin_id origin, std::string_view id, std::int64_t old_value, std::int64_t new_value,
+    const tag_resolver& dot_of) const {
   contribution existing;
   if (const auto* found = find(id))
     for (const auto& each : found->contributions)
@@ -142,7 +154,8 @@ std::optional<cell_change::counter_increment> cell_map::make_increment(origin_id
   using bounds = std::numeric_limits<std::int64_t>;
   std::int64_t amount = 0;
   std::int64_t net_value = 0;
-  if (old_value == bounds::min() || old_value == bounds::max() || __builtin_sub_overflow(new_value, old_value, &amount) ||
+  if (old_value == bounds::min() || old_value == bounds::max() ||
+      __builtin_sub_overflow(new_value, old_value, &amount) ||
       __builtin_add_overflow(existing.net_value(), amount, &net_value))
     return std::nullopt;
   return cell_change::counter_increment{amount, wrapping_add(existing.total, amount)};
@@ -154,7 +167,7 @@ void cell_delta::encode(std::string& out) const {
   for (const auto& each : changes) {
     put_text(each.id, out);
     out.push_back(static_cast<char>((each.resets ? cell_resets : 0) | (each.value ? cell_sets : 0) |
-                                   (each.increment ? cell_increments : 0)));
+                                    (each.increment ? cell_increments : 0)));
     if (each.resets) {
       put_varint(each.observed_totals.size(), out);
       for (const auto& sum : each.observed_totals) {
@@ -216,7 +229,8 @@ std::vector<write_effect> effects_of(const change& record_change) {
 
 bool paths_overlap(std::string_view path, std::string_view other) {
   const auto within = [](std::string_view inner, std::string_view outer) {
-    return outer.empty() || inner == outer || (outer == lww_cell_id && inner.starts_with(lww_cell_id));
+    return outer.empty() || inner == outer ||
+           (outer == lww_cell_id && inner.starts_with(lww_cell_id));
   };
   return within(path, other) || within(other, path);
 }
@@ -243,7 +257,8 @@ std::optional<cell_map> cell_map::decode(std::string_view bytes) {
       const auto tag = in.fixed64();
       next.siblings.push_back({timestamp, tag, in.text()});
     }
-    for (auto contribution_count = in.varint(); contribution_count > 0 && in.ok(); --contribution_count) {
+    for (auto contribution_count = in.varint(); contribution_count > 0 && in.ok();
+         --contribution_count) {
       const auto tag = in.fixed64();
       const auto sum = in.signed_varint();
       const auto until = in.varint();
@@ -256,4 +271,4 @@ std::optional<cell_map> cell_map::decode(std::string_view bytes) {
   return decoded;
 }
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

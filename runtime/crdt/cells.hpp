@@ -31,9 +31,9 @@ struct sibling {
 /// What one origin has added to a cell: `sum - taken`.
 struct contribution {
   std::uint64_t tag = 0;          ///< of the entry with its last addition
-  std::int64_t total = 0;           ///< of all its additions
+  std::int64_t total = 0;         ///< of all its additions
   std::uint64_t reset_until = 0;  ///< all additions up to this entry of the origin were taken
-  std::int64_t reset_total = 0;         ///< what the sum was then
+  std::int64_t reset_total = 0;   ///< what the sum was then
 
   std::int64_t net_value() const;
 };
@@ -71,7 +71,7 @@ struct cell_change {
 
 /// What one write does to the cells of a record.
 struct cell_delta {
-  bool resets_all = false;               ///< also of cells that are not named
+  bool resets_all = false;                ///< also of cells that are not named
   std::vector<cell_change> changes = {};  ///< by id
 
   void encode(std::string& out) const;
@@ -121,7 +121,8 @@ class cell_map {
   }
 
   /// `tag`: of the entry. Values become views of the change.
-  void apply(const cell_delta& delta, const entry& writer_entry, std::uint64_t tag, const tag_resolver& dot_of);
+  void apply(const cell_delta& delta, const entry& writer_entry, std::uint64_t tag,
+             const tag_resolver& dot_of);
   /// Takes the versions that the entry had seen. Who takes shares has to say their sums: apply().
   void remove_superseded(const entry& writer_entry, const tag_resolver& dot_of);
   /// What a write that takes everything says of what it saw.
@@ -129,8 +130,11 @@ class cell_map {
   /// What this origin adds to a counter that its handler was shown at `was` and left at `now`.
   /// nullopt: 64 bits cannot tell the difference, or `was` may stand for more (cell::sum()). Then
   /// the counter has to be written anew, as the handler left it.
-  std::optional<cell_change::counter_increment> make_increment(origin_id origin, std::string_view id, std::int64_t old_value,
-                                              std::int64_t new_value, const tag_resolver& dot_of) const;
+  std::optional<cell_change::counter_increment> make_increment(origin_id origin,
+                                                               std::string_view id,
+                                                               std::int64_t old_value,
+                                                               std::int64_t new_value,
+                                                               const tag_resolver& dot_of) const;
 
   void encode(std::string& out) const;
   /// Of encode()'s bytes. nullopt: malformed, which only a peer's bytes can be.
@@ -141,9 +145,11 @@ class cell_map {
 };
 
 /// What a write that takes a cell says of the additions that it saw.
-std::vector<observed_total> observed_totals_of(const cell& observed, const cell_map::tag_resolver& dot_of);
+std::vector<observed_total> observed_totals_of(const cell& observed,
+                                               const cell_map::tag_resolver& dot_of);
 
 /// The origin's additions up to that entry, whose sum was `sum`, are taken.
-void reset_contribution(cell& target, const dot& until, std::int64_t total, const cell_map::tag_resolver& dot_of);
+void reset_contribution(cell& target, const dot& until, std::int64_t total,
+                        const cell_map::tag_resolver& dot_of);
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

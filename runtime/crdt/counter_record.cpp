@@ -1,6 +1,7 @@
 #include "runtime/crdt/counter_record.hpp"
 
 #include <understudy/record.hpp>
+
 #include "runtime/crdt/lww_fields.hpp"
 
 #include <algorithm>
@@ -24,7 +25,7 @@ std::optional<std::int64_t> counter_value(const capnp::DynamicValue::Reader& cou
 }
 
 void set_counter_value(std::int64_t number, capnp::StructSchema::Field counter,
-              capnp::DynamicStruct::Builder record) {
+                       capnp::DynamicStruct::Builder record) {
   const auto printed = std::to_string(number);
   if (counter.getType().isText())
     record.set(counter, capnp::Text::Reader{printed.c_str(), printed.size()});
@@ -36,15 +37,16 @@ void set_counter_value(std::int64_t number, capnp::StructSchema::Field counter,
 }
 
 bool has_same_expiry(const merge_plan& plan, capnp::DynamicStruct::Reader a,
-                 capnp::DynamicStruct::Reader b) {
-  return !plan.expiry_field ||
-         a.get(*plan.expiry_field).as<std::int64_t>() == b.get(*plan.expiry_field).as<std::int64_t>();
+                     capnp::DynamicStruct::Reader b) {
+  return !plan.expiry_field || a.get(*plan.expiry_field).as<std::int64_t>() ==
+                                   b.get(*plan.expiry_field).as<std::int64_t>();
 }
 
 }  // namespace
 
 std::optional<std::string> encode_increments(const merge_plan& plan, const record_write& write,
-                                    const cell_map& current, const cell_map::tag_resolver& dot_of) {
+                                             const cell_map& current,
+                                             const cell_map::tag_resolver& dot_of) {
   if (write.replaces_record || !write.after) return std::nullopt;
   record_message before_message{write.before};
   record_message after_message{write.after};
@@ -60,7 +62,8 @@ std::optional<std::string> encode_increments(const merge_plan& plan, const recor
     if (!old_value || !new_value) return std::nullopt;
     ids.push_back(cell_id(merged.field));
     delta.changes.push_back({ids.back()});
-    delta.changes.back().increment = current.make_increment(write.origin, ids.back(), *old_value, *new_value, dot_of);
+    delta.changes.back().increment =
+        current.make_increment(write.origin, ids.back(), *old_value, *new_value, dot_of);
     if (!delta.changes.back().increment) return std::nullopt;
   }
   const auto is_unchanged = [](const cell_change& each) { return each.increment->amount == 0; };
@@ -71,7 +74,7 @@ std::optional<std::string> encode_increments(const merge_plan& plan, const recor
 }
 
 std::string apply_contributions(const merge_plan& plan, std::optional<std::string_view> base_record,
-                       const cell_map& record_cells) {
+                                const cell_map& record_cells) {
   record_message written{base_record};
   small_message_builder builder;
   builder.setRoot(written.as(plan.type));
@@ -86,4 +89,4 @@ std::string apply_contributions(const merge_plan& plan, std::optional<std::strin
   return to_bytes(builder);
 }
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -16,10 +16,11 @@ namespace understudy::crdt {
 /// The change of a handler that did nothing but add to counters, as a cells_change's bytes.
 /// nullopt: it did something else, and writes the record whole.
 std::optional<std::string> encode_increments(const merge_plan& plan, const record_write& write,
-                                    const cell_map& current, const cell_map::tag_resolver& dot_of);
+                                             const cell_map& current,
+                                             const cell_map::tag_resolver& dot_of);
 
 /// The record with what was added to it. `whole`: as it was written last; nullopt: nobody did.
 std::string apply_contributions(const merge_plan& plan, std::optional<std::string_view> base_record,
-                       const cell_map& record_cells);
+                                const cell_map& record_cells);
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

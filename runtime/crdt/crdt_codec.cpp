@@ -1,9 +1,10 @@
 #include "runtime/crdt/crdt_codec.hpp"
 
 #include <understudy/record.hpp>
+
 #include "runtime/crdt/counter_record.hpp"
-#include "runtime/crdt/varint.hpp"
 #include "runtime/crdt/lww_fields.hpp"
+#include "runtime/crdt/varint.hpp"
 
 #include <algorithm>
 #include <deque>
@@ -46,7 +47,8 @@ std::string encode_element_key(const capnp::DynamicValue::Reader& value) {
 }
 
 /// Sets an element of the list to the value that the key was made of.
-void set_element_from_key(capnp::DynamicList::Builder list, unsigned index, const std::string& key) {
+void set_element_from_key(capnp::DynamicList::Builder list, unsigned index,
+                          const std::string& key) {
   const auto type = list.getSchema().getElementType();
   if (type.isText()) return list.set(index, capnp::Text::Reader{key.c_str(), key.size()});
   if (type.isData())
@@ -66,7 +68,9 @@ struct leaf {
   std::string value = {};   ///< of an entry of a map: its canonical bytes
   std::int64_t number = 0;  ///< of a counter
 
-  bool has_same_value(const leaf& other) const { return value == other.value && number == other.number; }
+  bool has_same_value(const leaf& other) const {
+    return value == other.value && number == other.number;
+  }
 };
 
 /// In order, and each once: the first of elements with the same key.
@@ -84,7 +88,8 @@ std::vector<leaf> flatten_record(const merge_plan& plan, capnp::DynamicStruct::R
         leaves.push_back({id + encode_element_key(element), merged.kind});
       } else {
         const auto entry = element.as<capnp::DynamicStruct>();
-        leaves.push_back({id + encode_element_key(entry.get(*merged.key)), merged.kind, canonical_bytes(entry)});
+        leaves.push_back(
+            {id + encode_element_key(entry.get(*merged.key)), merged.kind, canonical_bytes(entry)});
       }
     }
   }
@@ -98,12 +103,13 @@ std::vector<leaf> flatten_record(const merge_plan& plan, capnp::DynamicStruct::R
 class delta_builder {
  public:
   delta_builder(const merge_plan& plan, const record_write& update, const cell_map& current,
-             const cell_map::tag_resolver& dot_of)
+                const cell_map::tag_resolver& dot_of)
       : plan_(plan),
         write_(update),
         current_(current),
         dot_of_(dot_of),
-        replaces_all_(update.replaces_record || !update.after || current.find(whole_record_cell_id) != nullptr) {
+        replaces_all_(update.replaces_record || !update.after ||
+                      current.find(whole_record_cell_id) != nullptr) {
     if (replaces_all_) delta_ = current.make_reset_delta(dot_of);
   }
 
@@ -116,15 +122,17 @@ class delta_builder {
     before_ = flatten_record(plan_, before);
     after_ = flatten_record(plan_, after);
     const bool rewrite_all = replaces_all_ || !write_.before ||
-                     (std::ranges::equal(before_, after_, same_leaf) &&
-                      lww_bytes(plan_, before) == lww_bytes(plan_, after));
+                             (std::ranges::equal(before_, after_, same_leaf) &&
+                              lww_bytes(plan_, before) == lww_bytes(plan_, after));
     if (has_lww_cell()) write_lww_cell(before, after);
     write_leaves(rewrite_all);
     return std::move(delta_);
   }
 
  private:
-  static bool same_leaf(const leaf& a, const leaf& b) { return a.id == b.id && a.has_same_value(b); }
+  static bool same_leaf(const leaf& a, const leaf& b) {
+    return a.id == b.id && a.has_same_value(b);
+  }
 
   /// A record has at least one cell, also when its sets are empty.
   bool has_lww_cell() const {
@@ -141,7 +149,8 @@ class delta_builder {
       small_message_builder merged;
       timestamps = merge_lww_fields(plan_, cell->siblings, merged);
     }
-    overwrite_cell(lww_cell_id).value = retain(encode_lww_cell(plan_, before, std::move(timestamps), after));
+    overwrite_cell(lww_cell_id).value =
+        retain(encode_lww_cell(plan_, before, std::move(timestamps), after));
   }
 
   /// `all`: also those that are as they were.
@@ -150,7 +159,8 @@ class delta_builder {
     for (const auto& new_leaf : after_) {
       for (; old != before_.end() && old->id < new_leaf.id; ++old) remove(*old);
       const auto* old_leaf = old != before_.end() && old->id == new_leaf.id ? &*old++ : nullptr;
-      if (rewrite_all || old_leaf == nullptr || !old_leaf->has_same_value(new_leaf)) put(old_leaf, new_leaf);
+      if (rewrite_all || old_leaf == nullptr || !old_leaf->has_same_value(new_leaf))
+        put(old_leaf, new_leaf);
     }
     for (; old != before_.end(); ++old) remove(*old);
   }
@@ -161,8 +171,10 @@ class delta_builder {
     if (new_leaf.kind != merge_kind::counter) {
       overwrite_cell(new_leaf.id).value = new_leaf.value;
     } else if (const auto increment =
-                   replaces_all_ ? std::nullopt
-                         : current_.make_increment(write_.origin, new_leaf.id, old_leaf->number, new_leaf.number, dot_of_)) {
+                   replaces_all_
+                       ? std::nullopt
+                       : current_.make_increment(write_.origin, new_leaf.id, old_leaf->number,
+                                                 new_leaf.number, dot_of_)) {
       change_for(new_leaf.id).increment = increment;
     } else {
       std::string number;
@@ -175,7 +187,8 @@ class delta_builder {
   cell_change& overwrite_cell(std::string_view dot_of) {
     auto& change = change_for(dot_of);
     if (!change.resets)
-      if (const auto* cell = current_.find(dot_of)) change.observed_totals = observed_totals_of(*cell, dot_of_);
+      if (const auto* cell = current_.find(dot_of))
+        change.observed_totals = observed_totals_of(*cell, dot_of_);
     change.resets = true;
     return change;
   }
@@ -205,7 +218,8 @@ std::int64_t counter_cell_value(const cell& counter, std::int64_t initial) {
   return counter.counter_value(static_cast<std::int64_t>(varint_reader{bytes}.fixed64()));
 }
 
-void materialize_field(const merge_plan::merged_field& merged, cell_span field_cells, capnp::DynamicStruct::Builder record) {
+void materialize_field(const merge_plan::merged_field& merged, cell_span field_cells,
+                       capnp::DynamicStruct::Builder record) {
   if (merged.kind == merge_kind::counter) {
     const auto initial = record.asReader().get(merged.field).as<std::int64_t>();
     return record.set(merged.field, counter_cell_value(field_cells.front(), initial));
@@ -213,10 +227,12 @@ void materialize_field(const merge_plan::merged_field& merged, cell_span field_c
   std::vector<const cell*> live_cells;
   for (const auto& each : field_cells)  // a peer with another schema may have added to one
     if (!each.siblings.empty()) live_cells.push_back(&each);
-  auto list = record.init(merged.field, static_cast<unsigned>(live_cells.size())).as<capnp::DynamicList>();
+  auto list =
+      record.init(merged.field, static_cast<unsigned>(live_cells.size())).as<capnp::DynamicList>();
   for (unsigned index = 0; index < live_cells.size(); ++index) {
     if (merged.kind == merge_kind::set) {
-      set_element_from_key(list, index, std::string{live_cells[index]->id.substr(lww_cell_id.size())});
+      set_element_from_key(list, index,
+                           std::string{live_cells[index]->id.substr(lww_cell_id.size())});
     } else {
       canonical_message entry{live_cells[index]->siblings.front().value};
       list.set(index, entry.as(merged.key->getContainingStruct()));
@@ -234,8 +250,8 @@ std::string cell_id(capnp::StructSchema::Field field) {
 record_message::record_message(std::optional<std::string_view> bytes)
     : reader_(as_words(bytes ? *bytes : empty_record()), record_reader_options()) {}
 
-std::string encode_delta(const merge_plan& plan, const record_write& update, const cell_map& current,
-                const cell_map::tag_resolver& dot_of) {
+std::string encode_delta(const merge_plan& plan, const record_write& update,
+                         const cell_map& current, const cell_map::tag_resolver& dot_of) {
   delta_builder builder{plan, update, current, dot_of};
   std::string bytes;
   builder.build().encode(bytes);
@@ -243,11 +259,13 @@ std::string encode_delta(const merge_plan& plan, const record_write& update, con
 }
 
 std::string materialize(const merge_plan& plan, const cell_map& record_cells) {
-  if (const auto* whole = record_cells.find(whole_record_cell_id); whole != nullptr && !whole->siblings.empty())
+  if (const auto* whole = record_cells.find(whole_record_cell_id);
+      whole != nullptr && !whole->siblings.empty())
     return apply_contributions(plan, whole->siblings.front().value, record_cells);
   small_message_builder builder;
   const auto* lww_cell = record_cells.find(lww_cell_id);
-  (void)merge_lww_fields(plan, lww_cell == nullptr ? std::vector<sibling>{} : lww_cell->siblings, builder);
+  (void)merge_lww_fields(plan, lww_cell == nullptr ? std::vector<sibling>{} : lww_cell->siblings,
+                         builder);
   auto root = builder.getRoot<capnp::DynamicStruct>(plan.type);
   for (const auto& merged : plan.merged_fields) {
     const auto id = cell_id(merged.field);
@@ -259,4 +277,4 @@ std::string materialize(const merge_plan& plan, const cell_map& record_cells) {
   return to_bytes(builder);
 }
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

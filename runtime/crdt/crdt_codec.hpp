@@ -25,7 +25,7 @@ struct record_write {
   origin_id origin;
   std::optional<std::string_view> before;  ///< what its handler was shown; nullopt: no record
   std::optional<std::string_view> after;   ///< what it left; nullopt: it erased it
-  bool replaces_record = false;                       ///< `after` was written from nothing
+  bool replaces_record = false;            ///< `after` was written from nothing
 };
 
 /// The name of a field's cell; what is in a set or a map has its key behind that.
@@ -45,10 +45,10 @@ class record_message {
 
 /// What a write does to the cells of a record, as a cells_change's bytes. `seen`: the cells that
 /// are there. Records are Cap'n Proto stream messages, 8-byte aligned.
-std::string encode_delta(const merge_plan& plan, const record_write& update, const cell_map& current,
-                const cell_map::tag_resolver& dot_of);
+std::string encode_delta(const merge_plan& plan, const record_write& update,
+                         const cell_map& current, const cell_map::tag_resolver& dot_of);
 
 /// The record as handlers are shown it. The versions of each cell are in order, the newest first.
 std::string materialize(const merge_plan& plan, const cell_map& record_cells);
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -1,7 +1,7 @@
 #include "runtime/crdt/entry.hpp"
 
-#include "runtime/ensure.hpp"
 #include "runtime/crdt/varint.hpp"
+#include "runtime/ensure.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -31,7 +31,11 @@ constexpr std::size_t word_count(std::size_t bytes) {
   return (bytes + sizeof(std::uint64_t) - 1) / sizeof(std::uint64_t);
 }
 
-enum base_encoding : unsigned char { no_base = 0, same_origin_base = 0x10, other_origin_base = 0x20 };
+enum base_encoding : unsigned char {
+  no_base = 0,
+  same_origin_base = 0x10,
+  other_origin_base = 0x20
+};
 constexpr unsigned char kind_bits = 0x0f;
 constexpr unsigned char base_bits = 0x30;
 constexpr unsigned char resolves_bit = 0x40;
@@ -117,9 +121,9 @@ void entry_batch_writer::put_context(std::size_t origin_index, const entry& sour
 }
 
 void entry_batch_writer::put_change(const change& record_change, const dot& entry_id) {
-  const auto form = record_change.base.none()                ? no_base
+  const auto form = record_change.base.none()                      ? no_base
                     : record_change.base.origin == entry_id.origin ? same_origin_base
-                                                    : other_origin_base;
+                                                                   : other_origin_base;
   out_.byte(static_cast<unsigned char>(static_cast<unsigned char>(record_change.kind) | form |
                                        (record_change.resolves_siblings ? resolves_bit : 0)));
   if (has_key(record_change.kind)) out_.text(record_change.key);
@@ -136,10 +140,12 @@ void entry_batch_writer::put_metadata(std::string_view metadata) {
   if (count > 0) words[count - 1] = 0;
   metadata.copy(reinterpret_cast<char*>(words.data()), metadata.size());
   std::uint64_t changed_words = 0;
-  for (auto i = count; i-- > 0;) changed_words = 2 * changed_words + (words[i] != last_metadata_[i] ? 1 : 0);
+  for (auto i = count; i-- > 0;)
+    changed_words = 2 * changed_words + (words[i] != last_metadata_[i] ? 1 : 0);
   out_.varint(metadata.size());
   out_.varint(changed_words);
-  for_each_set_bit(changed_words, [&](std::size_t i) { out_.fixed64(last_metadata_[i] = words[i]); });
+  for_each_set_bit(changed_words,
+                   [&](std::size_t i) { out_.fixed64(last_metadata_[i] = words[i]); });
 }
 
 /// Reads one entry; what is malformed shows in number_reader::sound().
@@ -157,13 +163,14 @@ class entry_batch_reader::parser {
     }
     if (!in_.ok()) return false;
     out.id = {reader_.origins_[origin_index].origin,
-               checked_add(reader_.origins_[origin_index].number + 1, in_.varint())};
-    out.timestamp =
-        reader_.last_timestamp_ = {reader_.last_timestamp_.value + static_cast<std::uint64_t>(in_.signed_varint())};
+              checked_add(reader_.origins_[origin_index].number + 1, in_.varint())};
+    out.timestamp = reader_.last_timestamp_ = {reader_.last_timestamp_.value +
+                                               static_cast<std::uint64_t>(in_.signed_varint())};
     read_context(origin_index, out.id);
     out.changes.clear();
     const auto changes = in_.varint();
-    for (std::uint64_t i = 0; i < changes && in_.ok(); ++i) out.changes.push_back(read_change(out.id));
+    for (std::uint64_t i = 0; i < changes && in_.ok(); ++i)
+      out.changes.push_back(read_change(out.id));
     out.metadata = read_metadata();
     out.node = reader_.origins_[origin_index].node;
     out.context = reader_.origins_[origin_index].context;
@@ -226,9 +233,10 @@ class entry_batch_reader::parser {
   }
   change read_change(const dot& entry_id) {
     const auto flags = in_.byte();
-    change decoded{static_cast<change_kind>(flags & kind_bits), {}, {}, {}, (flags & resolves_bit) != 0};
+    change decoded{
+        static_cast<change_kind>(flags & kind_bits), {}, {}, {}, (flags & resolves_bit) != 0};
     in_.require((flags & ~(kind_bits | base_bits | resolves_bit)) == 0 &&
-               decoded.kind <= change_kind::base_vector);
+                decoded.kind <= change_kind::base_vector);
     if (has_key(decoded.kind)) decoded.key = in_.text();
     if (has_value(decoded.kind)) decoded.value = in_.text();
     switch (flags & base_bits) {
@@ -276,4 +284,4 @@ result<bool> entry_batch_reader::next(entry& out) {
   return failure{errc::corrupted, "an entry in a bundle is malformed"};
 }
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

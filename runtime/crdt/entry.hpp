@@ -8,8 +8,9 @@
 /// Errors: what a bundle says is checked, since it comes from peers and disks.
 
 #include <understudy/error.hpp>
-#include "runtime/crdt/varint.hpp"
+
 #include "runtime/crdt/hybrid_clock.hpp"
+#include "runtime/crdt/varint.hpp"
 #include "runtime/crdt/version_vector.hpp"
 
 #include <array>
@@ -36,14 +37,14 @@ struct change {
 };
 
 struct entry {
-  dot id;                 ///< its origin, and which of its entries it is: 1, 2, 3, ...
+  dot id;                         ///< its origin, and which of its entries it is: 1, 2, 3, ...
   crdt::hlc_timestamp timestamp;  ///< larger than those of all that it had seen
   std::string_view node;  ///< its origin's name: of equal stamps the higher name is the newer
   /// All that had been applied when its handler was given the records: of its own origin the entry
   /// before it, always.
   version_vector context;
   std::vector<change> changes;  ///< in order: a later one replaces what an earlier one did
-  std::string metadata;            ///< the pattern's own: replies, requests for the loss journal
+  std::string metadata;         ///< the pattern's own: replies, requests for the loss journal
   /// As read: a landmark that its reader does not know; `seen` has only what is beyond it.
   dot missing_base = {};
 
@@ -51,7 +52,9 @@ struct entry {
     return !changes.empty() && changes.front().kind == change_kind::base_vector;
   }
   /// Whether it replaces that version: its handler was given it, or it is of this same entry.
-  bool supersedes(const dot& version_id) const { return version_id == id || context.covers(version_id); }
+  bool supersedes(const dot& version_id) const {
+    return version_id == id || context.covers(version_id);
+  }
 };
 
 constexpr std::size_t node_name_bytes_max = 255;
@@ -87,7 +90,8 @@ class entry_batch_writer {
 class entry_batch_reader {
  public:
   /// `known`: outlives this.
-  explicit entry_batch_reader(std::string_view batch, const base_vector_set& bases = no_base_vectors())
+  explicit entry_batch_reader(std::string_view batch,
+                              const base_vector_set& bases = no_base_vectors())
       : remaining_(batch), base_vectors_(bases) {}
   /// Reads the next entry into `into`, whose memory is used again; false: there are no more.
   /// Errors: corrupted, newer_format. What was read before them is sound.
@@ -112,4 +116,4 @@ class entry_batch_reader {
   metadata_words last_metadata_{};
 };
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -36,4 +36,4 @@ class hybrid_clock {
   hlc_timestamp last_;
 };
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -1,6 +1,7 @@
 #include "runtime/crdt/lww_fields.hpp"
 
 #include <understudy/record.hpp>
+
 #include "runtime/crdt/varint.hpp"
 
 #include <capnp/any.h>
@@ -21,9 +22,11 @@ std::uint64_t field_number(field schema_field) {
   return is_in_union(schema_field) ? union_field_number : schema_field.getIndex();
 }
 
-void copy_field(field schema_field, capnp::DynamicStruct::Reader from, capnp::DynamicStruct::Builder out) {
+void copy_field(field schema_field, capnp::DynamicStruct::Reader from,
+                capnp::DynamicStruct::Builder out) {
   if (!is_in_union(schema_field)) {
-    from.has(schema_field) ? out.set(schema_field, from.get(schema_field)) : out.clear(schema_field);
+    from.has(schema_field) ? out.set(schema_field, from.get(schema_field))
+                           : out.clear(schema_field);
   } else if (const auto active = from.which(); active != nullptr) {
     const auto& member = KJ_ASSERT_NONNULL(active);
     out.set(member, from.get(member));
@@ -31,7 +34,8 @@ void copy_field(field schema_field, capnp::DynamicStruct::Reader from, capnp::Dy
 }
 
 /// That field alone.
-std::string encode_single_field(const merge_plan& plan, field schema_field, capnp::DynamicStruct::Reader from) {
+std::string encode_single_field(const merge_plan& plan, field schema_field,
+                                capnp::DynamicStruct::Reader from) {
   small_message_builder builder;
   auto root = builder.initRoot<capnp::DynamicStruct>(plan.type);
   copy_field(schema_field, from, root);
@@ -70,7 +74,7 @@ canonical_message::canonical_message(std::string_view bytes)
 }
 
 field_timestamps merge_lww_fields(const merge_plan& plan, const std::vector<sibling>& siblings,
-                      capnp::MessageBuilder& out) {
+                                  capnp::MessageBuilder& out) {
   field_timestamps winners;
   if (siblings.empty()) out.initRoot<capnp::DynamicStruct>(plan.type);
   for (const auto& each : siblings) {
@@ -102,13 +106,15 @@ std::string lww_bytes(const merge_plan& plan, capnp::DynamicStruct::Reader recor
 }
 
 std::string encode_lww_cell(const merge_plan& plan, capnp::DynamicStruct::Reader before,
-                        std::optional<field_timestamps> timestamps, capnp::DynamicStruct::Reader after) {
+                            std::optional<field_timestamps> timestamps,
+                            capnp::DynamicStruct::Reader after) {
   const auto content = lww_bytes(plan, after);
   if (!timestamps)
     timestamps.emplace();
   else if (lww_bytes(plan, before) != content)
     for (const auto& each : plan.lww_fields)
-      if (encode_single_field(plan, each, before) != encode_single_field(plan, each, after)) timestamps->by_field[field_number(each)] = {};
+      if (encode_single_field(plan, each, before) != encode_single_field(plan, each, after))
+        timestamps->by_field[field_number(each)] = {};
   std::string value;
   put_fixed64(timestamps->fallback.value, value);
   put_varint(timestamps->by_field.size(), value);
@@ -119,4 +125,4 @@ std::string encode_lww_cell(const merge_plan& plan, capnp::DynamicStruct::Reader
   return value + content;
 }
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -39,7 +39,7 @@ class canonical_message {
 /// When the value of each field was last changed. Fields that this program's schema does not know
 /// keep theirs.
 struct field_timestamps {
-  hlc_timestamp fallback;                             ///< of all that are not listed
+  hlc_timestamp fallback;                           ///< of all that are not listed
   std::map<std::uint64_t, hlc_timestamp> by_field;  ///< by the field's number
 
   hlc_timestamp get(std::uint64_t number) const {
@@ -51,7 +51,7 @@ struct field_timestamps {
 /// Makes the message's root what is shown of these versions, the newest first. No versions: the
 /// type's defaults.
 field_timestamps merge_lww_fields(const merge_plan& plan, const std::vector<sibling>& siblings,
-                      capnp::MessageBuilder& out);
+                                  capnp::MessageBuilder& out);
 
 /// The record without its merged fields.
 std::string lww_bytes(const merge_plan& plan, capnp::DynamicStruct::Reader record);
@@ -59,6 +59,7 @@ std::string lww_bytes(const merge_plan& plan, capnp::DynamicStruct::Reader recor
 /// The cell's value. `before`: what the handler was shown; `ages`: of that; nullopt: it does not
 /// count, and all fields are new.
 std::string encode_lww_cell(const merge_plan& plan, capnp::DynamicStruct::Reader before,
-                        std::optional<field_timestamps> timestamps, capnp::DynamicStruct::Reader after);
+                            std::optional<field_timestamps> timestamps,
+                            capnp::DynamicStruct::Reader after);
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

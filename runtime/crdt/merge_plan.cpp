@@ -20,14 +20,16 @@ bool can_be_key(capnp::Type type) {
 }
 
 failure annotation_error(field annotated, const std::string& reason) {
-  return {errc::invalid_input, std::string{annotated.getContainingStruct().getShortDisplayName().cStr()} +
-                                   "." + annotated.getProto().getName().cStr() + ": " + reason};
+  return {errc::invalid_input,
+          std::string{annotated.getContainingStruct().getShortDisplayName().cStr()} + "." +
+              annotated.getProto().getName().cStr() + ": " + reason};
 }
 
 result<merge_plan::merged_field> plan_counter(field annotated) {
   const auto type = annotated.getType();
   if (!type.isInt64() && !type.isText() && !type.isData())
-    return annotation_error(annotated, "$Merge.counter is for an Int64, or a Text or Data that holds a number");
+    return annotation_error(
+        annotated, "$Merge.counter is for an Int64, or a Text or Data that holds a number");
   return merge_plan::merged_field{annotated, merge_kind::counter};
 }
 
@@ -44,10 +46,11 @@ result<merge_plan::merged_field> plan_map(field annotated, const char* key) {
   KJ_IF_MAYBE (named, annotated.getType().asList().getStructElementType().findFieldByName(key))
     built.key = *named;
   if (!built.key || !can_be_key(built.key->getType()))
-    return annotation_error(annotated,
-                 "$Merge.map names a field of the list's structs, which is a Text, a Data or an "
-                 "integer; \"" +
-                     std::string{key} + "\" is none");
+    return annotation_error(
+        annotated,
+        "$Merge.map names a field of the list's structs, which is a Text, a Data or an "
+        "integer; \"" +
+            std::string{key} + "\" is none");
   return built;
 }
 
@@ -58,9 +61,12 @@ status add_field(field schema_field, merge_plan& plan) {
     switch (annotation.getId()) {
       case annotation_counter: merged = plan_counter(schema_field); break;
       case annotation_set: merged = plan_set(schema_field); break;
-      case annotation_map: merged = plan_map(schema_field, annotation.getValue().getText().cStr()); break;
+      case annotation_map:
+        merged = plan_map(schema_field, annotation.getValue().getText().cStr());
+        break;
       case annotation_expires:
-        if (!schema_field.getType().isInt64()) return annotation_error(schema_field, "$Merge.expires is for an Int64");
+        if (!schema_field.getType().isInt64())
+          return annotation_error(schema_field, "$Merge.expires is for an Int64");
         plan.expiry_field = schema_field;
         return done{};
       default: break;
@@ -71,7 +77,8 @@ status add_field(field schema_field, merge_plan& plan) {
     return done{};
   }
   if (!*merged) return merged->error();
-  if (is_in_union(schema_field)) return annotation_error(schema_field, "a field of a union cannot merge by itself");
+  if (is_in_union(schema_field))
+    return annotation_error(schema_field, "a field of a union cannot merge by itself");
   plan.merged_fields.push_back(std::move(**merged));
   return done{};
 }
@@ -92,11 +99,14 @@ result<merge_plan> merge_plan::from_schema(capnp::StructSchema type) {
   const auto is_counter = [](const merge_plan::merged_field& merged) {
     return merged.kind == merge_kind::counter;
   };
-  built.is_counter_record = !built.merged_fields.empty() && std::ranges::all_of(built.merged_fields, is_counter) &&
-              built.lww_fields.empty() && !merges_per_field;
+  built.is_counter_record = !built.merged_fields.empty() &&
+                            std::ranges::all_of(built.merged_fields, is_counter) &&
+                            built.lww_fields.empty() && !merges_per_field;
   built.uses_cells = !built.is_counter_record && (!built.merged_fields.empty() || merges_per_field);
   if (!built.uses_cells) return built;
-  if (built.expiry_field) return annotation_error(*built.expiry_field, "$Merge.expires is for records that are one value");
+  if (built.expiry_field)
+    return annotation_error(*built.expiry_field,
+                            "$Merge.expires is for records that are one value");
   for (const auto& merged : built.merged_fields)
     if (is_counter(merged) && !merged.field.getType().isInt64())
       return annotation_error(merged.field, "beside other fields $Merge.counter is for an Int64");
@@ -121,7 +131,8 @@ result<merge_plans> merge_plans::from_service(const service& definition, conflic
     plans.push_back({kind.prefix(), std::move(*plan)});
   }
   if (trivial) return built;
-  std::ranges::sort(plans, std::greater{}, [](const prefixed_plan& each) { return each.prefix.size(); });
+  std::ranges::sort(plans, std::greater{},
+                    [](const prefixed_plan& each) { return each.prefix.size(); });
   built.plans_ = std::make_shared<const std::vector<prefixed_plan>>(std::move(plans));
   return built;
 }
@@ -133,4 +144,4 @@ const merge_plan* merge_plans::find(std::string_view key) const {
   return nullptr;
 }
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -5,8 +5,9 @@
 /// counter of text, is refused with the field's name.
 
 #include <understudy/error.hpp>
-#include "runtime/service/conflict_policy.hpp"
 #include <understudy/service.hpp>
+
+#include "runtime/service/conflict_policy.hpp"
 
 #include <capnp/schema.h>
 
@@ -41,7 +42,9 @@ struct merge_plan {
   record_merger custom_merge = nullptr;  ///< of the service, for records without such fields
 
   /// There is nothing to do but to show the newest.
-  bool is_trivial() const { return !uses_cells && !is_counter_record && !expiry_field && !custom_merge; }
+  bool is_trivial() const {
+    return !uses_cells && !is_counter_record && !expiry_field && !custom_merge;
+  }
 
   static result<merge_plan> from_schema(capnp::StructSchema type);
 };
@@ -68,4 +71,4 @@ class merge_plans {
   std::shared_ptr<const std::vector<prefixed_plan>> plans_;
 };
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -1,8 +1,8 @@
 #include "runtime/crdt/records.hpp"
 
+#include "runtime/crdt/varint.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/crdt/varint.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -14,7 +14,8 @@ namespace {
 conflict_kind classify_conflict(const change& record_change, bool has_sibling, bool unseen_clear) {
   if (record_change.kind == change_kind::clear) return conflict_kind::cleared_updated;
   if (!has_sibling && unseen_clear) return conflict_kind::cleared_updated;
-  if (record_change.kind == change_kind::erase || !has_sibling) return conflict_kind::erased_updated;
+  if (record_change.kind == change_kind::erase || !has_sibling)
+    return conflict_kind::erased_updated;
   return record_change.base.none() ? conflict_kind::created_both : conflict_kind::updated_both;
 }
 
@@ -53,8 +54,8 @@ std::vector<version> record_store::siblings_of(std::string_view key) const {
   std::vector<sibling> found;
   siblings_.read(key, found);
   for (const auto& each : found)
-    versions.push_back({siblings_.dot_of(each.tag), each.timestamp, siblings_.writer_of(each.tag).node,
-                        std::string{each.value}});
+    versions.push_back({siblings_.dot_of(each.tag), each.timestamp,
+                        siblings_.writer_of(each.tag).node, std::string{each.value}});
   return versions;
 }
 
@@ -70,9 +71,13 @@ std::string record_store::fingerprint(std::string_view key) const {
   auto record_cells = siblings_.read_cells(key);
   for (auto& each : record_cells.items()) {
     put_text(each.id, text);
-    for (const auto& version : each.siblings) add(version.tag, version.timestamp.value, version.value);
-    std::ranges::sort(each.contributions, {}, [&](const contribution& contributed) { return siblings_.dot_of(contributed.tag); });
-    for (const auto& contributed : each.contributions) add(contributed.tag, static_cast<std::uint64_t>(contributed.net_value()), {});
+    for (const auto& version : each.siblings)
+      add(version.tag, version.timestamp.value, version.value);
+    std::ranges::sort(each.contributions, {}, [&](const contribution& contributed) {
+      return siblings_.dot_of(contributed.tag);
+    });
+    for (const auto& contributed : each.contributions)
+      add(contributed.tag, static_cast<std::uint64_t>(contributed.net_value()), {});
   }
   return text;
 }
@@ -85,15 +90,17 @@ result<apply_outcome> record_store::apply(const entry& incoming, std::vector<con
   if (!incoming.missing_base.none() && applied_.covers(incoming.missing_base))
     return failure{errc::corrupted,
                    "an entry tells what it had seen by a landmark that is forgotten here"};
-  const bool dependencies_applied = applied_.covers(incoming.context) || mutant(bug::causal_order_ignored);
-  if (!incoming.missing_base.none() || !dependencies_applied) return apply_outcome::missing_dependencies;
+  const bool dependencies_applied =
+      applied_.covers(incoming.context) || mutant(bug::causal_order_ignored);
+  if (!incoming.missing_base.none() || !dependencies_applied)
+    return apply_outcome::missing_dependencies;
   return apply_changes(incoming, incoming.context.covers(applied_), conflicts);
 }
 
 /// Applies an entry that is new and whose causal dependencies are applied. `saw_all` is true if the
 /// entry had seen every applied entry, so that no write is concurrent.
 result<apply_outcome> record_store::apply_changes(const entry& incoming, bool context_covers_all,
-                                       std::vector<conflict>* conflicts) {
+                                                  std::vector<conflict>* conflicts) {
   if (auto decoded = decode_merges(incoming); !decoded) return decoded.error();
   const auto tag = siblings_.make_tag(incoming.id, incoming.node);
   if (!tag)
@@ -117,7 +124,8 @@ result<apply_outcome> record_store::apply_changes(const entry& incoming, bool co
   }
   applied_.advance_to(incoming.id);
   reset_log_.on_entry_applied(incoming);
-  if (conflicts != nullptr && conflicts->size() > conflicts_before && !incoming.context.covers(stable_))
+  if (conflicts != nullptr && conflicts->size() > conflicts_before &&
+      !incoming.context.covers(stable_))
     for (auto& each : std::span{*conflicts}.subspan(conflicts_before)) each.is_late = true;
   if (incoming.is_base_vector()) add_landmark(incoming);
   latest_timestamp_ = std::max(latest_timestamp_, incoming.timestamp);
@@ -128,7 +136,9 @@ result<apply_outcome> record_store::apply_changes(const entry& incoming, bool co
 /// Within a batch, the entries of one origin share their node and landmark, and the last entry has
 /// the largest `seen`. Checking the last entry is therefore enough.
 bool record_store::can_apply_rest(std::span<const entry> batch) const {
-  const auto is_merge = [](const change& record_change) { return record_change.kind == change_kind::merge; };
+  const auto is_merge = [](const change& record_change) {
+    return record_change.kind == change_kind::merge;
+  };
   auto id = batch.front().id;
   if (!is_consistent()) return false;
   for (const auto& each : batch.subspan(1)) {
@@ -154,8 +164,9 @@ status record_store::decode_merges(const entry& incoming) {
 }
 
 /// Applies a change to a record of cells. `made` is null for a put or an erase of the whole record.
-void record_store::apply_to_cells(const entry& writer_entry, const change& record_change, const cell_delta* delta,
-                           std::uint64_t tag, std::vector<conflict>* conflicts) {
+void record_store::apply_to_cells(const entry& writer_entry, const change& record_change,
+                                  const cell_delta* delta, std::uint64_t tag,
+                                  std::vector<conflict>* conflicts) {
   if (!is_consistent() && slot_covers(record_change.key, writer_entry.id)) return;
   auto record_cells = siblings_.read_cells(record_change.key);
   if (delta != nullptr) {
@@ -163,7 +174,9 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
     record_resets(writer_entry, record_change.key, *delta);
   } else {
     record_cells.remove_superseded(writer_entry, tag_resolver());
-    if (record_change.kind == change_kind::put) record_cells.get_or_insert({}).siblings.push_back({writer_entry.timestamp, tag, record_change.value});
+    if (record_change.kind == change_kind::put)
+      record_cells.get_or_insert({}).siblings.push_back(
+          {writer_entry.timestamp, tag, record_change.value});
   }
   siblings_.write(record_change.key, record_cells);
   if (conflicts == nullptr || !is_consistent()) return;
@@ -175,8 +188,9 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
 
 /// Returns a conflict if the entry wrote a version that now has a concurrent sibling. Set elements
 /// have no value and never conflict.
-std::optional<conflict> record_store::find_cell_conflict(const cell_map& record_cells, const entry& writer_entry,
-                                                    std::uint64_t tag) const {
+std::optional<conflict> record_store::find_cell_conflict(const cell_map& record_cells,
+                                                         const entry& writer_entry,
+                                                         std::uint64_t tag) const {
   for (const auto& each : record_cells.items()) {
     const auto written = std::ranges::find(each.siblings, tag, &sibling::tag);
     if (each.siblings.size() < 2 || written == each.siblings.end()) continue;
@@ -191,11 +205,12 @@ std::optional<conflict> record_store::find_cell_conflict(const cell_map& record_
   return std::nullopt;
 }
 
-void record_store::record_resets(const entry& writer_entry, std::string_view key, const cell_delta& delta) {
+void record_store::record_resets(const entry& writer_entry, std::string_view key,
+                                 const cell_delta& delta) {
   for (const auto& each : delta.changes)
     for (const auto& sum : each.observed_totals)
       reset_log_.add({state::slot_of(key), std::string{key}, std::string{each.id}, sum.origin},
-                  {writer_entry.id, writer_entry.context[sum.origin], sum.total}, stable_);
+                     {writer_entry.id, writer_entry.context[sum.origin], sum.total}, stable_);
 }
 
 void record_store::add_landmark(const entry& writer_entry) {
@@ -211,36 +226,45 @@ void record_store::set_stable_vector(const version_vector& stable_vector) {
   reset_log_.collect_garbage(stable_vector);
 }
 
-void record_store::change_value(const entry& writer_entry, const change& record_change, std::uint64_t tag,
-                           std::vector<conflict>* conflicts) {
+void record_store::change_value(const entry& writer_entry, const change& record_change,
+                                std::uint64_t tag, std::vector<conflict>* conflicts) {
   if (!is_consistent() && slot_covers(record_change.key, writer_entry.id)) return;
-  if (get(record_change.key).form == record_form::cells) return apply_to_cells(writer_entry, record_change, nullptr, tag, conflicts);
+  if (get(record_change.key).form == record_form::cells)
+    return apply_to_cells(writer_entry, record_change, nullptr, tag, conflicts);
   siblings_.read(record_change.key, scratch_siblings_);
   bool has_base = record_change.base.none() || record_change.base == writer_entry.id;
   dot concurrent;
-  const auto removed_begin = std::remove_if(scratch_siblings_.begin(), scratch_siblings_.end(), [&](const sibling& each) {
-    const auto id = siblings_.dot_of(each.tag);
-    has_base = has_base || id == record_change.base;
-    if (writer_entry.supersedes(id)) return true;
-    if (concurrent.none()) concurrent = id;
-    return false;
-  });
+  const auto removed_begin =
+      std::remove_if(scratch_siblings_.begin(), scratch_siblings_.end(), [&](const sibling& each) {
+        const auto id = siblings_.dot_of(each.tag);
+        has_base = has_base || id == record_change.base;
+        if (writer_entry.supersedes(id)) return true;
+        if (concurrent.none()) concurrent = id;
+        return false;
+      });
   const bool superseded_any = removed_begin != scratch_siblings_.end();
   scratch_siblings_.erase(removed_begin, scratch_siblings_.end());
-  if (record_change.kind == change_kind::put) scratch_siblings_.push_back({writer_entry.timestamp, tag, record_change.value});
-  if (superseded_any || record_change.kind == change_kind::put) siblings_.write(record_change.key, scratch_siblings_);
+  if (record_change.kind == change_kind::put)
+    scratch_siblings_.push_back({writer_entry.timestamp, tag, record_change.value});
+  if (superseded_any || record_change.kind == change_kind::put)
+    siblings_.write(record_change.key, scratch_siblings_);
   const bool conflict_free =
-      concurrent.none() && (has_base || record_change.kind != change_kind::put);  // concurrent erases agree
+      concurrent.none() &&
+      (has_base || record_change.kind != change_kind::put);  // concurrent erases agree
   if (conflicts == nullptr || !is_consistent() || conflict_free) return;
-  const bool cleared = std::ranges::any_of(
-      clears_.dots(), [&](const dot& each) { return each != writer_entry.id && !writer_entry.context.covers(each); });
-  conflicts->push_back({classify_conflict(record_change, !concurrent.none(), cleared), std::string{record_change.key}, writer_entry.id, concurrent,
-                        scratch_siblings_.empty() ? dot{} : siblings_.dot_of(scratch_siblings_.front().tag)});
+  const bool cleared = std::ranges::any_of(clears_.dots(), [&](const dot& each) {
+    return each != writer_entry.id && !writer_entry.context.covers(each);
+  });
+  conflicts->push_back(
+      {classify_conflict(record_change, !concurrent.none(), cleared),
+       std::string{record_change.key}, writer_entry.id, concurrent,
+       scratch_siblings_.empty() ? dot{} : siblings_.dot_of(scratch_siblings_.front().tag)});
 }
 
 /// Removes from every record the versions that the entry had seen. `all` is true if the entry had
 /// seen every version.
-void record_store::apply_clear(const entry& writer_entry, bool context_covers_all, std::vector<conflict>* conflicts) {
+void record_store::apply_clear(const entry& writer_entry, bool context_covers_all,
+                               std::vector<conflict>* conflicts) {
   clears_.advance_to(writer_entry.id);
   if (context_covers_all) return siblings_.clear();
   std::vector<std::string> keys;
@@ -284,34 +308,36 @@ struct record_store::decoded_chunk {
   }
 };
 
-std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t bytes_max, scan_budget& budget,
-                            std::string& out) {
+std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t bytes_max,
+                                        scan_budget& budget, std::string& out) {
   ensure(is_consistent() && first_slot < state::slot_count, first_slot);
   std::string body{std::move(chunk_buffer_)};
   body.clear();
   std::uint64_t count = 0;
   std::vector<sibling> siblings;
   siblings_.begin_chunk(first_slot);
-  const auto next_slot = siblings_.scan(first_slot, budget, [&](std::string_view key, const auto& summary) {
-    ++count;
-    put_text(key, body);
-    siblings.clear();
-    if (summary.form == record_form::single) siblings.push_back(summary.newest);
-    if (summary.form == record_form::siblings) siblings_.read(key, siblings);
-    put_varint(siblings.size(), body);
-    for (const auto& each : siblings) {
-      siblings_.mark_referenced(each.tag);
-      put_varint(each.tag >> 48, body);
-      put_varint(each.tag & dot_number_max, body);
-      put_fixed64(each.timestamp.value, body);
-      put_text(each.value, body);
-    }
-    if (siblings.empty()) {
-      put_text(summary.newest.value, body);
-      siblings_.read_cells(key).for_each_tag([this](std::uint64_t tag) { siblings_.mark_referenced(tag); });
-    }
-    if (body.size() >= bytes_max) budget.exhaust();
-  });
+  const auto next_slot =
+      siblings_.scan(first_slot, budget, [&](std::string_view key, const auto& summary) {
+        ++count;
+        put_text(key, body);
+        siblings.clear();
+        if (summary.form == record_form::single) siblings.push_back(summary.newest);
+        if (summary.form == record_form::siblings) siblings_.read(key, siblings);
+        put_varint(siblings.size(), body);
+        for (const auto& each : siblings) {
+          siblings_.mark_referenced(each.tag);
+          put_varint(each.tag >> 48, body);
+          put_varint(each.tag & dot_number_max, body);
+          put_fixed64(each.timestamp.value, body);
+          put_text(each.value, body);
+        }
+        if (siblings.empty()) {
+          put_text(summary.newest.value, body);
+          siblings_.read_cells(key).for_each_tag(
+              [this](std::uint64_t tag) { siblings_.mark_referenced(tag); });
+        }
+        if (body.size() >= bytes_max) budget.exhaust();
+      });
   siblings_.end_chunk(first_slot, next_slot);
   out.reserve(out.size() + body.size() + body.size() / 64);
   out.push_back(piece_format_version);
@@ -335,14 +361,15 @@ std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t by
 void record_store::encode_resets(std::uint32_t begin, std::uint32_t end, std::string& out) const {
   std::uint64_t count = 0;
   std::string body;
-  reset_log_.for_each_in_slots(begin, end, [&](const reset_log::location& location, const reset_log::counter_reset& reset) {
-    ++count;
-    put_text(location.key, body);
-    put_dot(reset.reset_by, body);
-    put_text(location.cell, body);
-    put_dot({location.origin, reset.until}, body);
-    put_signed_varint(reset.total, body);
-  });
+  reset_log_.for_each_in_slots(
+      begin, end, [&](const reset_log::location& location, const reset_log::counter_reset& reset) {
+        ++count;
+        put_text(location.key, body);
+        put_dot(reset.reset_by, body);
+        put_text(location.cell, body);
+        put_dot({location.origin, reset.until}, body);
+        put_signed_varint(reset.total, body);
+      });
   put_varint(count, out);
   out.append(body);
 }
@@ -354,14 +381,17 @@ void record_store::decode_reset(varint_reader& in, decoded_chunk& chunk) {
   const auto until = read_dot(in);
   const auto sum = in.signed_varint();
   in.require(chunk.contains(key) && chunk.context.covers(reset_by));
-  chunk.reset_log_size.push_back({{state::slot_of(key), std::string{key}, std::string{cell}, until.origin},
-                        {reset_by, until.number, sum}});
+  chunk.reset_log_size.push_back(
+      {{state::slot_of(key), std::string{key}, std::string{cell}, until.origin},
+       {reset_by, until.number, sum}});
 }
 
 /// Returns the local tag of a version that the chunk identifies by its writer's position and its
 /// number. Returns 0 if the chunk is malformed.
-std::uint64_t record_store::local_tag(const decoded_chunk& from, std::uint64_t writer_index, std::uint64_t number) {
-  if (writer_index >= from.writers.size() || number == 0 || number > from.writers[writer_index].last_dot.number)
+std::uint64_t record_store::local_tag(const decoded_chunk& from, std::uint64_t writer_index,
+                                      std::uint64_t number) {
+  if (writer_index >= from.writers.size() || number == 0 ||
+      number > from.writers[writer_index].last_dot.number)
     return 0;
   const auto& writer = from.writers[writer_index];
   return siblings_.make_tag({writer.last_dot.origin, number}, writer.node).value_or(0);
@@ -404,9 +434,9 @@ result<record_store::decoded_chunk> record_store::decode_chunk(std::string_view 
   auto context = version_vector::decode(bytes);
   if (!context || begin >= end || end > state::slot_count) return malformed;
   decoded_chunk decoded{static_cast<std::uint32_t>(begin),
-             static_cast<std::uint32_t>(end),
-             std::move(*context),
-             {in.fixed64()}};
+                        static_cast<std::uint32_t>(end),
+                        std::move(*context),
+                        {in.fixed64()}};
   const auto writers = in.varint();
   for (std::uint64_t i = 0; i < writers && in.ok(); ++i) {
     const origin_id origin{in.fixed64()};
@@ -429,12 +459,14 @@ status record_store::merge_chunk(std::string_view bytes, std::vector<conflict>* 
   latest_timestamp_ = std::max(latest_timestamp_, decoded->latest_timestamp);
   bases_.merge(decoded->bases);
   if (applied_.covers(decoded->context)) return done{};
-  for (auto& [location, reset] : decoded->reset_log_size) reset_log_.add(std::move(location), reset, stable_);
+  for (auto& [location, reset] : decoded->reset_log_size)
+    reset_log_.add(std::move(location), reset, stable_);
   std::vector<std::string> local_only_keys;
   for (auto slot = decoded->begin_slot; slot < decoded->end_slot;) {
     scan_budget budget;
     const auto incoming = siblings_.scan(slot, budget, [&](std::string_view key, const auto&) {
-      if (state::slot_of(key) < decoded->end_slot && !decoded->cells_by_key.contains(key)) local_only_keys.emplace_back(key);
+      if (state::slot_of(key) < decoded->end_slot && !decoded->cells_by_key.contains(key))
+        local_only_keys.emplace_back(key);
     });
     slot = incoming == 0 ? state::slot_count : incoming;
   }
@@ -442,26 +474,31 @@ status record_store::merge_chunk(std::string_view bytes, std::vector<conflict>* 
     cell_map none;
     merge_record(key, none, decoded->context, conflicts);
   }
-  for (auto& [key, remote] : decoded->cells_by_key) merge_record(key, remote, decoded->context, conflicts);
+  for (auto& [key, remote] : decoded->cells_by_key)
+    merge_record(key, remote, decoded->context, conflicts);
   advance_slots(*decoded);
   return done{};
 }
 
 /// Returns a conflict if a local and a remote version of a single-value record both survive the
 /// merge.
-std::optional<conflict> record_store::find_merge_conflict(std::string_view key, const cell_map& local,
-                                                     const cell_map& remote,
-                                                     const version_vector& remote_seen) const {
+std::optional<conflict> record_store::find_merge_conflict(std::string_view key,
+                                                          const cell_map& local,
+                                                          const cell_map& remote,
+                                                          const version_vector& remote_seen) const {
   const auto* local_cell = local.find({});
   const auto* remote_cell = remote.find({});
   if (local_cell == nullptr || remote_cell == nullptr) return std::nullopt;
   const auto written = std::ranges::find_if(local_cell->siblings, [&](const sibling& each) {
     return !remote_seen.covers(siblings_.dot_of(each.tag)) ||
-           std::ranges::find(remote_cell->siblings, each.tag, &sibling::tag) != remote_cell->siblings.end();
+           std::ranges::find(remote_cell->siblings, each.tag, &sibling::tag) !=
+               remote_cell->siblings.end();
   });
-  const auto other = std::ranges::find_if(
-      remote_cell->siblings, [&](const sibling& each) { return !slot_covers(key, siblings_.dot_of(each.tag)); });
-  if (written == local_cell->siblings.end() || other == remote_cell->siblings.end()) return std::nullopt;
+  const auto other = std::ranges::find_if(remote_cell->siblings, [&](const sibling& each) {
+    return !slot_covers(key, siblings_.dot_of(each.tag));
+  });
+  if (written == local_cell->siblings.end() || other == remote_cell->siblings.end())
+    return std::nullopt;
   return conflict{conflict_kind::updated_both,
                   std::string{key},
                   siblings_.dot_of(other->tag),
@@ -469,17 +506,20 @@ std::optional<conflict> record_store::find_merge_conflict(std::string_view key, 
                   {}};
 }
 
-void record_store::merge_record(std::string_view key, cell_map& remote, const version_vector& remote_seen,
-                           std::vector<conflict>* conflicts) {
+void record_store::merge_record(std::string_view key, cell_map& remote,
+                                const version_vector& remote_seen,
+                                std::vector<conflict>* conflicts) {
   auto local = siblings_.read_cells(key);
   auto concurrent =
       conflicts == nullptr ? std::nullopt : find_merge_conflict(key, local, remote, remote_seen);
   const auto dot_of = tag_resolver();
-  reset_log_.for_each_of_key(state::slot_of(key), key,
-                 [&](const reset_log::location& location, const reset_log::counter_reset& reset) {
-                   for (auto* side : {&local, &remote})
-                     reset_contribution(side->get_or_insert(location.cell), {location.origin, reset.until}, reset.total, dot_of);
-                 });
+  reset_log_.for_each_of_key(
+      state::slot_of(key), key,
+      [&](const reset_log::location& location, const reset_log::counter_reset& reset) {
+        for (auto* side : {&local, &remote})
+          reset_contribution(side->get_or_insert(location.cell), {location.origin, reset.until},
+                             reset.total, dot_of);
+      });
   for (const auto& each : remote.items()) (void)local.get_or_insert(each.id);
   for (auto& each : local.items()) {
     const auto* remote_cell = remote.find(each.id);
@@ -494,17 +534,20 @@ void record_store::merge_record(std::string_view key, cell_map& remote, const ve
 /// Merges one cell. A version that only one side holds survives unless the other side has seen, and
 /// therefore replaced, that version.
 void record_store::merge_cell(std::string_view key, cell& local, const cell& remote,
-                         const version_vector& remote_seen) const {
+                              const version_vector& remote_seen) const {
   std::erase_if(local.siblings, [&](const sibling& each) {
     return remote_seen.covers(siblings_.dot_of(each.tag)) &&
            std::ranges::find(remote.siblings, each.tag, &sibling::tag) == remote.siblings.end();
   });
   for (const auto& each : remote.siblings)
     if (!slot_covers(key, siblings_.dot_of(each.tag))) local.siblings.push_back(each);
-  const auto origin = [this](const contribution& contributed) { return siblings_.dot_of(contributed.tag).origin; };
+  const auto origin = [this](const contribution& contributed) {
+    return siblings_.dot_of(contributed.tag).origin;
+  };
   std::erase_if(local.contributions, [&](const contribution& each) {
     return remote_seen.covers(siblings_.dot_of(each.tag)) &&
-           std::ranges::find(remote.contributions, origin(each), origin) == remote.contributions.end();
+           std::ranges::find(remote.contributions, origin(each), origin) ==
+               remote.contributions.end();
   });
   for (const auto& each : remote.contributions) {
     const auto written = std::ranges::find(local.contributions, origin(each), origin);
@@ -562,4 +605,4 @@ void record_store::finish_merge_if_complete() {
   ahead_union_ = {};
 }
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

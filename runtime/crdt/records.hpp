@@ -16,8 +16,9 @@
 /// come from peers and disks, so they are validated; rejected input changes nothing.
 
 #include <understudy/error.hpp>
-#include "runtime/crdt/sibling_store.hpp"
+
 #include "runtime/crdt/reset_log.hpp"
+#include "runtime/crdt/sibling_store.hpp"
 
 namespace understudy::crdt {
 
@@ -41,25 +42,25 @@ enum class conflict_kind : unsigned char {
 struct conflict {
   conflict_kind kind;
   std::string key;
-  dot incoming;  ///< the entry that was applied
-  dot existing;      ///< the concurrent version; none if another write had erased that version
-  dot winner_id;    ///< the winning version; none if the record no longer exists
+  dot incoming;   ///< the entry that was applied
+  dot existing;   ///< the concurrent version; none if another write had erased that version
+  dot winner_id;  ///< the winning version; none if the record no longer exists
   /// True if the applied entry had not seen the stable vector, which means that the entry is old.
   bool is_late = false;
 };
 
 enum class apply_outcome : unsigned char {
   applied,
-  duplicate,  ///< the entry is a duplicate and was ignored
-  missing_dependencies   ///< causal dependencies are missing: apply the entry again after them
+  duplicate,            ///< the entry is a duplicate and was ignored
+  missing_dependencies  ///< causal dependencies are missing: apply the entry again after them
 };
 
 class record_store {
  public:
   // -- reading
   struct winner {
-    record_bytes value;                   ///< 8-byte aligned; valid until this record is changed
-    dot id;                               ///< the version that a later change names as its base
+    record_bytes value;                      ///< 8-byte aligned; valid until this record is changed
+    dot id;                                  ///< the version that a later change names as its base
     record_form form = record_form::single;  ///< for `parts`, value and id are empty: use parts()
   };
   winner get(std::string_view key) const;
@@ -82,9 +83,10 @@ class record_store {
   /// Scans like state::walk(), and calls f(key, get(key)) for each record.
   template <class F>
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, F&& visit) const {
-    return siblings_.scan(first_slot, budget, [&](std::string_view key, const sibling_store::record_summary& found) {
-      visit(key, winner_of(found));
-    });
+    return siblings_.scan(first_slot, budget,
+                          [&](std::string_view key, const sibling_store::record_summary& found) {
+                            visit(key, winner_of(found));
+                          });
   }
 
   // -- writing
@@ -101,7 +103,9 @@ class record_store {
   result<apply_outcome> apply(const entry& incoming, std::vector<conflict>* conflicts = nullptr);
   /// Applies a local entry without the checks of apply(). The entry must be the next of its origin,
   /// and its `seen` must equal applied().
-  result<apply_outcome> apply_local(const entry& incoming) { return apply_changes(incoming, true, nullptr); }
+  result<apply_outcome> apply_local(const entry& incoming) {
+    return apply_changes(incoming, true, nullptr);
+  }
   /// Returns true if apply() will accept all remaining entries of `bundle`, given that the first
   /// entry is applied. May return false when the check would be expensive.
   bool can_apply_rest(std::span<const entry> batch) const;
@@ -118,7 +122,7 @@ class record_store {
   /// ends when it reaches `bytes_max` or the budget is spent. Returns the next slot, or 0 after the
   /// last chunk. Requires settled().
   std::uint32_t write_chunk(std::uint32_t first_slot, std::size_t bytes_max, scan_budget& budget,
-                     std::string& out);
+                            std::string& out);
   /// Merges a snapshot chunk into the local records. Chunks may arrive in any order, from several
   /// replicas, and more than once. applied() advances once every slot has received a chunk.
   /// `conflicts` receives only conflicts in records that both sides still hold.
@@ -131,28 +135,32 @@ class record_store {
   struct decoded_chunk;
 
   winner winner_of(const sibling_store::record_summary& found) const;
-  result<apply_outcome> apply_changes(const entry& incoming, bool context_covers_all, std::vector<conflict>* conflicts);
+  result<apply_outcome> apply_changes(const entry& incoming, bool context_covers_all,
+                                      std::vector<conflict>* conflicts);
   status decode_merges(const entry& incoming);
   void change_value(const entry& writer_entry, const change& record_change, std::uint64_t tag,
                     std::vector<conflict>* conflicts);
-  void apply_to_cells(const entry& writer_entry, const change& record_change, const cell_delta* delta, std::uint64_t tag,
-                    std::vector<conflict>* conflicts);
-  std::optional<conflict> find_cell_conflict(const cell_map& record_cells, const entry& writer_entry,
-                                             std::uint64_t tag) const;
+  void apply_to_cells(const entry& writer_entry, const change& record_change,
+                      const cell_delta* delta, std::uint64_t tag, std::vector<conflict>* conflicts);
+  std::optional<conflict> find_cell_conflict(const cell_map& record_cells,
+                                             const entry& writer_entry, std::uint64_t tag) const;
   void record_resets(const entry& writer_entry, std::string_view key, const cell_delta& delta);
   void add_landmark(const entry& writer_entry);
-  void apply_clear(const entry& writer_entry, bool context_covers_all, std::vector<conflict>* conflicts);
+  void apply_clear(const entry& writer_entry, bool context_covers_all,
+                   std::vector<conflict>* conflicts);
   /// Returns true if the key's slot has seen the entry, through applied_ or through a merged chunk.
   bool slot_covers(std::string_view key, const dot& id) const;
   void encode_resets(std::uint32_t begin, std::uint32_t end, std::string& out) const;
   void decode_reset(varint_reader& in, decoded_chunk& chunk);
-  std::uint64_t local_tag(const decoded_chunk& from, std::uint64_t writer_index, std::uint64_t number);
+  std::uint64_t local_tag(const decoded_chunk& from, std::uint64_t writer_index,
+                          std::uint64_t number);
   void read_record(varint_reader& in, decoded_chunk& chunk);
   result<decoded_chunk> decode_chunk(std::string_view bytes);
   void merge_record(std::string_view key, cell_map& remote, const version_vector& remote_seen,
                     std::vector<conflict>* conflicts);
   std::optional<conflict> find_merge_conflict(std::string_view key, const cell_map& local,
-                                              const cell_map& remote, const version_vector& remote_seen) const;
+                                              const cell_map& remote,
+                                              const version_vector& remote_seen) const;
   void merge_cell(std::string_view key, cell& local, const cell& remote,
                   const version_vector& remote_seen) const;
   void advance_slots(const decoded_chunk& merged);
@@ -162,10 +170,10 @@ class record_store {
   version_vector applied_;
   crdt::base_vector_set bases_;
   hlc_timestamp latest_timestamp_;
-  std::vector<sibling> scratch_siblings_;         ///< versions of the record that is being changed
-  std::vector<cell_delta> deltas_;  ///< cell changes of the entry that is being applied
-  std::string chunk_buffer_;          ///< reused between the chunks of a snapshot
-  version_vector stable_;                     ///< entries that every replica has applied
+  std::vector<sibling> scratch_siblings_;  ///< versions of the record that is being changed
+  std::vector<cell_delta> deltas_;         ///< cell changes of the entry that is being applied
+  std::string chunk_buffer_;               ///< reused between the chunks of a snapshot
+  version_vector stable_;                  ///< entries that every replica has applied
   reset_log reset_log_;
   version_vector clears_;  ///< each origin's last clear, unless the clear is stable
   /// For each slot, the entries seen beyond applied_, or null. Empty while settled().
@@ -173,4 +181,4 @@ class record_store {
   version_vector ahead_union_;  ///< union of the vectors in ahead_
 };
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

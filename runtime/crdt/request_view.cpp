@@ -35,7 +35,7 @@ bool is_expired(const merge_plan& plan, std::string_view bytes, std::int64_t now
 
 /// What replaces all cells of a record by one value, or by nothing.
 std::string encode_overwrite_delta(std::string_view value, bool is_put, const cell_map& current,
-                      const cell_map::tag_resolver& dot_of) {
+                                   const cell_map::tag_resolver& dot_of) {
   auto resets = current.make_reset_delta(dot_of);
   if (is_put) resets.changes.insert(resets.changes.begin(), cell_change{{}, true, {}, value});
   std::string bytes;
@@ -57,7 +57,8 @@ void request_view::reset() {
   retained_.clear();
 }
 
-request_view::resolved_record request_view::resolve(std::string_view key, record_store::winner found) const {
+request_view::resolved_record request_view::resolve(std::string_view key,
+                                                    record_store::winner found) const {
   if (found.form == record_form::single) return {std::move(found.value), {found.id}};
   if (found.form == record_form::cells) return resolve_cells(key);
   return resolve_siblings(key, std::move(found));
@@ -72,18 +73,23 @@ request_view::resolved_record request_view::resolve_cells(std::string_view key) 
   const auto record_cells = records_.cells_of(key);
   if (plan->uses_cells) return {aligned_copy(materialize(*plan, record_cells)), {{}, true}};
   const sibling* winner = nullptr;
-  if (const auto* record_cell = record_cells.find({}); record_cell != nullptr && !record_cell->siblings.empty()) {
-    const auto is_live = [&](const sibling& each) { return !is_expired(*plan, each.value, now_ms()); };
+  if (const auto* record_cell = record_cells.find({});
+      record_cell != nullptr && !record_cell->siblings.empty()) {
+    const auto is_live = [&](const sibling& each) {
+      return !is_expired(*plan, each.value, now_ms());
+    };
     const auto newest = std::ranges::find_if(record_cell->siblings, is_live);
     winner = newest == record_cell->siblings.end() ? &record_cell->siblings.front() : &*newest;
   }
-  if (winner == nullptr) return {aligned_copy(apply_contributions(*plan, std::nullopt, record_cells)), {}};
+  if (winner == nullptr)
+    return {aligned_copy(apply_contributions(*plan, std::nullopt, record_cells)), {}};
   const auto aligned = aligned_copy(std::string{winner->value});
-  return {aligned_copy(apply_contributions(*plan, *aligned, record_cells)), {records_.tag_resolver()(winner->tag)}};
+  return {aligned_copy(apply_contributions(*plan, *aligned, record_cells)),
+          {records_.tag_resolver()(winner->tag)}};
 }
 
 request_view::resolved_record request_view::resolve_siblings(std::string_view key,
-                                                    record_store::winner found) const {
+                                                             record_store::winner found) const {
   const auto* plan = plans_.find(key);
   if (plan == nullptr || (!plan->custom_merge && !plan->expiry_field))
     return {std::move(found.value), {found.id}};
@@ -91,7 +97,8 @@ request_view::resolved_record request_view::resolve_siblings(std::string_view ke
   if (plan->custom_merge) {
     std::vector<record_bytes> aligned;
     std::vector<std::string_view> values;
-    for (const auto& each : siblings) values.push_back(*aligned.emplace_back(aligned_copy(each.value)));
+    for (const auto& each : siblings)
+      values.push_back(*aligned.emplace_back(aligned_copy(each.value)));
     return {aligned_copy(plan->custom_merge(values)), {found.id, true}};
   }
   for (const auto& each : siblings)
@@ -113,8 +120,9 @@ record_bytes request_view::get(std::string_view key) {
 }
 
 std::vector<record_bytes> request_view::siblings(std::string_view key) {
-  const bool has_siblings = plans_.exposes_siblings() && write_set_.find(key) == nullptr && !write_set_.is_cleared() &&
-                       records_.get(key).form == record_form::siblings;
+  const bool has_siblings = plans_.exposes_siblings() && write_set_.find(key) == nullptr &&
+                            !write_set_.is_cleared() &&
+                            records_.get(key).form == record_form::siblings;
   if (!has_siblings) return record_view::siblings(key);
   const auto found = records_.siblings_of(key);
   read_bases_.insert_or_assign(std::string{key}, read_base{found.front().id, true});
@@ -125,7 +133,8 @@ std::vector<record_bytes> request_view::siblings(std::string_view key) {
 
 void request_view::erase(std::string_view key) {
   const auto* buffered = write_set_.find(key);
-  if (buffered != nullptr ? buffered->kind == understudy::change_kind::put : !write_set_.is_cleared() && records_.contains(key))
+  if (buffered != nullptr ? buffered->kind == understudy::change_kind::put
+                          : !write_set_.is_cleared() && records_.contains(key))
     write_set_.erase(key);
 }
 
@@ -139,7 +148,8 @@ std::uint64_t request_view::size() {
   return count;
 }
 
-std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget, const record_callback& visit) {
+std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget,
+                                 const record_callback& visit) {
   std::uint32_t next = 0;
   if (!write_set_.is_cleared())
     next = records_.scan(first_slot, budget, [&](std::string_view key, record_store::winner found) {
@@ -147,7 +157,8 @@ std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget, 
     });
   write_set_.for_each_latest([&](const request_changes::value_type& each) {
     const auto slot = state::slot_of(each.key);
-    if (each.kind == understudy::change_kind::put && slot >= first_slot && (next == 0 || slot < next))
+    if (each.kind == understudy::change_kind::put && slot >= first_slot &&
+        (next == 0 || slot < next))
       visit(each.key, each.value);
   });
   return next;
@@ -159,7 +170,8 @@ std::uint64_t request_view::revision(std::string_view key) {
   if (found.form == record_form::cells) {
     std::uint64_t hash = 0;  // whatever their order
     auto record_cells = records_.cells_of(key);
-    record_cells.for_each_tag([&, id = records_.tag_resolver()](std::uint64_t tag) { hash += hash_combine(3, id(tag)); });
+    record_cells.for_each_tag(
+        [&, id = records_.tag_resolver()](std::uint64_t tag) { hash += hash_combine(3, id(tag)); });
     return hash | 1;
   }
   if (!found.id.none()) return hash_combine(1, found.id) | 1;
@@ -203,33 +215,40 @@ void request_view::append_counter_resets(std::vector<change>& out) const {
 }
 
 /// Throws nothing that the handler has not met: only what it was shown is looked at again.
-change request_view::make_change(const request_changes::value_type& buffered, const dot& entry_id) const {
+change request_view::make_change(const request_changes::value_type& buffered,
+                                 const dot& entry_id) const {
   if (auto merge = make_delta(buffered, entry_id))
     return {change_kind::merge, buffered.key, retain(std::move(*merge)), {}};
   const bool is_put = buffered.kind == understudy::change_kind::put;
   const auto found = records_.get(buffered.key);
   const auto recorded_base = read_bases_.find(buffered.key);
-  const auto origin_base = recorded_base == read_bases_.end() ? read_base{found.id} : recorded_base->second;
+  const auto origin_base =
+      recorded_base == read_bases_.end() ? read_base{found.id} : recorded_base->second;
   if (found.form != record_form::cells)
-    return {is_put ? change_kind::put : change_kind::erase, buffered.key, buffered.value, origin_base.id, origin_base.saw_all_siblings};
-  auto delta = encode_overwrite_delta(buffered.value, is_put, records_.cells_of(buffered.key), records_.tag_resolver());
-  return {change_kind::merge, buffered.key, retain(std::move(delta)), origin_base.id, origin_base.saw_all_siblings};
+    return {is_put ? change_kind::put : change_kind::erase, buffered.key, buffered.value,
+            origin_base.id, origin_base.saw_all_siblings};
+  auto delta = encode_overwrite_delta(buffered.value, is_put, records_.cells_of(buffered.key),
+                                      records_.tag_resolver());
+  return {change_kind::merge, buffered.key, retain(std::move(delta)), origin_base.id,
+          origin_base.saw_all_siblings};
 }
 
 /// nullopt: the record is written or erased as one value.
 std::optional<std::string> request_view::make_delta(const request_changes::value_type& buffered,
-                                                  const dot& entry_id) const {
+                                                    const dot& entry_id) const {
   const auto* plan = plans_.find(buffered.key);
   const bool is_put = buffered.kind == understudy::change_kind::put;
   const bool is_update = is_put && !buffered.overwrites;
-  if (plan == nullptr || (!plan->uses_cells && !(plan->is_counter_record && is_update))) return std::nullopt;
+  if (plan == nullptr || (!plan->uses_cells && !(plan->is_counter_record && is_update)))
+    return std::nullopt;
   const auto before = is_update ? resolve(buffered.key) : resolved_record{std::nullopt, {}};
   record_write write{entry_id.origin, std::nullopt, std::nullopt, buffered.overwrites};
   if (before.value) write.before = *before.value;
   if (is_put) write.after = buffered.value;
   const auto record_cells = records_.cells_of(buffered.key);
-  if (plan->is_counter_record) return encode_increments(*plan, write, record_cells, records_.tag_resolver());
+  if (plan->is_counter_record)
+    return encode_increments(*plan, write, record_cells, records_.tag_resolver());
   return encode_delta(*plan, write, record_cells, records_.tag_resolver());
 }
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

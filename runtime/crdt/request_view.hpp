@@ -9,9 +9,10 @@
 ///   records.apply(made);
 
 #include <understudy/record.hpp>
-#include "runtime/service/request_changes.hpp"
+
 #include "runtime/crdt/merge_plan.hpp"
 #include "runtime/crdt/records.hpp"
+#include "runtime/service/request_changes.hpp"
 
 #include <list>
 #include <map>
@@ -27,14 +28,17 @@ class request_view : public request_view_base {
 
   record_bytes get(std::string_view key) override;
   std::vector<record_bytes> siblings(std::string_view key) override;
-  void put(std::string_view key, std::string value) override { write_set_.put(key, std::move(value)); }
+  void put(std::string_view key, std::string value) override {
+    write_set_.put(key, std::move(value));
+  }
   void overwrite(std::string_view key, std::string value) override {
     write_set_.put(key, std::move(value), true);
   }
   void erase(std::string_view key) override;
   void clear() override { write_set_.clear(); }
   std::uint64_t size() override;
-  std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, const record_callback& visit) override;
+  std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
+                     const record_callback& visit) override;
   /// Of a record that is there: the same at every replica that shows the same version.
   std::uint64_t revision(std::string_view key) override;
 
@@ -65,15 +69,19 @@ class request_view : public request_view_base {
   resolved_record resolve_cells(std::string_view key) const;
   resolved_record resolve_siblings(std::string_view key, record_store::winner found) const;
   change make_change(const request_changes::value_type& buffered, const dot& entry_id) const;
-  std::optional<std::string> make_delta(const request_changes::value_type& buffered, const dot& entry_id) const;
+  std::optional<std::string> make_delta(const request_changes::value_type& buffered,
+                                        const dot& entry_id) const;
   void append_counter_resets(std::vector<change>& out) const;
-  std::string_view retain(std::string bytes) const { return retained_.emplace_back(std::move(bytes)); }
+  std::string_view retain(std::string bytes) const {
+    return retained_.emplace_back(std::move(bytes));
+  }
 
   const record_store& records_;
   const merge_plans& plans_;
   request_changes write_set_;
-  std::map<std::string, read_base, std::less<>> read_bases_;  ///< of records that were no single version
-  mutable std::list<std::string> retained_;            ///< what changes() gave views of
+  std::map<std::string, read_base, std::less<>>
+      read_bases_;                           ///< of records that were no single version
+  mutable std::list<std::string> retained_;  ///< what changes() gave views of
 };
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -26,7 +26,8 @@ void reset_log::add(location key, const counter_reset& reset, const version_vect
 
 void reset_log::on_entry_applied(const entry& applied) {
   if (origin_contexts_.empty()) return;
-  if (const auto it = origin_contexts_.find(applied.id.origin); it != origin_contexts_.end()) it->second = applied.context;
+  if (const auto it = origin_contexts_.find(applied.id.origin); it != origin_contexts_.end())
+    it->second = applied.context;
 }
 
 void reset_log::collect_garbage(const version_vector& stable_vector) {
@@ -36,7 +37,8 @@ void reset_log::collect_garbage(const version_vector& stable_vector) {
 void reset_log::evict_obsolete(std::size_t count, const version_vector& stable_vector) {
   const auto is_obsolete = [&](const auto& each) {
     const auto& reset_by = each.second.reset_by;
-    return stable_vector.covers(reset_by) || origin_contexts_.at(each.first.origin).covers(reset_by);
+    return stable_vector.covers(reset_by) ||
+           origin_contexts_.at(each.first.origin).covers(reset_by);
   };
   auto it = resets_.lower_bound(gc_cursor_);
   for (auto remaining = std::min(count, resets_.size()); remaining > 0; --remaining) {
@@ -47,4 +49,4 @@ void reset_log::evict_obsolete(std::size_t count, const version_vector& stable_v
   if (resets_.empty()) origin_contexts_.clear();
 }
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -32,9 +32,9 @@ class reset_log {
     friend auto operator<=>(const location&, const location&) = default;
   };
   struct counter_reset {
-    dot reset_by;                   ///< the write that took it
+    dot reset_by;             ///< the write that took it
     std::uint64_t until = 0;  ///< the origin's last entry that the write had seen
-    std::int64_t total = 0;     ///< of all that the origin had added by then
+    std::int64_t total = 0;   ///< of all that the origin had added by then
   };
   using reset_map = std::map<location, counter_reset>;
 
@@ -65,8 +65,9 @@ class reset_log {
   void evict_obsolete(std::size_t count, const version_vector& stable_vector);
 
   reset_map resets_;
-  std::map<origin_id, version_vector> origin_contexts_;  ///< by the newest entry of each origin that has a share
-  location gc_cursor_;                           ///< to be looked at
+  std::map<origin_id, version_vector>
+      origin_contexts_;  ///< by the newest entry of each origin that has a share
+  location gc_cursor_;   ///< to be looked at
 };
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

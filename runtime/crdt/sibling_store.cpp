@@ -31,7 +31,8 @@ std::size_t padded_size(std::size_t size) {
 /// The version of several that begins at the front of `left`, which goes on behind it.
 sibling pop_sibling(std::string_view& remaining) {
   const auto size = word_at(remaining, 2);
-  const sibling decoded{{word_at(remaining, 0)}, word_at(remaining, 1), remaining.substr(3 * word_bytes, size)};
+  const sibling decoded{
+      {word_at(remaining, 0)}, word_at(remaining, 1), remaining.substr(3 * word_bytes, size)};
   remaining.remove_prefix(3 * word_bytes + padded_size(size));
   return decoded;
 }
@@ -53,7 +54,8 @@ std::optional<std::uint64_t> sibling_store::make_tag(const dot& entry, std::stri
 
 /// Gives a new origin a place. nullopt: the table is full.
 std::optional<std::size_t> sibling_store::intern_origin(origin_id origin, std::string_view node) {
-  if (const auto known = writer_indexes_.find(origin.value); known != writer_indexes_.end()) return known->second;
+  if (const auto known = writer_indexes_.find(origin.value); known != writer_indexes_.end())
+    return known->second;
   auto index = writers_.size();
   if (!free_indexes_.empty()) {
     index = free_indexes_.back();
@@ -113,7 +115,8 @@ void sibling_store::decode_siblings(std::string_view bytes, std::vector<sibling>
   const auto summary = decode_summary(bytes);
   ensure(summary.form != record_form::cells, bytes.size());
   if (summary.form == record_form::single) return out.push_back(summary.newest);
-  for (auto remaining = bytes.substr(2 * word_bytes); !remaining.empty();) out.push_back(pop_sibling(remaining));
+  for (auto remaining = bytes.substr(2 * word_bytes); !remaining.empty();)
+    out.push_back(pop_sibling(remaining));
 }
 
 void sibling_store::prefetch(std::span<const std::uint64_t> hashes) const {
@@ -178,4 +181,4 @@ void sibling_store::write(std::string_view key, cell_map& record_cells) {
   apply_change({understudy::change_kind::put, key, buffer_});
 }
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -8,8 +8,8 @@
 /// any more are found when all records are walked for a copy, and used again.
 /// Only for records.hpp, which has the rules.
 
-#include "runtime/storage/state/state.hpp"
 #include "runtime/crdt/cells.hpp"
+#include "runtime/storage/state/state.hpp"
 
 #include <cstdint>
 #include <memory>
@@ -22,9 +22,9 @@
 namespace understudy::crdt {
 
 enum class record_form : unsigned char {
-  single,      ///< version
+  single,    ///< version
   siblings,  ///< versions: what was written without knowing of each other
-  cells     ///< that merge by themselves
+  cells      ///< that merge by themselves
 };
 
 class sibling_store {
@@ -95,11 +95,11 @@ class sibling_store {
   std::unique_ptr<state> state_;
   std::vector<writer> writers_;
   std::vector<std::uint16_t> free_indexes_;  ///< places in writers_
-  std::size_t last_index_ = 0;       ///< that tag() used: the next entry is mostly of that origin
-  std::uint32_t scanned_to_ = 0;      ///< 0: no walk has begun
+  std::size_t last_index_ = 0;    ///< that tag() used: the next entry is mostly of that origin
+  std::uint32_t scanned_to_ = 0;  ///< 0: no walk has begun
   std::size_t new_writer_count_ = 0;
   std::unordered_map<std::uint64_t, std::uint16_t> writer_indexes_;  ///< of origins in writers_
-  std::string buffer_;                                        ///< of what is being written
+  std::string buffer_;                                               ///< of what is being written
 };
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

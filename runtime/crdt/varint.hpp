@@ -149,4 +149,4 @@ class varint_reader {
   bool ok_ = true;
 };
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

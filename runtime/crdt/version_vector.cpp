@@ -23,7 +23,8 @@ bool version_vector::covers(const version_vector& other) const {
   return true;
 }
 
-std::ptrdiff_t version_vector::lower_bound_index(const std::vector<dot>& sorted_dots, origin_id origin) {
+std::ptrdiff_t version_vector::lower_bound_index(const std::vector<dot>& sorted_dots,
+                                                 origin_id origin) {
   return std::ranges::lower_bound(sorted_dots, origin, {}, &dot::origin) - sorted_dots.begin();
 }
 
@@ -33,7 +34,8 @@ std::uint64_t version_vector::number_of(const std::vector<dot>& sorted_dots, ori
 }
 
 void version_vector::insert_origin(const dot& entry) {
-  if (!covers(entry)) delta_.insert(delta_.begin() + lower_bound_index(delta_, entry.origin), entry);
+  if (!covers(entry))
+    delta_.insert(delta_.begin() + lower_bound_index(delta_, entry.origin), entry);
 }
 
 void version_vector::merge(const version_vector& other) {
@@ -73,9 +75,8 @@ void version_vector::rebase(const base_vector_ptr& base) {
   if (!std::ranges::all_of(base->dots, [this](const dot& each) { return covers(each); })) return;
   delta_ = dots();
   base_ = base;
-  std::erase_if(delta_, [&](const dot& each) {
-    return each.number <= number_of(base->dots, each.origin);
-  });
+  std::erase_if(delta_,
+                [&](const dot& each) { return each.number <= number_of(base->dots, each.origin); });
 }
 
 std::vector<dot> version_vector::dots() const {
@@ -110,7 +111,7 @@ std::optional<version_vector> version_vector::decode(std::string_view& input) {
   for (std::uint64_t i = 0; i < count && in.ok(); ++i) {
     const dot next{{in.fixed64()}, in.varint()};
     in.require(next.number > 0 && next.number <= dot_number_max &&
-              next.origin > (decoded.delta_.empty() ? origin_id{} : decoded.delta_.back().origin));
+               next.origin > (decoded.delta_.empty() ? origin_id{} : decoded.delta_.back().origin));
     decoded.delta_.push_back(next);
   }
   if (!in.ok()) return std::nullopt;
@@ -185,4 +186,4 @@ std::optional<base_vector_set> base_vector_set::decode(std::string_view& input) 
   return decoded;
 }
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -146,4 +146,4 @@ class base_vector_set {
   std::deque<base_vector_ptr> vectors_;  ///< in the order in which they were applied
 };
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -40,7 +40,10 @@ bool answer_table::is_in_zone(std::string_view wire_name) const {
 class table_builder {
  public:
   table_builder(const zone& config, const std::vector<bool>& healthy, std::uint32_t serial)
-      : zone_(config), healthy_(healthy), serial_(serial), table_(std::make_shared<answer_table>()) {}
+      : zone_(config),
+        healthy_(healthy),
+        serial_(serial),
+        table_(std::make_shared<answer_table>()) {}
 
   std::shared_ptr<const answer_table> build();
 
@@ -55,7 +58,9 @@ class table_builder {
   void add_missing_parents();
   void add_any();
   void add(const std::string& name, record_type type, record_texts records);
-  answer_table::name_entry& entry_for(const std::string& name) { return table_->names_[encode_name(name)]; }
+  answer_table::name_entry& entry_for(const std::string& name) {
+    return table_->names_[encode_name(name)];
+  }
 
   struct selection {
     backend_group backends;
@@ -73,7 +78,8 @@ class table_builder {
 std::shared_ptr<const answer_table> table_builder::build() {
   ensure(healthy_.size() == zone_.backends.size(), healthy_.size(), zone_.backends.size());
   table_->zone_ = encode_name(zone_.name);
-  table_->negative_answer_ = encode_authority(soa(std::min(zone_.static_ttl_s, zone_.negative_ttl_s)));
+  table_->negative_answer_ =
+      encode_authority(soa(std::min(zone_.static_ttl_s, zone_.negative_ttl_s)));
   add_apex();
   add_backend_names();
   add_services();
@@ -142,7 +148,7 @@ table_builder::selection table_builder::select_backends(const backend_group& bac
 }
 
 void table_builder::add_addresses(const std::string& service, const backend_group& backends,
-                                record_type type) {
+                                  record_type type) {
   auto is_of_type = [&](std::size_t i) { return address_type(zone_.backends[i].address) == type; };
   if (std::none_of(backends.begin(), backends.end(), is_of_type)) return;
   auto found = select_backends(backends);
@@ -157,7 +163,8 @@ void table_builder::add_addresses(const std::string& service, const backend_grou
           address_record(service, zone_.ttl_s, zone_.backends[found.backends[i]].address));
     answers.rotations.push_back(encode_sections(service, records));
   }
-  if (answers.servfail || !answers.rotations.empty()) entry_for(service).types.push_back(std::move(answers));
+  if (answers.servfail || !answers.rotations.empty())
+    entry_for(service).types.push_back(std::move(answers));
 }
 
 void table_builder::add_srv(const std::string& name, const backend_group& backends) {
@@ -203,8 +210,8 @@ void table_builder::add_any() {
 }
 
 std::shared_ptr<const answer_table> answer_table::build(const zone& config,
-                                                       const std::vector<bool>& healthy,
-                                                       std::uint32_t serial) {
+                                                        const std::vector<bool>& healthy,
+                                                        std::uint32_t serial) {
   return table_builder{config, healthy, serial}.build();
 }
 

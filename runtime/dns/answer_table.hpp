@@ -41,8 +41,9 @@ class answer_table {
   };
 
   /// `living[i]` belongs to z.backends[i]. `serial` is that of the SOA record.
-  static std::shared_ptr<const answer_table> build(const zone& config, const std::vector<bool>& healthy,
-                                                  std::uint32_t serial);
+  static std::shared_ptr<const answer_table> build(const zone& config,
+                                                   const std::vector<bool>& healthy,
+                                                   std::uint32_t serial);
 
   /// Names are as in a question, in lower case. Null: there is no such name.
   const name_entry* find(std::string_view wire_name) const {

@@ -1,5 +1,6 @@
 #pragma once
-/// ldns, without the macro that its headers make of `bool`: what is compiled after them would break.
+/// ldns, without the macro that its headers make of `bool`: what is compiled after them would
+/// break.
 
 #include <ldns/ldns.h>
 

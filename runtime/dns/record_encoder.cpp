@@ -64,8 +64,8 @@ encoded_sections encode_sections(const std::string& name, const record_texts& re
   auto bytes = bytes_of(wire, size);
   const auto sections_offset = header_size + encode_name(name).size() + type_and_class_bytes;
   ensure(bytes.size() >= sections_offset, bytes.size(), sections_offset);
-  return {bytes.substr(sections_offset), ldns_pkt_ancount(packet.get()), ldns_pkt_nscount(packet.get()),
-          ldns_pkt_arcount(packet.get())};
+  return {bytes.substr(sections_offset), ldns_pkt_ancount(packet.get()),
+          ldns_pkt_nscount(packet.get()), ldns_pkt_arcount(packet.get())};
 }
 
 encoded_sections encode_authority(const std::string& record) {

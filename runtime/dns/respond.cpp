@@ -23,7 +23,8 @@ std::size_t record_end(std::string_view records, std::size_t offset) {
   while (byte(offset) != 0 && byte(offset) < 0xc0) offset += std::size_t{1} + byte(offset);
   offset += byte(offset) == 0 ? 1 : 2;  // a name ends with the root, or with a pointer
   constexpr std::size_t length_offset = 8;
-  return offset + length_offset + 2 + (std::size_t{byte(offset + length_offset)} << 8 | byte(offset + length_offset + 1));
+  return offset + length_offset + 2 +
+         (std::size_t{byte(offset + length_offset)} << 8 | byte(offset + length_offset + 1));
 }
 
 /// The first records of an answer.
@@ -71,13 +72,14 @@ class response_writer {
   }
 
   response finish(const query& q, rcode code, const encoded_sections* records, std::size_t limit,
-               bool authoritative) {
+                  bool authoritative) {
     response summary{0, code, false};
     set_code(code);
     if (authoritative) out_[2] |= 0x04;
     const auto used = size_ + (q.edns ? opt_size : 0);
     std::optional<fitted_records> fitted = fitted_records{};
-    if (records != nullptr) fitted = used > limit ? std::nullopt : fit_records(*records, limit - used);
+    if (records != nullptr)
+      fitted = used > limit ? std::nullopt : fit_records(*records, limit - used);
     if (!fitted) {
       out_[2] |= 0x02;
       summary.truncated = true;
@@ -127,10 +129,11 @@ std::size_t size_limit(const query& q, transport protocol, std::size_t room) {
   return std::clamp<std::size_t>(q.edns_size, plain_datagram_max, datagram_max);
 }
 
-response respond_header_only(parse_result parsed, packet_bytes packet, std::span<std::uint8_t> out) {
+response respond_header_only(parse_result parsed, packet_bytes packet,
+                             std::span<std::uint8_t> out) {
   if (parsed == parse_result::drop) return {};
-  return response_writer{packet, out}.header_only(parsed == parse_result::form_error ? rcode::form_error
-                                                                     : rcode::not_implemented);
+  return response_writer{packet, out}.header_only(
+      parsed == parse_result::form_error ? rcode::form_error : rcode::not_implemented);
 }
 
 /// What the table says to a question.
@@ -146,26 +149,29 @@ lookup_result look_up(const answer_table* table, const query& q, std::uint32_t& 
   if (table == nullptr) return {rcode::server_failure, nullptr, false};
   const auto* name = table->find(q.name());
   if (name == nullptr)
-    return table->is_in_zone(q.name()) ? lookup_result{rcode::name_error, &table->negative_answer(), true}
-                                    : lookup_result{rcode::refused, nullptr, false};
+    return table->is_in_zone(q.name())
+               ? lookup_result{rcode::name_error, &table->negative_answer(), true}
+               : lookup_result{rcode::refused, nullptr, false};
   const auto* found = name->find(static_cast<record_type>(q.type));
   if (found == nullptr) return {rcode::no_error, &table->negative_answer(), true};
   if (found->servfail) return {rcode::server_failure, nullptr, false};
   const auto& rotations = found->rotations;
-  return {rcode::no_error, &rotations[rotations.size() == 1 ? 0 : rotation++ % rotations.size()], true};
+  return {rcode::no_error, &rotations[rotations.size() == 1 ? 0 : rotation++ % rotations.size()],
+          true};
 }
 
 }  // namespace
 
-response respond(const answer_table* table, packet_bytes packet, transport protocol, std::uint32_t& rotation,
-                 std::span<std::uint8_t> out) {
+response respond(const answer_table* table, packet_bytes packet, transport protocol,
+                 std::uint32_t& rotation, std::span<std::uint8_t> out) {
   query q;
   if (auto parsed = read_query(packet, q); parsed != parse_result::ok)
     return respond_header_only(parsed, packet, out);
   const auto lookup = look_up(table, q, rotation);
   response_writer writer{packet, out};
   writer.write_question(q);
-  return writer.finish(q, lookup.code, lookup.records, size_limit(q, protocol, out.size()), lookup.authoritative);
+  return writer.finish(q, lookup.code, lookup.records, size_limit(q, protocol, out.size()),
+                       lookup.authoritative);
 }
 
 response respond_truncated(packet_bytes packet, std::span<std::uint8_t> out) {

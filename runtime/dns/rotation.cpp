@@ -50,7 +50,7 @@ std::size_t rotation_count(const std::vector<std::uint16_t>& weights, std::size_
 }  // namespace
 
 std::vector<std::vector<std::size_t>> make_rotations(const std::vector<std::uint16_t>& weights,
-                                                std::size_t answers_max) {
+                                                     std::size_t answers_max) {
   if (weights.empty() || answers_max == 0) return {};
   const auto answers = std::min(weights.size(), answers_max);
   std::vector<std::vector<std::size_t>> orders(rotation_count(weights, answers));

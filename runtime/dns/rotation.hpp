@@ -13,6 +13,6 @@ namespace understudy::dns {
 /// Exact when the weights' sum, divided by what divides them all, is at most the number of
 /// orders that fits into memory (4096 records, 256 orders), else the nearest that does.
 std::vector<std::vector<std::size_t>> make_rotations(const std::vector<std::uint16_t>& weights,
-                                                std::size_t answers_max);
+                                                     std::size_t answers_max);
 
 }  // namespace understudy::dns

@@ -19,10 +19,10 @@ namespace understudy::dns {
 constexpr std::string_view apex = "@";
 
 struct backend {
-  std::string name;          ///< one label
+  std::string name;           ///< one label
   std::string service{apex};  ///< relative to the zone
-  std::string srv;           ///< "_http._tcp"; empty: no SRV record
-  std::string address;       ///< IPv4 or IPv6
+  std::string srv;            ///< "_http._tcp"; empty: no SRV record
+  std::string address;        ///< IPv4 or IPv6
   std::uint16_t port = 0;
   std::uint16_t weight = 1;  ///< from 1; how often it stands first
 };

@@ -17,7 +17,8 @@ std::string identity_text(const std::string& cluster, const std::string& node) {
   return text;
 }
 
-failure wrong_owner_error(const live_disk& storage, const std::string& found, const std::string& expected) {
+failure wrong_owner_error(const live_disk& storage, const std::string& found,
+                          const std::string& expected) {
   return {errc::wrong_owner, "data directory " + storage.directory() + " " + found + ", but " +
                                  expected +
                                  " wants to use it; name another with 'data', or move it away"};
@@ -37,15 +38,16 @@ std::string identity_field(std::string_view text, std::string_view prefix) {
   return std::string{rest.substr(0, rest.find('\n'))};
 }
 
-status check_identity(const live_disk& storage, const std::string& text, const std::string& expected,
-                      const std::string& requester) {
+status check_identity(const live_disk& storage, const std::string& text,
+                      const std::string& expected, const std::string& requester) {
   if (text == expected) return done{};
-  if (!text.starts_with(format_prefix)) return wrong_owner_error(storage, "has an unreadable identity", requester);
+  if (!text.starts_with(format_prefix))
+    return wrong_owner_error(storage, "has an unreadable identity", requester);
   if (!text.starts_with(format_line))
     return failure{errc::newer_format, "data directory " + storage.directory() +
                                            " was written by a newer version; run that one"};
-  auto found =
-      "belongs to node " + identity_field(text, "\nnode ") + " of cluster " + identity_field(text, "\ncluster ");
+  auto found = "belongs to node " + identity_field(text, "\nnode ") + " of cluster " +
+               identity_field(text, "\ncluster ");
   return wrong_owner_error(storage, found, requester);
 }
 

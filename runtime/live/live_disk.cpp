@@ -252,7 +252,8 @@ status live_disk::rename(const std::string& from, const std::string& to) {
 status live_disk::remove(const std::string& path) {
   if (!is_inside_root(path)) return posix_failure("remove", path, EPERM);
   untrack(path);
-  if (::remove(full_path(path).c_str()) != 0) return posix_failure("remove", full_path(path), errno);
+  if (::remove(full_path(path).c_str()) != 0)
+    return posix_failure("remove", full_path(path), errno);
   return done{};
 }
 

@@ -93,7 +93,8 @@ void run_at_idle_priority(const std::function<void()>& job) {
 }
 
 /// Runs steps. False: there are more, and this thread gets hardly any time for them.
-bool run_steps_until_starved(const std::function<bool()>& step, std::chrono::nanoseconds starvation_timeout) {
+bool run_steps_until_starved(const std::function<bool()>& step,
+                             std::chrono::nanoseconds starvation_timeout) {
   using std::chrono::steady_clock;
   const auto cpu_time = [] {
     timespec used{};
@@ -144,8 +145,11 @@ class live_executor::worker {
   std::jthread thread_;
 };
 
-live_executor::live_executor(std::chrono::nanoseconds inline_backoff, std::chrono::nanoseconds starvation_timeout)
-    : inline_backoff_(inline_backoff), starvation_timeout_(starvation_timeout), fallback_worker_(std::make_shared<worker>(lane::bulk)) {
+live_executor::live_executor(std::chrono::nanoseconds inline_backoff,
+                             std::chrono::nanoseconds starvation_timeout)
+    : inline_backoff_(inline_backoff),
+      starvation_timeout_(starvation_timeout),
+      fallback_worker_(std::make_shared<worker>(lane::bulk)) {
   for (std::size_t i = 0; i < workers_.size(); ++i)
     workers_[i] = std::make_unique<worker>(static_cast<lane>(i));
 }
@@ -157,22 +161,23 @@ void live_executor::finish() {
   fallback_worker_->finish();  // last: the idle lane may have left it something
 }
 
-void live_executor::run(lane job_lane, std::function<void()> job, caf::actor receiver, task on_done) {
+void live_executor::run(lane job_lane, std::function<void()> job, caf::actor receiver,
+                        task on_done) {
   workers_[static_cast<std::size_t>(job_lane)]->push(
       {std::move(job), std::move(receiver), std::move(on_done)});
 }
 
 void live_executor::run_steps(std::function<bool()> step, caf::actor receiver, task on_done) {
   queued_job remaining_steps{[step] {
-                   while (step()) {
-                   }
-                 },
-                 std::move(receiver), std::move(on_done)};
+                               while (step()) {
+                               }
+                             },
+                             std::move(receiver), std::move(on_done)};
   // It may be at work for minutes.
   if (!workers_[static_cast<std::size_t>(lane::idle)]->is_idle())
     return fallback_worker_->push(std::move(remaining_steps));
-  auto job = [step = std::move(step), remaining_steps = std::move(remaining_steps), starvation_timeout = starvation_timeout_,
-              fallback = fallback_worker_] {
+  auto job = [step = std::move(step), remaining_steps = std::move(remaining_steps),
+              starvation_timeout = starvation_timeout_, fallback = fallback_worker_] {
     if (!run_steps_until_starved(step, starvation_timeout)) return fallback->push(remaining_steps);
     run_and_complete({[] {}, remaining_steps.receiver, remaining_steps.on_done});
   };
@@ -186,7 +191,7 @@ bool live_executor::is_busy() const {
 }
 
 void live_executor::try_run_inline(lane job_lane, std::function<void()> job, caf::actor receiver,
-                              task on_done) {
+                                   task on_done) {
   const auto started_at = std::chrono::steady_clock::now();
   if (is_busy() || started_at.time_since_epoch().count() < inline_disabled_until_.load())
     return run(job_lane, std::move(job), std::move(receiver), std::move(on_done));
@@ -194,7 +199,8 @@ void live_executor::try_run_inline(lane job_lane, std::function<void()> job, caf
   run_and_complete({std::move(job), std::move(receiver), std::move(on_done)});
   running_inline_.store(false, std::memory_order_relaxed);
   const auto finished_at = std::chrono::steady_clock::now();
-  if (finished_at - started_at > inline_duration_max) inline_disabled_until_ = (finished_at + inline_backoff_).time_since_epoch().count();
+  if (finished_at - started_at > inline_duration_max)
+    inline_disabled_until_ = (finished_at + inline_backoff_).time_since_epoch().count();
 }
 
 }  // namespace understudy

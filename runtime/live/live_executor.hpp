@@ -35,7 +35,8 @@ class live_executor final : public executor {
   /// On the caller's thread while no lane but the idle one has a job, which might be a sync that
   /// writes wait for: handing one over costs more than a short write. Not for some time after one
   /// that took over 5 ms.
-  void try_run_inline(lane job_lane, std::function<void()> job, caf::actor receiver, task on_done) override;
+  void try_run_inline(lane job_lane, std::function<void()> job, caf::actor receiver,
+                      task on_done) override;
   /// Whether such a job runs on a caller's thread now.
   bool is_running_inline() const { return running_inline_.load(std::memory_order_relaxed); }
   /// Finishes the jobs that are queued; takes no more. Not from a job.
@@ -47,9 +48,9 @@ class live_executor final : public executor {
 
   std::chrono::nanoseconds inline_backoff_;
   std::chrono::nanoseconds starvation_timeout_;
-  std::shared_ptr<worker> fallback_worker_;                              ///< for what starves on lane::idle
+  std::shared_ptr<worker> fallback_worker_;                  ///< for what starves on lane::idle
   std::array<std::unique_ptr<worker>, lane_count> workers_;  ///< by lane
-  std::atomic<std::int64_t> inline_disabled_until_{0};                ///< steady clock, ns
+  std::atomic<std::int64_t> inline_disabled_until_{0};       ///< steady clock, ns
   std::atomic<bool> running_inline_{false};
 };
 

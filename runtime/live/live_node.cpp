@@ -1,13 +1,13 @@
 #include "runtime/live/live_node.hpp"
 
 #include "runtime/caf/post.hpp"
-#include "runtime/net/links/dialer.hpp"
-#include "runtime/net/links/link_broker.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/live/live_executor.hpp"
-#include "runtime/net/datagrams/live_busy_heartbeat.hpp"
 #include "runtime/live/live_random.hpp"
+#include "runtime/net/datagrams/live_busy_heartbeat.hpp"
+#include "runtime/net/links/dialer.hpp"
+#include "runtime/net/links/link_broker.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/io/middleman.hpp>
@@ -85,13 +85,16 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
   if (!listener) return listener.error();
   auto network = std::dynamic_pointer_cast<link_network>(node_->ports.network);
   const endpoint bound{self_config.address.host, bound_port(*listener)};
-  const auto heartbeat_started = heartbeat_->start(node_, bound,
-                                   {[jobs = executor_] { return jobs->is_running_inline(); },
-                                    [network](node_id to) {
-                                      const auto* out = network->find(to);
-                                      return out == nullptr ? std::size_t{0} : out->inflight_bytes();
-                                    }});
-  if (!heartbeat_started) node_->ports.log->write(severity::warning, "no_pulse", {{"why", heartbeat_started.error().text}});
+  const auto heartbeat_started =
+      heartbeat_->start(node_, bound,
+                        {[jobs = executor_] { return jobs->is_running_inline(); },
+                         [network](node_id to) {
+                           const auto* out = network->find(to);
+                           return out == nullptr ? std::size_t{0} : out->inflight_bytes();
+                         }});
+  if (!heartbeat_started)
+    node_->ports.log->write(severity::warning, "no_pulse",
+                            {{"why", heartbeat_started.error().text}});
   auto setup = std::make_shared<link_setup>();
   setup->node = node_;
   setup->limits = cluster.link;
@@ -137,7 +140,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->ports = std::move(owned->all);
   context->metrics = std::make_shared<understudy::metrics>();
   owned->disk->count_syncs(context->metrics->make_counter("understudy_disk_syncs_total",
-                                                         "Syncs of files in the data directory"));
+                                                          "Syncs of files in the data directory"));
   context->registry = std::make_shared<understudy::actor_registry>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   context->loop = system.loop();

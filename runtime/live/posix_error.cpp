@@ -19,7 +19,7 @@ errc code_of(int error_number) {
 
 failure posix_failure(std::string_view action, std::string_view path, int error_number) {
   return {code_of(error_number), "cannot " + std::string{action} + " " + std::string{path} + ": " +
-                               std::generic_category().message(error_number)};
+                                     std::generic_category().message(error_number)};
 }
 
 }  // namespace understudy

@@ -71,9 +71,10 @@ void stall_detector::check_slow_handler(const node_context& node, time_point now
   slow.add();
   const auto count = static_cast<std::uint64_t>(slow.value());
   if (count > 16 && !std::has_single_bit(count)) return;
-  node.ports.log->write(
-      severity::warning, "slow_handler",
-      {{"handler", previous.label}, {"took_ms", to_ms(now - previous.first_seen).count()}, {"count", count}});
+  node.ports.log->write(severity::warning, "slow_handler",
+                        {{"handler", previous.label},
+                         {"took_ms", to_ms(now - previous.first_seen).count()},
+                         {"count", count}});
 }
 
 void stall_detector::report_stall(const node_context& node, milliseconds busy) {
@@ -81,9 +82,9 @@ void stall_detector::report_stall(const node_context& node, milliseconds busy) {
   if (busy < next_report_) return;
   next_report_ = 2 * busy;
   const bool single_handler = 2 * sample_.length() >= busy;
-  const std::string label = !single_handler                    ? "many requests at once"
-                           : sample_.label != nullptr ? sample_.label
-                                                   : "one piece of work";
+  const std::string label = !single_handler            ? "many requests at once"
+                            : sample_.label != nullptr ? sample_.label
+                                                       : "one piece of work";
   node.ports.log->write(severity::event, node.name + " has been at " + label + " for " +
                                              std::to_string(busy.count()) +
                                              " ms: nothing else goes on there meanwhile");

@@ -53,7 +53,7 @@ class stall_detector {
   std::atomic<const char*> current_handler_{nullptr};
 
   // The watching thread's.
-  time_point checked_at_;      ///< the last time
+  time_point checked_at_;  ///< the last time
   time_point resumed_at_;  ///< the process
   handler_sample sample_;
   std::chrono::milliseconds next_report_{0};

@@ -86,22 +86,24 @@ std::uint16_t bound_port(const owned_socket& s) {
   sockaddr_storage socket_address{};
   socklen_t size = sizeof socket_address;
   if (::getsockname(s.get(), reinterpret_cast<sockaddr*>(&socket_address), &size) != 0) return 0;
-  if (socket_address.ss_family == AF_INET6) return ntohs(reinterpret_cast<sockaddr_in6&>(socket_address).sin6_port);
+  if (socket_address.ss_family == AF_INET6)
+    return ntohs(reinterpret_cast<sockaddr_in6&>(socket_address).sin6_port);
   return ntohs(reinterpret_cast<sockaddr_in&>(socket_address).sin_port);
 }
 
 std::string peer_address_text(int descriptor) {
   sockaddr_storage socket_address{};
   socklen_t size = sizeof socket_address;
-  if (::getpeername(descriptor, reinterpret_cast<sockaddr*>(&socket_address), &size) != 0) return "unknown";
+  if (::getpeername(descriptor, reinterpret_cast<sockaddr*>(&socket_address), &size) != 0)
+    return "unknown";
   return address_text(socket_address);
 }
 
 std::string address_text(const sockaddr_storage& socket_address) {
   char host[64];
   char port[16];
-  if (::getnameinfo(reinterpret_cast<const sockaddr*>(&socket_address), sizeof socket_address, host, sizeof host, port,
-                    sizeof port, NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+  if (::getnameinfo(reinterpret_cast<const sockaddr*>(&socket_address), sizeof socket_address, host,
+                    sizeof host, port, sizeof port, NI_NUMERICHOST | NI_NUMERICSERV) != 0)
     return "unknown";
   return std::string{host} + ":" + port;
 }

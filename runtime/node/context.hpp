@@ -4,18 +4,18 @@
 
 #include "messages/ids.hpp"
 #include "runtime/caf/systems.hpp"
-#include "runtime/metrics.hpp"
 #include "runtime/cluster/cluster_identity.hpp"
+#include "runtime/metrics.hpp"
 #include "runtime/node/actor_registry.hpp"
 #include "runtime/node/inspection.hpp"
 #include "runtime/node/timing.hpp"
 #include "runtime/node/wall_clocks.hpp"
+#include "runtime/ports/busy_heartbeat.hpp"
 #include "runtime/ports/clock.hpp"
 #include "runtime/ports/disk.hpp"
 #include "runtime/ports/executor.hpp"
 #include "runtime/ports/log_sink.hpp"
 #include "runtime/ports/network.hpp"
-#include "runtime/ports/busy_heartbeat.hpp"
 #include "runtime/ports/random.hpp"
 
 #include <memory>
@@ -31,7 +31,8 @@ struct ports {
   std::shared_ptr<understudy::executor> executor;
   std::shared_ptr<understudy::network> network;
   std::shared_ptr<log_sink> log;
-  std::shared_ptr<understudy::busy_heartbeat> busy_heartbeat = std::make_shared<understudy::busy_heartbeat>();
+  std::shared_ptr<understudy::busy_heartbeat> busy_heartbeat =
+      std::make_shared<understudy::busy_heartbeat>();
 };
 
 struct peer {
@@ -44,7 +45,7 @@ struct node_context {
   std::string name;
   node_id id;
   std::uint64_t incarnation = 0;  ///< new at each start, never 0
-  std::vector<peer> nodes;      ///< every node of the cluster, this one too, sorted by name
+  std::vector<peer> nodes;        ///< every node of the cluster, this one too, sorted by name
   understudy::timing timing;
   understudy::ports ports;
   std::shared_ptr<understudy::metrics> metrics;

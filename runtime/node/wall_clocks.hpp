@@ -41,7 +41,7 @@ class wall_clocks {
 
  private:
   struct clock_estimate {
-    std::int64_t delta_ms;         ///< the highest of this period
+    std::int64_t delta_ms;           ///< the highest of this period
     std::int64_t previous_delta_ms;  ///< and of the one before
     time_point window_start;
 

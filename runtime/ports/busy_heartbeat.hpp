@@ -39,7 +39,9 @@ class busy_heartbeat {
 /// While it lives, the loop runs that.
 class handler_scope {
  public:
-  handler_scope(busy_heartbeat& heartbeat, const char* label) : heartbeat_(heartbeat) { heartbeat_.set_current_handler(label); }
+  handler_scope(busy_heartbeat& heartbeat, const char* label) : heartbeat_(heartbeat) {
+    heartbeat_.set_current_handler(label);
+  }
   ~handler_scope() { heartbeat_.set_current_handler(nullptr); }
   handler_scope(const handler_scope&) = delete;
   handler_scope& operator=(const handler_scope&) = delete;

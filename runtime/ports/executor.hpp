@@ -41,7 +41,8 @@ class executor {
   /// As run(), for a job that waits for no device: it writes a little into the system's cache.
   /// If the lane has nothing to do, the job may be over before this returns; `then` is sent all
   /// the same.
-  virtual void try_run_inline(lane job_lane, std::function<void()> job, caf::actor receiver, task on_done) {
+  virtual void try_run_inline(lane job_lane, std::function<void()> job, caf::actor receiver,
+                              task on_done) {
     run(job_lane, std::move(job), std::move(receiver), std::move(on_done));
   }
 };

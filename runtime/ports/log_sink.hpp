@@ -34,8 +34,8 @@ struct log_field {
   log_field(std::string_view n, std::string v) : name(n), value(std::move(v)) {}
   log_field(std::string_view n, const char* v) : name(n), value(v) {}
   template <class T>
-    requires std::is_integral_v<T>
-  log_field(std::string_view n, T v) : name(n), value(std::to_string(v)) {}
+  requires std::is_integral_v<T> log_field(std::string_view n, T v)
+      : name(n), value(std::to_string(v)) {}
 };
 
 class log_sink {

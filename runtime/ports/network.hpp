@@ -5,8 +5,9 @@
 /// Delivery is at most once and unordered as far as a receiver may rely on it; a frame that
 /// arrives is delivered to directory.deliver() of the receiving node.
 
-#include "messages/frame.hpp"
 #include <understudy/error.hpp>
+
+#include "messages/frame.hpp"
 
 namespace understudy {
 

@@ -24,7 +24,7 @@ enum class probe_kind : unsigned char {
 
 struct probe_request {
   probe_kind kind = probe_kind::tcp;
-  endpoint address;                    ///< tcp, http; the host is an IP address
+  endpoint address;                  ///< tcp, http; the host is an IP address
   std::string path = "/";            ///< http
   std::string host;                  ///< http: the Host header; empty: `where`
   int status_min = 200;              ///< http

@@ -11,8 +11,9 @@
 /// somebody else has set on the interface is neither taken nor removed. Errors: io_failed, with
 /// what to do.
 
-#include "runtime/config/ip_prefix.hpp"
 #include <understudy/error.hpp>
+
+#include "runtime/config/ip_prefix.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <caf/actor.hpp>
@@ -25,7 +26,7 @@ namespace understudy {
 
 enum class vip_event_kind : unsigned char {
   expired,    ///< not renewed in time: released
-  removed,      ///< somebody else removed an address from the interface
+  removed,    ///< somebody else removed an address from the interface
   duplicate,  ///< another machine, `who`, says that it has an address
   link_down,  ///< the interface has no carrier, is down or gone
   link_up,

@@ -22,7 +22,7 @@ status replace_file(disk& storage, const std::string& path,
 result<std::string> read_whole_file(disk& storage, const std::string& path, std::size_t bytes_max);
 
 /// A newer program wrote this file. `what`: "written in log format".
-failure newer_format_error(const std::string& path, std::string_view description, std::uint64_t version,
-                     std::uint64_t version_max);
+failure newer_format_error(const std::string& path, std::string_view description,
+                           std::uint64_t version, std::uint64_t version_max);
 
 }  // namespace understudy

@@ -26,13 +26,13 @@ std::string too_large_message(std::size_t bytes, std::size_t bytes_max) {
          std::to_string(bytes_max) + " fit into a message";
 }
 
-execution_result execute(const service& target, message::Request::Reader request, record_view& records,
-                 busy_heartbeat& heartbeat, std::size_t reply_max) {
+execution_result execute(const service& target, message::Request::Reader request,
+                         record_view& records, busy_heartbeat& heartbeat, std::size_t reply_max) {
   const auto* type = target.find(request.getType());
   if (type == nullptr)
-    return {
-        {},
-        rejection{message::Reason::UNKNOWN_TYPE, "service " + target.name() + " has no such request"}};
+    return {{},
+            rejection{message::Reason::UNKNOWN_TYPE,
+                      "service " + target.name() + " has no such request"}};
   try {
     const handler_scope scope{heartbeat, type->label};
     small_message_builder reply;
@@ -45,7 +45,8 @@ execution_result execute(const service& target, message::Request::Reader request
   }
 }
 
-periodic_task_result execute(const service::periodic_task& periodic, record_view& records, busy_heartbeat& heartbeat) {
+periodic_task_result execute(const service::periodic_task& periodic, record_view& records,
+                             busy_heartbeat& heartbeat) {
   try {
     const handler_scope scope{heartbeat, periodic.label};
     return {periodic.run(records)};

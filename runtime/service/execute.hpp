@@ -5,8 +5,9 @@
 /// The caller keeps what `records` has noted of changes, or drops it when the request was refused.
 /// Throws state_failure only: the records cannot be read, so the replica has to be opened anew.
 
-#include "runtime/ports/busy_heartbeat.hpp"
 #include <understudy/service.hpp>
+
+#include "runtime/ports/busy_heartbeat.hpp"
 
 #include <cstddef>
 #include <optional>
@@ -28,14 +29,15 @@ struct execution_result {
 };
 
 /// `reply_max`: in bytes; a request with a longer reply is refused.
-execution_result execute(const service& target, message::Request::Reader request, record_view& records,
-                 busy_heartbeat& heartbeat, std::size_t reply_max);
+execution_result execute(const service& target, message::Request::Reader request,
+                         record_view& records, busy_heartbeat& heartbeat, std::size_t reply_max);
 
 struct periodic_task_result {
   bool has_more = false;  ///< there is more to do now
   std::optional<rejection> error = {};
 };
-periodic_task_result execute(const service::periodic_task& periodic, record_view& records, busy_heartbeat& heartbeat);
+periodic_task_result execute(const service::periodic_task& periodic, record_view& records,
+                             busy_heartbeat& heartbeat);
 
 /// What the exception that is being handled means for its request. Throws state_failure on.
 rejection rejection_from_exception();

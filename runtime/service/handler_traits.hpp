@@ -103,9 +103,10 @@ constexpr bool check_records_handler() {
   constexpr bool is_valid =
       is_records<first> &&
       std::is_invocable_v<Handler, first&, typename Request::Reader, typename Reply::Builder>;
-  static_assert(is_valid || is_record<first>,
-                "on<Request, Reply>(handler): the handler takes (understudy::records<T>&, Request::Reader, "
-                "Reply::Builder), or without records (Request::Reader, Reply::Builder)");
+  static_assert(
+      is_valid || is_record<first>,
+      "on<Request, Reply>(handler): the handler takes (understudy::records<T>&, Request::Reader, "
+      "Reply::Builder), or without records (Request::Reader, Reply::Builder)");
   return is_valid;
 }
 

@@ -28,6 +28,7 @@ struct key_set {
 /// The part of a key that decides where its record lies; null: all of it.
 using partition_key_function = std::string_view (*)(std::string_view key);
 
-request_route route_of(const key_set& accessed, std::uint32_t partitions, partition_key_function partition_key = nullptr);
+request_route route_of(const key_set& accessed, std::uint32_t partitions,
+                       partition_key_function partition_key = nullptr);
 
 }  // namespace understudy

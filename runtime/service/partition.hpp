@@ -47,7 +47,7 @@ struct request_route {
 
   std::uint32_t partition = 0;
   merge_function merge_replies = nullptr;  ///< not null: each partition executes it
-  std::string error{};                ///< not empty: why no partition can
+  std::string error{};                     ///< not empty: why no partition can
 };
 
 /// Refused unless all are in one partition. Of none: the first.

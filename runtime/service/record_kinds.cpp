@@ -18,8 +18,8 @@ record_kinds::kind& record_kinds::find_or_add(capnp::StructSchema type) {
 }
 
 const record_kinds::kind* record_kinds::find(std::uint64_t type) const {
-  const auto it =
-      std::ranges::find(kinds_, type, [](const kind& each) { return each.type.getProto().getId(); });
+  const auto it = std::ranges::find(kinds_, type,
+                                    [](const kind& each) { return each.type.getProto().getId(); });
   return it == kinds_.end() ? nullptr : &*it;
 }
 
@@ -40,8 +40,8 @@ std::string record_kinds::validate() const {
       return &other != &each && !each.name.empty() && other.name == each.name;
     };
     if (const auto other = std::ranges::find_if(kinds_, same); other != kinds_.end())
-      return "the records " + each.display_name() + " and " + other->display_name() + " are both named \"" +
-             each.name + "\": give each a name of its own with kind()";
+      return "the records " + each.display_name() + " and " + other->display_name() +
+             " are both named \"" + each.name + "\": give each a name of its own with kind()";
     if (each.has_name || !each.is_used) continue;
     if (plain != nullptr)
       return "the records " + plain->display_name() + " and " + each.display_name() +
@@ -60,7 +60,8 @@ std::string kind_view::full_key(std::string_view key) const {
 }
 
 bool kind_view::owns_key(std::string_view stored_key) const {
-  return prefix_.empty() ? !stored_key.starts_with(name_delimiter) : stored_key.starts_with(prefix_);
+  return prefix_.empty() ? !stored_key.starts_with(name_delimiter)
+                         : stored_key.starts_with(prefix_);
 }
 
 std::uint32_t kind_view::scan(std::uint32_t cursor, scan_budget& budget, const record_callback& f) {

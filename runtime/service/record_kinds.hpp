@@ -40,7 +40,9 @@ class record_kinds {
   /// The keys of this type are apart from all others. An empty name: they are plain, and the
   /// handlers see to it that they never meet those of another plain kind.
   void set_name(capnp::StructSchema type, std::string name);
-  void set_merge(capnp::StructSchema type, record_merger function) { find_or_add(type).merge = std::move(function); }
+  void set_merge(capnp::StructSchema type, record_merger function) {
+    find_or_add(type).merge = std::move(function);
+  }
   const std::vector<kind>& all() const { return kinds_; }
   /// Calls f with what records of this type lie in.
   template <class F>

@@ -32,7 +32,9 @@ class request_changes {
     overwrites = overwrites || cleared_ || implies_overwrite(find(key));
     changes_.push_back({change_kind::put, std::string{key}, std::move(value), overwrites});
   }
-  void erase(std::string_view key) { changes_.push_back({change_kind::erased, std::string{key}, {}}); }
+  void erase(std::string_view key) {
+    changes_.push_back({change_kind::erased, std::string{key}, {}});
+  }
   void clear() {
     cleared_ = true;
     changes_.push_back({change_kind::cleared, {}, {}});
@@ -56,13 +58,15 @@ class request_changes {
       const auto position = latest_index().find(key);
       return position == latest_.end() ? nullptr : &changes_[position->second];
     }
-    for (auto position = changes_.size(); position-- > 0 && changes_[position].kind != change_kind::cleared;)
+    for (auto position = changes_.size();
+         position-- > 0 && changes_[position].kind != change_kind::cleared;)
       if (changes_[position].key == key) return &changes_[position];
     return nullptr;
   }
   /// Whether no later change replaces this one, which is of all().
   bool is_latest(const value_type& candidate) const {
-    return candidate.kind != change_kind::cleared && (&candidate == &changes_.back() || find(candidate.key) == &candidate);
+    return candidate.kind != change_kind::cleared &&
+           (&candidate == &changes_.back() || find(candidate.key) == &candidate);
   }
   /// Calls f for the newest change of each record that was changed since all were cleared.
   template <class F>
@@ -76,8 +80,8 @@ class request_changes {
   bool empty() const { return changes_.empty(); }
   /// It only takes records away.
   bool has_only_deletes() const {
-    return std::ranges::none_of(changes_,
-                                [](const value_type& each) { return each.kind == change_kind::put; });
+    return std::ranges::none_of(
+        changes_, [](const value_type& each) { return each.kind == change_kind::put; });
   }
   std::size_t bytes() const {
     std::size_t sum = 0;

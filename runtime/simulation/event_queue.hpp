@@ -26,7 +26,7 @@ struct event {
   std::uint32_t from = 0;
   std::uint32_t to = 0;
   std::uint64_t start_count = 0;  ///< timer, disk_job: which start of the node it belongs to
-  time_point deadline{};    ///< timer: by the node's own clock
+  time_point deadline{};          ///< timer: by the node's own clock
   frame payload{};
   caf::actor receiver{};
   task work{};  ///< timer, call

@@ -1,11 +1,12 @@
 #include "runtime/simulation/sim_node.hpp"
 
 #include <understudy/actor.hpp>
+
 #include "runtime/simulation/event_queue.hpp"
 #include "runtime/simulation/incarnation.hpp"
+#include "runtime/simulation/ports/sim_busy_heartbeat.hpp"
 #include "runtime/simulation/ports/sim_executor.hpp"
 #include "runtime/simulation/ports/sim_log.hpp"
-#include "runtime/simulation/ports/sim_busy_heartbeat.hpp"
 #include "runtime/simulation/world.hpp"
 
 #include <caf/send.hpp>
@@ -197,7 +198,8 @@ bool node::stop(duration limit) {
   return world_.run_until([this] { return !incarnation_; }, limit);
 }
 
-caf::actor node::spawn(const std::function<caf::actor(caf::actor_system&, const node_ptr&)>& factory) {
+caf::actor node::spawn(
+    const std::function<caf::actor(caf::actor_system&, const node_ptr&)>& factory) {
   if (!incarnation_) world_.fail("node " + name_ + " is down and can host no actor");
   auto process = incarnation_;
   caf::actor actor;
@@ -253,7 +255,8 @@ void node::terminate(exit_kind kind) {
   world_.requeue(std::exchange(deferred_events_, {}));
   world_.run_iteration(*process, [&] {
     if (process->root) caf::anon_send_exit(process->root, caf::exit_reason::kill);
-    for (const auto& actor : process->extra_actors) caf::anon_send_exit(actor, caf::exit_reason::kill);
+    for (const auto& actor : process->extra_actors)
+      caf::anon_send_exit(actor, caf::exit_reason::kill);
   });
   process->root = {};
   process->extra_actors.clear();

@@ -26,8 +26,8 @@ struct event;
 
 /// Of a node of another cluster that has the same name: see foreign_cluster.hpp.
 struct foreign_identity {
-  std::string claimed_name;    ///< as it calls itself
-  std::string target_node;  ///< whose address its configuration file has from this cluster
+  std::string claimed_name;  ///< as it calls itself
+  std::string target_node;   ///< whose address its configuration file has from this cluster
 };
 
 class node {

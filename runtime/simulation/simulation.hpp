@@ -7,9 +7,8 @@
 /// in every run and build. Nothing is global: simulations may follow one another or lie
 /// side by side.
 ///
-///   understudy::simulation sim{{.nodes = {"a", "b", "c"}, .seed = test_seed()}, make_program(...)};
-///   sim.run_for(1s);
-///   sim.network().split({"a"}, {"b", "c"});
+///   understudy::simulation sim{{.nodes = {"a", "b", "c"}, .seed = test_seed()},
+///   make_program(...)}; sim.run_for(1s); sim.network().split({"a"}, {"b", "c"});
 ///   EXPECT_TRUE(sim.run_until([&] { return leader_of(sim) == "b"; }, 3s));
 ///   sim.node("a").crash();
 ///
@@ -20,9 +19,9 @@
 /// a turn that never ends throws simulation_failure, whose text has the seed and the timeline's
 /// end. Source: the simulators of FoundationDB and TigerBeetle (VOPR).
 
+#include "runtime/coverage.hpp"
 #include "runtime/node/program.hpp"
 #include "runtime/node/timing.hpp"
-#include "runtime/coverage.hpp"
 #include "runtime/simulation/faults/fault_plan.hpp"
 #include "runtime/simulation/faults/timeline.hpp"
 #include "runtime/simulation/ports/sim_network.hpp"

@@ -1,7 +1,8 @@
 #include "runtime/simulation/world.hpp"
 
-#include "runtime/ensure.hpp"
 #include <understudy/actor.hpp>
+
+#include "runtime/ensure.hpp"
 #include "runtime/simulation/ports/sim_executor.hpp"
 
 #include <caf/actor_registry.hpp>
@@ -47,7 +48,8 @@ world::~world() {
 
 node& world::add_node(const std::string& name, node_program program, bool is_member) {
   names_.insert(std::lower_bound(names_.begin(), names_.end(), name), name);
-  nodes_.push_back(std::make_unique<node>(*this, nodes_.size(), name, std::move(program), is_member));
+  nodes_.push_back(
+      std::make_unique<node>(*this, nodes_.size(), name, std::move(program), is_member));
   network_.grow(nodes_.size());
   return *nodes_.back();
 }
@@ -69,7 +71,8 @@ std::string world::leader() const {
   return leader_name.empty() && !names_.empty() ? names_.front() : leader_name;
 }
 
-node& world::add_foreign_node(const std::string& name, node_program program, foreign_identity identity) {
+node& world::add_foreign_node(const std::string& name, node_program program,
+                              foreign_identity identity) {
   nodes_.push_back(std::make_unique<node>(*this, nodes_.size(), name, std::move(program), false,
                                           std::move(identity)));
   network_.grow(nodes_.size());
@@ -80,7 +83,8 @@ std::vector<peer> world::members() const {
   std::vector<peer> peers;
   for (const auto& each : nodes_)
     if (each->is_member()) peers.push_back({each->id(), each->name()});
-  std::sort(peers.begin(), peers.end(), [](const peer& x, const peer& y) { return x.name < y.name; });
+  std::sort(peers.begin(), peers.end(),
+            [](const peer& x, const peer& y) { return x.name < y.name; });
   return peers;
 }
 
@@ -122,7 +126,8 @@ void world::requeue(std::vector<event> deferred) {
 bool world::step(duration limit) {
   if (queue_.empty() || queue_.next_time() > limit) return false;
   events_at_current_time_ = queue_.next_time() == now_ ? events_at_current_time_ + 1 : 0;
-  if (events_at_current_time_ > iteration_jobs_max) fail("timers without delay keep time from going on");
+  if (events_at_current_time_ > iteration_jobs_max)
+    fail("timers without delay keep time from going on");
   now_ = queue_.next_time();
   dispatch(queue_.pop());
   return true;
@@ -145,9 +150,11 @@ void world::dispatch_to_node(node& target, event& e) {
   if (target.paused()) return target.defer(std::move(e));
   switch (e.kind) {
     case event_kind::frame: return network_.on_arrival(e.from, e.to, std::move(e.payload), false);
-    case event_kind::damaged_frame: return network_.on_arrival(e.from, e.to, std::move(e.payload), true);
+    case event_kind::damaged_frame:
+      return network_.on_arrival(e.from, e.to, std::move(e.payload), true);
     case event_kind::timer: return fire_timer(target, e);
-    case event_kind::disk_job: return target.run_iteration([&] { process->executor->finish_job(e.from); });
+    case event_kind::disk_job:
+      return target.run_iteration([&] { process->executor->finish_job(e.from); });
     case event_kind::call: return;
   }
 }
@@ -159,7 +166,8 @@ void world::fire_timer(node& target, event& e) {
     queue_.push(now_ + std::max(clock.virtual_delay(remaining), duration{1}), std::move(e));
     return;
   }
-  target.run_iteration([&] { deliver(*target.current_incarnation(), e.receiver, std::move(e.work)); });
+  target.run_iteration(
+      [&] { deliver(*target.current_incarnation(), e.receiver, std::move(e.work)); });
 }
 
 void world::hash_event(const event& e) {
@@ -183,7 +191,8 @@ void world::check_replicas(node& target) {
       replica->check_invariants();
       if (target.foreign()) continue;
       for (const auto& check : replica_checks_)
-        if (auto violation = check(target, *replica)) report_violation(target.name() + ": " + *violation);
+        if (auto violation = check(target, *replica))
+          report_violation(target.name() + ": " + *violation);
     }
   } catch (const invariant_violation& e) {
     report_violation(target.name() + ": " + e.what());

@@ -46,15 +46,22 @@ class world {
   std::vector<peer> members() const;
 
   /// Whom a fault aimed at the leader strikes: whom aim() tells, else the first node.
-  void set_leader_locator(std::function<std::string()> locator) { leader_locator_ = std::move(locator); }
+  void set_leader_locator(std::function<std::string()> locator) {
+    leader_locator_ = std::move(locator);
+  }
   std::string leader() const;
   /// Whether a fault may take this node's disk away; without a guard it may.
-  void set_disk_loss_guard(std::function<bool(const std::string&)> guard) { disk_loss_guard_ = std::move(guard); }
-  bool may_lose_disk(const std::string& node) const { return !disk_loss_guard_ || disk_loss_guard_(node); }
+  void set_disk_loss_guard(std::function<bool(const std::string&)> guard) {
+    disk_loss_guard_ = std::move(guard);
+  }
+  bool may_lose_disk(const std::string& node) const {
+    return !disk_loss_guard_ || disk_loss_guard_(node);
+  }
 
   // -- scheduling
   void schedule_frame(std::uint32_t from, std::uint32_t to, duration delay, frame f, bool damaged);
-  void schedule_timer(const incarnation& process, duration local_delay, caf::actor receiver, task work);
+  void schedule_timer(const incarnation& process, duration local_delay, caf::actor receiver,
+                      task work);
   void schedule_disk_job(const incarnation& process, std::size_t lane, duration delay);
   void schedule_call(duration delay, std::function<void()> f);
   /// Takes back what waited for a paused node.

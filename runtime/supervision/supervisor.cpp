@@ -18,7 +18,8 @@ bool is_clean_exit(const caf::error& reason) {
 
 }  // namespace
 
-supervisor_handle spawn_supervisor(caf::actor_system& system, const node_ptr& node, supervisor_spec spec) {
+supervisor_handle spawn_supervisor(caf::actor_system& system, const node_ptr& node,
+                                   supervisor_spec spec) {
   auto children = std::make_shared<child_registry>();
   auto root = system.spawn<supervisor>(node, std::move(spec), children);
   return {std::move(root), std::move(children)};
@@ -96,15 +97,16 @@ void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
   auto& entry = children_[index];
   ++entry.generation;
   if (index >= stop_from_) {  // it was to end anyway
-    entry.state = shutting_down_ || entry.spec.restart == restart::temporary ? phase::ended : phase::waiting;
+    entry.state =
+        shutting_down_ || entry.spec.restart == restart::temporary ? phase::ended : phase::waiting;
     return stop_next();
   }
-  if (supervision::should_restart(entry.spec.restart, is_clean_exit(reason))) return on_child_failed(index, reason);
+  if (supervision::should_restart(entry.spec.restart, is_clean_exit(reason)))
+    return on_child_failed(index, reason);
   entry.state = phase::ended;
-  node().ports.log->write(severity::info, "child_ended",
-                          {{"supervisor", name_},
-                           {"child", entry.spec.name},
-                           {"reason", system().render(reason)}});
+  node().ports.log->write(
+      severity::info, "child_ended",
+      {{"supervisor", name_}, {"child", entry.spec.name}, {"reason", system().render(reason)}});
 }
 
 void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
@@ -123,7 +125,8 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
 void supervisor::restart_one(std::size_t index, duration delay) {
   after(delay, [this, index, generation = children_[index].generation] {
     const auto& entry = children_[index];
-    if (!shutting_down_ && entry.state == phase::waiting && entry.generation == generation) start(index);
+    if (!shutting_down_ && entry.state == phase::waiting && entry.generation == generation)
+      start(index);
   });
 }
 

@@ -15,6 +15,7 @@
 /// Time: the node's clock. Chance: the jitter of the backoff.
 
 #include <understudy/actor.hpp>
+
 #include "runtime/supervision/child_registry.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
 
@@ -45,12 +46,13 @@ struct supervisor_spec {
 };
 
 struct supervisor_handle {
-  caf::actor root;                              ///< the supervisor
+  caf::actor root;                                 ///< the supervisor
   std::shared_ptr<const child_registry> children;  ///< its living children by name
 };
 
 /// Children are started in the supervisor's first turn, not before this returns.
-supervisor_handle spawn_supervisor(caf::actor_system& system, const node_ptr& node, supervisor_spec spec);
+supervisor_handle spawn_supervisor(caf::actor_system& system, const node_ptr& node,
+                                   supervisor_spec spec);
 
 class supervisor final : public node_actor {
  public:
@@ -99,7 +101,7 @@ class supervisor final : public node_actor {
 
   static constexpr std::size_t no_child = static_cast<std::size_t>(-1);
   std::size_t stop_from_ = no_child;  ///< children from here on are being stopped
-  duration restart_delay_{};        ///< what follows once they are, unless ending_
+  duration restart_delay_{};          ///< what follows once they are, unless ending_
   std::uint64_t group_generation_ = 0;
   bool shutting_down_ = false;
   caf::error exit_reason_;

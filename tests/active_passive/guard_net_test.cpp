@@ -59,10 +59,10 @@ TEST_F(Guard, WhoLearnedTheDeadActivesMachineMeanwhileLearnsAnew) {
   hosts().kill("a");
   ASSERT_TRUE(hosts().answered_by("b"));
   std::string mac;
-  ASSERT_EQ(
-      run_command(
-          {"ip", "netns", "exec", hosts().net().namespace_of("a"), "cat", "/sys/class/net/e0/address"}, &mac),
-      0);
+  ASSERT_EQ(run_command({"ip", "netns", "exec", hosts().net().namespace_of("a"), "cat",
+                         "/sys/class/net/e0/address"},
+                        &mac),
+            0);
   mac.erase(mac.find_last_not_of(" \n") + 1);
   const auto wrong = test_clock::now();
   ASSERT_TRUE(hosts().eventually([&] {

@@ -51,7 +51,8 @@ TEST(NeighbourPackets, AreReadBackAsClaims) {
       EXPECT_EQ(read->address, address);
       EXPECT_EQ(read->mac, own);
     }
-    EXPECT_FALSE(neighbour::read_claim(neighbour::make_probe(own, address))) << "a probe claims nothing";
+    EXPECT_FALSE(neighbour::read_claim(neighbour::make_probe(own, address)))
+        << "a probe claims nothing";
   }
 }
 

@@ -74,7 +74,9 @@ TEST(ActivePassiveNews, AChoiceThatSoonComesBackIsFollowed) {
     group.sim().run_for(1s);
     group.tell("a", selection_changed{{true, "it is chosen"}});
     ASSERT_TRUE(group.settles("a"));
-    group.at_step("a", step, [&] { group.tell_now("a", selection_changed{{true, "it is again"}}); });
+    group.at_step("a", step, [&] {
+      group.tell_now("a", selection_changed{{true, "it is again"}});
+    });
     group.tell("a", selection_changed{{false, "b is chosen"}});
     EXPECT_TRUE(group.settles("a"));
   }
@@ -122,9 +124,10 @@ TEST(ActivePassiveNews, AHandOverToOneThatGivesUpItsClaimIsTaken) {
   how.fence = [](const auto&, const caf::actor&, const fence_callback&) {};  // takes for ever
   at_each_step(how, [](sim_group& group, int step) {
     const auto hand_over = [&group] {
-      group.tell_now("b", make_frame<message::Handover>(
-                              {0, {node_id_of("a"), replica_key("vip")}, replica_key("vip"), epoch{9}},
-                              [](message::Handover::Builder to) { to.setGraceful(true); }, 16));
+      group.tell_now("b",
+                     make_frame<message::Handover>(
+                         {0, {node_id_of("a"), replica_key("vip")}, replica_key("vip"), epoch{9}},
+                         [](message::Handover::Builder to) { to.setGraceful(true); }, 16));
     };
     group.sim().network().cut("a", "b");
     ASSERT_TRUE(group.sim().run_until([&] { return group.said("b has a fenced") > 0; }, 1s));

@@ -96,9 +96,9 @@ class AddressOwner : public ::testing::Test {
   }
   bool reaches(const std::string& host, const std::string& address) {
     std::string text;
-    return test::run_command(
-               {"ip", "netns", "exec", net_->namespace_of(host), "ping", "-c", "1", "-w", "20", address},
-               &text) == 0;
+    return test::run_command({"ip", "netns", "exec", net_->namespace_of(host), "ping", "-c", "1",
+                              "-w", "20", address},
+                             &text) == 0;
   }
   /// Waits until the socket hears a claim of one of our addresses.
   std::optional<neighbour::claim> hear(const packet_socket& s, const ip_prefix& address) {

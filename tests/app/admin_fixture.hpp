@@ -32,7 +32,8 @@ using testing::HasSubstr;
 inline const std::string leaders = "/api/v1/leaders/";
 
 struct silent_log final : understudy::log_sink {
-  void write(understudy::severity, std::string_view, std::initializer_list<understudy::log_field>) override {}
+  void write(understudy::severity, std::string_view,
+             std::initializer_list<understudy::log_field>) override {}
 };
 
 /// What the seat says to every request.
@@ -44,7 +45,8 @@ struct script {
   understudy::message::Outcome outcome = understudy::message::Outcome::DONE;
   understudy::message::Reason reason = understudy::message::Reason::DISK_FULL;  ///< unless done
   bool silent = false;
-  understudy::message::Acknowledge asked = understudy::message::Acknowledge::SERVICE;  ///< of the newest request
+  understudy::message::Acknowledge asked =
+      understudy::message::Acknowledge::SERVICE;  ///< of the newest request
   understudy::message::ReadMode reads = understudy::message::ReadMode::LEADER;
   std::uint64_t stale_us = 0, after = 0;
   std::string transfer_refused;
@@ -64,34 +66,44 @@ class fake_replica final : public understudy::node_actor {
   caf::behavior make_behavior() override {
     register_as(understudy::replica_key("things"));
     understudy::dispatch_table table{{
-        understudy::on<understudy::message::StatusRequest>([this](auto, const understudy::sender& from) { tell(from); }),
+        understudy::on<understudy::message::StatusRequest>(
+            [this](auto, const understudy::sender& from) { tell(from); }),
         understudy::on<understudy::message::OpenSession>(
             [this](understudy::message::OpenSession::Reader open, const understudy::sender& from) {
-              send_frame<understudy::message::SessionOpened>(from.reply_address(), {}, [&](auto opened) {
-                opened.setNonce(open.getNonce());
-                opened.setSession(7);
-              });
+              send_frame<understudy::message::SessionOpened>(from.reply_address(), {},
+                                                             [&](auto opened) {
+                                                               opened.setNonce(open.getNonce());
+                                                               opened.setSession(7);
+                                                             });
             }),
-        understudy::on<understudy::message::SubmitBatch>([this](understudy::message::SubmitBatch::Reader batch,
-                                                const understudy::sender& from) { answer(batch, from); }),
+        understudy::on<understudy::message::SubmitBatch>(
+            [this](understudy::message::SubmitBatch::Reader batch, const understudy::sender& from) {
+              answer(batch, from);
+            }),
         understudy::on<understudy::message::WatchLeader>(
-            [this](auto, const understudy::sender& from) { tell_leader(from, understudy::node_id_of("b")); }),
-        understudy::on<understudy::message::TransferRequest>([this](auto request, const understudy::sender& from) {
-          send_frame<understudy::message::TransferReply>(from.reply_address(), {}, [&](auto answer) {
-            answer.setNonce(request.getNonce());
-            answer.setStarted(says_->transfer_refused.empty());
-            answer.setReason(says_->transfer_refused);
-          });
-          if (says_->successor_leads) tell_leader(from, {request.getNode()});
-        }),
+            [this](auto, const understudy::sender& from) {
+              tell_leader(from, understudy::node_id_of("b"));
+            }),
+        understudy::on<understudy::message::TransferRequest>(
+            [this](auto request, const understudy::sender& from) {
+              send_frame<understudy::message::TransferReply>(
+                  from.reply_address(), {}, [&](auto answer) {
+                    answer.setNonce(request.getNonce());
+                    answer.setStarted(says_->transfer_refused.empty());
+                    answer.setReason(says_->transfer_refused);
+                  });
+              if (says_->successor_leads) tell_leader(from, {request.getNode()});
+            }),
         understudy::on<understudy::message::ConfChangeRequest>(
-            [this](understudy::message::ConfChangeRequest::Reader request, const understudy::sender& from) {
-              send_frame<understudy::message::ConfChangeReply>(from.reply_address(), {}, [&](auto answer) {
-                answer.setNonce(request.getNonce());
-                answer.setOutcome(*says_->change);
-                answer.setText(std::string{request.getNode()} + " at " +
-                               std::string{request.getAddress()});
-              });
+            [this](understudy::message::ConfChangeRequest::Reader request,
+                   const understudy::sender& from) {
+              send_frame<understudy::message::ConfChangeReply>(
+                  from.reply_address(), {}, [&](auto answer) {
+                    answer.setNonce(request.getNonce());
+                    answer.setOutcome(*says_->change);
+                    answer.setText(std::string{request.getNode()} + " at " +
+                                   std::string{request.getAddress()});
+                  });
             }),
     }};
     return serve(std::move(table));
@@ -99,8 +111,9 @@ class fake_replica final : public understudy::node_actor {
 
  private:
   void tell_leader(const understudy::sender& from, understudy::node_id leader) {
-    send_frame<understudy::message::LeaderChanged>(from.reply_address(), understudy::epoch{4},
-                                           [&](auto changed) { changed.setLeader(leader.value); });
+    send_frame<understudy::message::LeaderChanged>(
+        from.reply_address(), understudy::epoch{4},
+        [&](auto changed) { changed.setLeader(leader.value); });
   }
 
   void tell(const understudy::sender& from) {
@@ -147,8 +160,9 @@ class fake_replica final : public understudy::node_actor {
       auto reply = replies.initReplies(1)[0];
       reply.setSequence(asked.getSequence());
       reply.setOutcome(says_->outcome);
-      reply.setReason(says_->outcome == understudy::message::Outcome::DONE ? understudy::message::Reason::NONE
-                                                                   : says_->reason);
+      reply.setReason(says_->outcome == understudy::message::Outcome::DONE
+                          ? understudy::message::Reason::NONE
+                          : says_->reason);
       reply.setText(says_->outcome == understudy::message::Outcome::DONE ? "" : "no space left");
       reply.setBody({reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()});
     });
@@ -168,7 +182,8 @@ inline understudy::service things() {
 struct AdminApi : testing::Test {
   caf::actor_system_config config;
   caf::actor_system system{config};
-  std::shared_ptr<understudy::node_status_table> members = std::make_shared<understudy::node_status_table>();
+  std::shared_ptr<understudy::node_status_table> members =
+      std::make_shared<understudy::node_status_table>();
   std::shared_ptr<script> says = std::make_shared<script>();
   understudy::node_ptr node = make_node();
   std::vector<caf::actor> actors{
@@ -196,7 +211,8 @@ struct AdminApi : testing::Test {
   // An actor is listed in its first turn.
   void SetUp() override {
     serve(api);
-    for (auto key : {understudy::replica_key("things"), understudy::gateway_key("things"), understudy::admin_key()})
+    for (auto key : {understudy::replica_key("things"), understudy::gateway_key("things"),
+                     understudy::admin_key()})
       while (!node->registry->find(key)) std::this_thread::yield();
   }
 

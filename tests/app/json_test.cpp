@@ -16,7 +16,8 @@ struct parsed {
   capnp::MallocMessageBuilder memory;
   understudy::status outcome = understudy::done{};
 
-  explicit parsed(std::string_view text, understudy::unknown_fields unknown = understudy::unknown_fields::reject)
+  explicit parsed(std::string_view text,
+                  understudy::unknown_fields unknown = understudy::unknown_fields::reject)
       : outcome(understudy::from_json(text, memory.initRoot<Everything>(), unknown)) {}
   Everything::Reader value() { return memory.getRoot<Everything>(); }
   std::string error() const { return outcome ? "accepted" : outcome.error().text; }

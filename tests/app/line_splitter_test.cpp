@@ -30,7 +30,8 @@ TEST(LineSplitter, CutsALineWithoutEnd) {
 TEST(Terminal, HoldsABoundedAmountForASlowReader) {
   understudy::terminal terminal;
   EXPECT_FALSE(terminal.has_pending_output());
-  for (int i = 0; i < 3; ++i) terminal.print_line(std::string(understudy::terminal::buffer_bytes_max / 2, 'x'));
+  for (int i = 0; i < 3; ++i)
+    terminal.print_line(std::string(understudy::terminal::buffer_bytes_max / 2, 'x'));
   EXPECT_TRUE(terminal.has_pending_output());
 }
 

@@ -1,9 +1,10 @@
 // The loss journal from outside: what an async leader acknowledged and nobody else had is listed,
 // exported and submitted again, over real processes on loopback.
+#include <understudy/record.hpp>
+
 #include "runtime/live/live_disk.hpp"
 #include "runtime/net/http/http_client.hpp"
 #include "runtime/storage/loss_journal/loss_files.hpp"
-#include <understudy/record.hpp>
 #include "tests/app/program.hpp"
 
 #include <capnp/message.h>
@@ -173,14 +174,17 @@ void Losses::replays_copies_and_uncertain_ones_when_asked(const std::string& nod
   {
     const auto disk = understudy::live_disk::open_directory(data);
     ASSERT_TRUE(disk) << disk.error().text;
-    understudy::loss_writer journal{*disk, "counter/losses", understudy::loss_file_kind::losses, 1u << 20};
+    understudy::loss_writer journal{*disk, "counter/losses", understudy::loss_file_kind::losses,
+                                    1u << 20};
     const auto copy = lost_add(1, 1000, "gone");
     const auto uncertain = lost_add(2, 10'000, "a");
     const auto without_effect = lost_add(3, 100'000, "a");
     const std::vector<std::string> entries{
         understudy::encode(copy), understudy::encode(uncertain), understudy::encode(without_effect),
-        understudy::encode(understudy::loss_update{uncertain.key, understudy::loss_state::UNCERTAIN}),
-        understudy::encode(understudy::loss_update{without_effect.key, understudy::loss_state::WITHOUT_EFFECT})};
+        understudy::encode(
+            understudy::loss_update{uncertain.key, understudy::loss_state::UNCERTAIN}),
+        understudy::encode(
+            understudy::loss_update{without_effect.key, understudy::loss_state::WITHOUT_EFFECT})};
     ASSERT_TRUE(journal.append(entries));
   }
   EXPECT_THAT(losses({data}).output, HasSubstr("from gone at a (copy)"));
@@ -237,7 +241,8 @@ TEST_F(Losses, AreListedExportedAndReplayed) {
 
   EXPECT_THAT(run("status", {}).output,
               HasSubstr("the loss journal of " + old + " for counter: 3 acknowledged"));
-  const auto metrics = understudy::http_call(admin(old), {"GET", "/metrics", ""}, std::chrono::seconds{30});
+  const auto metrics =
+      understudy::http_call(admin(old), {"GET", "/metrics", ""}, std::chrono::seconds{30});
   ASSERT_TRUE(metrics) << metrics.error().text;
   EXPECT_THAT((*metrics).body,
               HasSubstr("understudy_losses{kind=\"acknowledged\",service=\"counter\"} 3"));

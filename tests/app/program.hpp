@@ -1,8 +1,8 @@
 #pragma once
 /// A program under test as a child process: its output line by line, its exit code.
 
-#include "apps/cli/launcher/descriptors.hpp"
 #include "apps/cli/launcher/child_process.hpp"
+#include "apps/cli/launcher/descriptors.hpp"
 
 #include <chrono>
 #include <optional>

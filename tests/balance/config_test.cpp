@@ -25,7 +25,8 @@ outcome read(const std::string& more, const std::string& begin = nodes) {
   understudy::config_schema language;
   language.frontend_keys = language.public_frontend_keys = {"dns"};
   language.tables = config_table_names();
-  language.read_tables = [&](const understudy::toml_reader& file, const understudy::cluster_config& cluster) {
+  language.read_tables = [&](const understudy::toml_reader& file,
+                             const understudy::cluster_config& cluster) {
     read.made = read_config(file, cluster);
   };
   auto parsed = understudy::parse_config(begin + more, "balance.toml", language);

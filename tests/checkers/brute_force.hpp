@@ -21,12 +21,13 @@ class brute_force {
  private:
   /// Whether `o` may come next: nothing that is left ended before it began.
   bool may_be_next(const operation& o) const {
-    return std::ranges::none_of(rest_,
-                                [&](const operation* other) { return other->completed_at < o.invoked_at; });
+    return std::ranges::none_of(
+        rest_, [&](const operation* other) { return other->completed_at < o.invoked_at; });
   }
 
   bool from(const typename Model::state& now) {
-    if (std::ranges::all_of(rest_, [](const operation* o) { return o->completed_at == operation::never; }))
+    if (std::ranges::all_of(rest_,
+                            [](const operation* o) { return o->completed_at == operation::never; }))
       return true;
     for (std::size_t at = 0; at < rest_.size(); ++at) {
       const auto* o = rest_[at];

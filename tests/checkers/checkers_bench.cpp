@@ -26,7 +26,8 @@ const char* name_of(understudy::checkers::verdict v) {
   return "undecided";
 }
 
-void decide(const understudy::checkers::history& h, understudy::checkers::object_model model, double seconds_max) {
+void decide(const understudy::checkers::history& h, understudy::checkers::object_model model,
+            double seconds_max) {
   const auto start = clock_type::now();
   understudy::checkers::search_limits limits;
   limits.should_stop = [&] { return seconds_since(start) > seconds_max; };
@@ -40,8 +41,8 @@ void decide(const understudy::checkers::history& h, understudy::checkers::object
 
 void measure(const understudy::checkers::test::history_shape& shape, double seconds_max) {
   std::printf("%-8s keys %2zu values %-6s open %2d%% cas %2d%%",
-              shape.model == understudy::checkers::object_model::key_value ? "kv" : "register", shape.keys,
-              shape.values == 0 ? "unique" : std::to_string(shape.values).c_str(),
+              shape.model == understudy::checkers::object_model::key_value ? "kv" : "register",
+              shape.keys, shape.values == 0 ? "unique" : std::to_string(shape.values).c_str(),
               static_cast<int>(shape.open_percent), static_cast<int>(shape.cas_percent));
   const auto good = understudy::checkers::test::random_history(shape, 1);
   decide(good, shape.model, seconds_max);

@@ -9,8 +9,7 @@ namespace {
 using testing::ElementsAre;
 
 TEST(Reconciliation, HoldsWhenAllThatWasAcknowledgedIsThereOnce) {
-  EXPECT_TRUE(
-      reconcile({.acknowledged = {"a", "b"}, .unknown = {"c", "d"}}, {"b", "c", "a"}).ok());
+  EXPECT_TRUE(reconcile({.acknowledged = {"a", "b"}, .unknown = {"c", "d"}}, {"b", "c", "a"}).ok());
 }
 
 TEST(Reconciliation, ListsWhatIsLostDuplicatedAndUnasked) {

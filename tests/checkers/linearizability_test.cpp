@@ -135,12 +135,14 @@ TEST(Limits, EndAsUndecided) {
   history hard;
   for (int process = 0; process < 24; ++process)
     hard.invoke({.process = process,
-                .f = "put",
-                .key = "",
-                .input = std::to_string(process),
-                .expected = {}});
-  for (int process = 0; process < 24; ++process) hard.complete(static_cast<history::index>(process), {});
-  const auto read = hard.invoke({.process = 99, .f = "get", .key = "", .input = {}, .expected = {}});
+                 .f = "put",
+                 .key = "",
+                 .input = std::to_string(process),
+                 .expected = {}});
+  for (int process = 0; process < 24; ++process)
+    hard.complete(static_cast<history::index>(process), {});
+  const auto read =
+      hard.invoke({.process = 99, .f = "get", .key = "", .input = {}, .expected = {}});
   hard.complete(read, {operation_outcome::done, "none of them", 0, 0});
   search_limits small;
   small.memory_bytes = 1u << 20;

@@ -48,11 +48,11 @@ class world {
   void begin(client& c, std::int64_t who) {
     if (history_.size() == shape_.operations) return;
     invocation call{.process = who,
-                        .f = verb(),
-                        .key = "k" + std::to_string(below(shape_.keys)),
-                        .input = {},
-                        .expected = {},
-                        .time_ns = now_};
+                    .f = verb(),
+                    .key = "k" + std::to_string(below(shape_.keys)),
+                    .input = {},
+                    .expected = {},
+                    .time_ns = now_};
     if (call.f == "cas") call.expected = states_[call.key];
     if (call.f == "cas" && chance(40)) call.expected = value();
     if (call.f != "read" && call.f != "get") call.input = value();
@@ -121,7 +121,8 @@ history copy_with(const history& h, history::index changed, const history_value&
   for (const auto& [position, e] : events) {
     const auto& o = h[e.operation];
     if (!e.begins) {
-      copy.complete(e.operation, {o.outcome, e.operation == changed ? output : o.output, 0, o.completed_ns});
+      copy.complete(e.operation,
+                    {o.outcome, e.operation == changed ? output : o.output, 0, o.completed_ns});
       busy.erase(o.process);
       continue;
     }

@@ -1,8 +1,9 @@
 // A client of a service with three partitions, whose seats the test plays: which of them gets what,
 // and what becomes of a request that all of them execute.
-#include <understudy/client.hpp>
 #include <understudy/actor.hpp>
+#include <understudy/client.hpp>
 #include <understudy/record.hpp>
+
 #include "tests/support/manual_node.hpp"
 
 #include <caf/send.hpp>
@@ -19,7 +20,7 @@ constexpr std::uint32_t partitions = 3;
 class partition_replica final : public node_actor {
  public:
   partition_replica(caf::actor_config& config, node_ptr node, std::uint32_t partition,
-                 std::vector<frame>* batches, std::size_t* watches)
+                    std::vector<frame>* batches, std::size_t* watches)
       : node_actor(config, std::move(node)),
         partition_(partition),
         batches_(batches),
@@ -29,12 +30,13 @@ class partition_replica final : public node_actor {
   caf::behavior make_behavior() override {
     register_as(replica_key("things", {partition_, partitions}));
     return serve(dispatch_table{{
-        on<message::OpenSession>([this](message::OpenSession::Reader open, const understudy::sender& from) {
-          send_frame<message::SessionOpened>(from.reply_address(), {}, [&](auto opened) {
-            opened.setNonce(open.getNonce());
-            opened.setSession(70 + partition_);
-          });
-        }),
+        on<message::OpenSession>(
+            [this](message::OpenSession::Reader open, const understudy::sender& from) {
+              send_frame<message::SessionOpened>(from.reply_address(), {}, [&](auto opened) {
+                opened.setNonce(open.getNonce());
+                opened.setSession(70 + partition_);
+              });
+            }),
         on<message::WatchLeader>([this](auto, const understudy::sender&) { ++*watches_; }),
         on_frame<message::SubmitBatch>(
             [this](const frame& f, const understudy::sender&) { batches_->push_back(f); }),
@@ -87,7 +89,8 @@ class PartitionedClient : public testing::Test {
  protected:
   PartitionedClient() {
     for (std::uint32_t i = 0; i < partitions; ++i)
-      actors_.push_back(at_.system().spawn<partition_replica>(at_.node(), i, &batches_[i], &watches_));
+      actors_.push_back(
+          at_.system().spawn<partition_replica>(at_.node(), i, &batches_[i], &watches_));
     actors_.push_back(at_.system().spawn<partitioned_host>(at_.node(), &client_, &ended_));
     at_.run();
   }

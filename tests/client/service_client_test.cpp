@@ -1,7 +1,8 @@
 // A client and the seat on its node, played by the test: what is sent again, and under which
 // session.
-#include "actors/client/service_client.hpp"
 #include <understudy/actor.hpp>
+
+#include "actors/client/service_client.hpp"
 #include "tests/support/manual_node.hpp"
 
 #include <caf/send.hpp>
@@ -72,8 +73,9 @@ class ServiceClient : public testing::Test {
   template <class Body, class Fill>
   void answer(Fill&& fill, const std::string& from = "a") {
     const auto replica = replica_key("things");
-    caf::anon_send(host_, make_frame<Body>({0, {node_id_of(from), replica}, actor_key_of("host"), {}},
-                                           std::forward<Fill>(fill)));
+    caf::anon_send(host_,
+                   make_frame<Body>({0, {node_id_of(from), replica}, actor_key_of("host"), {}},
+                                    std::forward<Fill>(fill)));
     at_.run();
   }
   /// Opens the session that was asked for last.
@@ -135,7 +137,8 @@ class ServiceClient : public testing::Test {
         text += at_.node()->name_of({batch.getExecutor()}) + " executes";
         for (auto each : batch.getRequests()) text += " " + std::to_string(each.getSequence());
       } else if (f.type() == capnp::typeId<message::ExecuteStandby>()) {
-        text += "execute " + std::to_string(opened.body<message::ExecuteStandby>().getFirstSequence());
+        text +=
+            "execute " + std::to_string(opened.body<message::ExecuteStandby>().getFirstSequence());
       }
       found.push_back(text);
     }

@@ -2,8 +2,8 @@
 /// Three real nodes whose disks fail as a test says, and what it looks at there.
 
 #include "tests/cluster/failing_disk.hpp"
-#include "tests/cluster/recorded_writes.hpp"
 #include "tests/cluster/process_cluster.hpp"
+#include "tests/cluster/recorded_writes.hpp"
 
 #include <gtest/gtest.h>
 

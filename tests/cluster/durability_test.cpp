@@ -1,4 +1,5 @@
-// Entries that are synced at intervals are in the kernel once they are acknowledged: processes may die.
+// Entries that are synced at intervals are in the kernel once they are acknowledged: processes may
+// die.
 #include "tests/cluster/process_cluster.hpp"
 #include "tests/cluster/redis_client.hpp"
 

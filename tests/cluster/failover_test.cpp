@@ -5,12 +5,11 @@
 
 #include <gtest/gtest.h>
 
-#include <signal.h>
-
 #include <algorithm>
 #include <atomic>
 #include <map>
 #include <set>
+#include <signal.h>
 #include <thread>
 
 namespace understudy::test {
@@ -33,12 +32,14 @@ TEST(KilledLeader, LosesNoAcknowledgedWriteAndExecutesNoneTwice) {
   };
   for (int round = 0; round < 10; ++round) {
     const auto enough = acknowledged() + 200;
-    ASSERT_TRUE(eventually([&] { return acknowledged() > enough; })) << "no progress in round " << round;
+    ASSERT_TRUE(eventually([&] { return acknowledged() > enough; }))
+        << "no progress in round " << round;
     const auto leader = cluster.wait_for_leader();
     ASSERT_FALSE(leader.empty());
     cluster.kill_hard(leader);
     const auto after = acknowledged() + 50;
-    ASSERT_TRUE(eventually([&] { return acknowledged() > after; })) << "no failover in round " << round;
+    ASSERT_TRUE(eventually([&] { return acknowledged() > after; }))
+        << "no failover in round " << round;
     cluster.start(leader);
   }
   for (auto& w : writers) w->stop();
@@ -60,7 +61,8 @@ TEST(EveryNode, TakesWritesAndReadsTheNewest) {
       ASSERT_EQ(writer.run({"SET", "x", value}).text, "OK");
       for (const auto& other : cluster.nodes()) {
         redis_client reader{cluster.redis_port(other), 10'000};
-        ASSERT_EQ(reader.run({"GET", "x"}).text, value) << "written at " << node << ", read at " << other;
+        ASSERT_EQ(reader.run({"GET", "x"}).text, value)
+            << "written at " << node << ", read at " << other;
       }
     }
   }
@@ -100,15 +102,17 @@ TEST(StalledFollower, GrowsNoOtherProcessAndCatchesUp) {
     ASSERT_EQ(client.run({"SET", "k" + std::to_string(i % 10), value}).text, "OK");
   EXPECT_LT(cluster.resident_kib(leader), before + (128u << 10));
   cluster.signal(stalled, SIGCONT);
-  EXPECT_TRUE(eventually([&] {
-    const auto mine = cluster.http_get(stalled, "/api/v1/status");
-    const auto theirs = cluster.http_get(leader, "/api/v1/status");
-    auto applied = [](const std::string& s) {
-      const auto at = s.find("\"applied_index\":");
-      return at == std::string::npos ? std::string{} : s.substr(at, s.find(',', at) - at);
-    };
-    return !applied(mine).empty() && applied(mine) == applied(theirs);
-  }, 60s));
+  EXPECT_TRUE(eventually(
+      [&] {
+        const auto mine = cluster.http_get(stalled, "/api/v1/status");
+        const auto theirs = cluster.http_get(leader, "/api/v1/status");
+        auto applied = [](const std::string& s) {
+          const auto at = s.find("\"applied_index\":");
+          return at == std::string::npos ? std::string{} : s.substr(at, s.find(',', at) - at);
+        };
+        return !applied(mine).empty() && applied(mine) == applied(theirs);
+      },
+      60s));
 }
 
 }  // namespace

@@ -118,8 +118,9 @@ void process_cluster::write_config(const std::string& file, const std::string& s
   std::ofstream out{file};
   out << "[cluster]\nname = \"test\"\nprofile = \"" << profile_ << "\"\n\n[service.kv]\n"
       << "failover = \"active-active\"\n"
-      << (service.find("replication = ") == std::string::npos ? "replication = \"leader-follower\"\n"
-                                                             : "")
+      << (service.find("replication = ") == std::string::npos
+              ? "replication = \"leader-follower\"\n"
+              : "")
       << service << "\n"
       << extra_ << "\n";
   for (const auto& node : nodes_) {

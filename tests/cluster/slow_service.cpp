@@ -20,12 +20,12 @@ understudy::service slow_service() {
         total.edit().setValue(total.read().getValue() + 1);
         reply.setValue(total.read().getValue());
       });
-  slow.on<counter::Get, counter::Total>(
-      [](auto get) { return get.getName(); },
-      [](understudy::record<counter::Total>& total, counter::Get::Reader, counter::Total::Builder reply) {
-        total.read_only();
-        reply.setValue(total.read().getValue());
-      });
+  slow.on<counter::Get, counter::Total>([](auto get) { return get.getName(); },
+                                        [](understudy::record<counter::Total>& total,
+                                           counter::Get::Reader, counter::Total::Builder reply) {
+                                          total.read_only();
+                                          reply.setValue(total.read().getValue());
+                                        });
   return slow;
 }
 
@@ -41,6 +41,7 @@ understudy::frontend no_redis() {
 }  // namespace
 
 int main(int argc, char** argv) {
-  return understudy::main(argc, argv,
-                  understudy::app{.name = "slow", .services = {slow_service()}, .frontends = {no_redis()}});
+  return understudy::main(
+      argc, argv,
+      understudy::app{.name = "slow", .services = {slow_service()}, .frontends = {no_redis()}});
 }

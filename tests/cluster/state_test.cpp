@@ -123,8 +123,8 @@ TEST_F(StateEngine, IsChangedFromOneStartToTheNext) {
   cluster_.start_all();
   write(1500);
   expect_all_at(wait_for_leader());
-  // Back: a node whose log is cut says what to do. It goes on alone only from a snapshot that has every record, which it
-  // may have made for another node.
+  // Back: a node whose log is cut says what to do. It goes on alone only from a snapshot that has
+  // every record, which it may have made for another node.
   cluster_.kill_hard("c");
   cluster_.configure("c", in_memory);
   cluster_.start("c");

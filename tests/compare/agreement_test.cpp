@@ -40,7 +40,8 @@ TEST(Agreement, IsWithinTheFactorOrTheSlack) {
 // Simulated, a killed process refuses connections at once.
 TEST(Agreement, NamesAProcessThatTookLongToEnd) {
   auto real = seen("quorum", 1100ms, 0);
-  real.rows.front().sample_runs.front().role_spans = {{0, "leader", 0s, 2s}, {0, dying_role, 2s, 2900ms}};
+  real.rows.front().sample_runs.front().role_spans = {{0, "leader", 0s, 2s},
+                                                      {0, dying_role, 2s, 2900ms}};
   EXPECT_THAT(describe_agreement(pair_results(seen("quorum", 200ms, 0), real)),
               HasSubstr("the kernel took 0.90 s to end the killed process"));
   EXPECT_THAT(told(200ms, 1100ms), Not(HasSubstr("kernel")));

@@ -1,8 +1,8 @@
 // How answers of other systems are understood: what was certainly not executed, what may have been,
 // and which marks a record has.
-#include "apps/lab/compare/real/leader_tracker.hpp"
 #include "apps/lab/compare/real/baselines/baselines.hpp"
 #include "apps/lab/compare/real/baselines/resp.hpp"
+#include "apps/lab/compare/real/leader_tracker.hpp"
 
 #include <gtest/gtest.h>
 
@@ -14,7 +14,8 @@ namespace {
 using answer = node_reply::kind;
 
 const combination& named(const std::string& name) {
-  return std::ranges::find(baselines(), name, [](const baseline& each) { return each.combo.replication_label.name; })
+  return std::ranges::find(baselines(), name,
+                           [](const baseline& each) { return each.combo.replication_label.name; })
       ->combo;
 }
 
@@ -92,7 +93,8 @@ TEST(Etcd, MayHaveExecutedWhatItGivesUp) {
 TEST(Peers, AreNotReachedWhenNoConnectionIsMade) {
   const tcp_client::tcp_response refused = failure{errc::unreachable, "Connection refused"};
   for (const auto& each : baselines())
-    EXPECT_EQ(each.make(each.program, each.combo, true)->decode_reply(refused).code, answer::rejected);
+    EXPECT_EQ(each.make(each.program, each.combo, true)->decode_reply(refused).code,
+              answer::rejected);
 }
 
 TEST(Leadership, IsWhatTheNewestEpochSays) {
@@ -103,7 +105,8 @@ TEST(Leadership, IsWhatTheNewestEpochSays) {
   known.update(2, {"follower", std::nullopt, 0});
   EXPECT_TRUE(known.all_reported());
   EXPECT_EQ(known.latest_leader(), 1u);
-  EXPECT_EQ(known.leader_known_to(0), 0u) << "the clients of a node that is cut off go by what it says";
+  EXPECT_EQ(known.leader_known_to(0), 0u)
+      << "the clients of a node that is cut off go by what it says";
   EXPECT_EQ(known.leader_known_to(2), 1u);
   known.mark_unreachable(0);
   EXPECT_EQ(known.leader_known_to(0), 1u);

@@ -1,6 +1,8 @@
-// understudy::compare::run() with a service of one's own. Each figure is made worse on purpose: by a fault,
-// or by clients that do what they should not. What has that defect shows it, and the rest does not.
+// understudy::compare::run() with a service of one's own. Each figure is made worse on purpose: by
+// a fault, or by clients that do what they should not. What has that defect shows it, and the rest
+// does not.
 #include <understudy/lab.hpp>
+
 #include "apps/counter/counter_service.hpp"
 
 #include <gmock/gmock.h>
@@ -213,7 +215,7 @@ TEST(Compare, RefusesAnExperimentThatCannotBeMade) {
 TEST(Compare, SaysWhyAPlanCannotBePlayedAsItIsMeant) {
   const auto why = [](duration at, const std::string& node, duration length, std::size_t nodes) {
     return validate_plan({.faults = {{at, 1s, fault_kind::crash, {node}}}, .length = length},
-                          nodes);
+                         nodes);
   };
   EXPECT_EQ(why(1s, "c", 4s, 3), "");
   EXPECT_EQ(why(1s, current_leader, 4s, 1), "");

@@ -36,7 +36,7 @@ class two_nodes final : public client_transport {
   std::size_t node_count() const override { return 2; }
   std::optional<std::size_t> vip_holder(std::uint32_t) const override { return std::nullopt; }
   void send(std::uint32_t, std::size_t node, std::shared_ptr<const tracked_request>,
-           std::function<void(const node_reply&)> then) override {
+            std::function<void(const node_reply&)> then) override {
     if (node == 1 || first_answers_(asked_++))
       after(1ms, [then = std::move(then)] { then({node_reply::kind::done}); });
   }
@@ -61,11 +61,11 @@ std::optional<duration> left_at(std::function<bool(int)> first_answers) {
                               .acknowledge = {}};
   sim::random_stream chance{1};
   load_generator one{both,
-              stateless,
-              none,
-              load,
-              {.count = 1, .interval = 10ms, .timeout = 1s, .switch_after = 200ms},
-              chance};
+                     stateless,
+                     none,
+                     load,
+                     {.count = 1, .interval = 10ms, .timeout = 1s, .switch_after = 200ms},
+                     chance};
   one.start();
   (void)both.run_until([] { return false; }, 900ms);
   for (const auto& each : one.take_requests())

@@ -20,7 +20,8 @@ std::string with(const std::string& keys, unsigned nodes = 3, const std::string&
 understudy::result<understudy::cluster_config> read(const std::string& text) {
   std::vector<std::string> services{"kv"};
   if (text.find("[service.till]") != std::string::npos) services.push_back("till");
-  return understudy::parse_config(text, "kv.toml", {.services = std::move(services), .frontend_keys = {}});
+  return understudy::parse_config(text, "kv.toml",
+                                  {.services = std::move(services), .frontend_keys = {}});
 }
 
 std::string error_of(const std::string& text) {

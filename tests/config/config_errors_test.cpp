@@ -104,8 +104,8 @@ TEST(ConfigError, SaysWhichPartitionsAServiceCanHave) {
             "has a leader of its own; leave it out or use failover = \"active-active\"");
   auto undivided = refusing_language;
   undivided.unpartitionable["kv"] = "Sum";
-  const auto config = understudy::parse_config("[cluster]\nname = \"x\"\n[service.kv]\npartitions = 2\n",
-                                       "demo.toml", undivided);
+  const auto config = understudy::parse_config(
+      "[cluster]\nname = \"x\"\n[service.kv]\npartitions = 2\n", "demo.toml", undivided);
   ASSERT_FALSE(config);
   EXPECT_EQ(config.error().text,
             "demo.toml:4: service.kv.partitions: must be 1: kv does not say which records its "

@@ -91,9 +91,10 @@ TEST(Config, GivesAServiceThatSaysNothingTheDefaults) {
 
 TEST(Config, ReadsWhenClientsAreAnswered) {
   const auto acknowledged = [](const std::string& service) {
-    auto config = understudy::parse_config("[cluster]\nname='x'\nprofile='wan'\n[service.kv]\n" + service +
-                                       "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
-                                   "x.toml", kv_language);
+    auto config =
+        understudy::parse_config("[cluster]\nname='x'\nprofile='wan'\n[service.kv]\n" + service +
+                                     "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
+                                 "x.toml", kv_language);
     return config ? config->services[0] : understudy::service_config{.name = config.error().text};
   };
   EXPECT_EQ(acknowledged("acknowledge='async'\n").acknowledge, understudy::acknowledgement::async);
@@ -108,9 +109,10 @@ TEST(Config, ReadsWhenClientsAreAnswered) {
 
 TEST(Config, ReadsWhereRecordsAreKept) {
   const auto kept = [](const std::string& service) {
-    auto config = understudy::parse_config("[cluster]\nname='x'\n[service.kv]\n" + service +
-                                       "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
-                                   "x.toml", kv_language);
+    auto config =
+        understudy::parse_config("[cluster]\nname='x'\n[service.kv]\n" + service +
+                                     "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
+                                 "x.toml", kv_language);
     EXPECT_TRUE(config) << config.error().text;
     return config->services[0].state;
   };
@@ -121,9 +123,10 @@ TEST(Config, ReadsWhereRecordsAreKept) {
 
 TEST(Config, ReadsHowManyPartitionsAServiceHas) {
   const auto partitions = [](const std::string& service) {
-    auto config = understudy::parse_config("[cluster]\nname='x'\n[service.kv]\n" + service +
-                                       "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
-                                   "x.toml", kv_language);
+    auto config =
+        understudy::parse_config("[cluster]\nname='x'\n[service.kv]\n" + service +
+                                     "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
+                                 "x.toml", kv_language);
     EXPECT_TRUE(config) << config.error().text;
     return config->services[0].partitions;
   };

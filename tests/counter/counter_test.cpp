@@ -1,5 +1,6 @@
 // The tutorial's service under faults: what a test of one's own service looks like.
 #include <understudy/testing.hpp>
+
 #include "apps/counter/counter_service.hpp"
 
 #include "apps/counter/counter.capnp.h"
@@ -23,7 +24,8 @@ void visitors(Get::Builder to) {
 
 // {a, b} | {c, d, e}, the leader on the minority side.
 TEST(CounterPartition, OnlyTheMajoritySideCounts) {
-  understudy::simulated_cluster cluster{{.nodes = 5, .seed = understudy::test_seed()}, counter_service};
+  understudy::simulated_cluster cluster{{.nodes = 5, .seed = understudy::test_seed()},
+                                        counter_service};
   ASSERT_TRUE(cluster.transfer_leadership("a"));
   cluster.network().split({"a", "b"}, {"c", "d", "e"});
   auto lost = cluster.client_at("a").call<Add, Total>(add(100));
@@ -41,29 +43,31 @@ TEST(CounterPartition, OnlyTheMajoritySideCounts) {
 
 // Every seed brings other faults; what was acknowledged is never lost and never counted twice.
 TEST(Counter, CountsEveryAcknowledgedRequestOnce) {
-  understudy::sweep({.nodes = 3, .fault_intensity = understudy::intensity::rough}, 10, [](const understudy::cluster_options& how) {
-    understudy::simulated_cluster cluster{how, counter_service};
-    std::int64_t submitted = 0;
-    std::vector<understudy::simulated_call<Total>> calls;
-    cluster.run_every(50ms, [&] {
-      const auto& at = cluster.nodes()[calls.size() % cluster.nodes().size()];
-      calls.push_back(cluster.client_at(at).call<Add, Total>(add(1)));
-      return ++submitted < 200;
-    });
-    cluster.run_safety_phase();
-    cluster.run_liveness_phase();
-    cluster.advance(6s);
-    auto total = cluster.client_at("a").call<Get, Total>(visitors);
-    cluster.advance(1s);
-    ASSERT_TRUE(total.done()) << total.error_message();
-    const auto ended = [&](understudy::outcome_kind how_it_ended) {
-      return std::count_if(calls.begin(), calls.end(),
-                           [&](const auto& call) { return call.outcome() == how_it_ended; });
-    };
-    EXPECT_GE(total.reply().getValue(), ended(understudy::outcome_kind::done));
-    EXPECT_LE(total.reply().getValue(), submitted - ended(understudy::outcome_kind::rejected));
-    EXPECT_GT(ended(understudy::outcome_kind::done), 0);
-  });
+  understudy::sweep(
+      {.nodes = 3, .fault_intensity = understudy::intensity::rough}, 10,
+      [](const understudy::cluster_options& how) {
+        understudy::simulated_cluster cluster{how, counter_service};
+        std::int64_t submitted = 0;
+        std::vector<understudy::simulated_call<Total>> calls;
+        cluster.run_every(50ms, [&] {
+          const auto& at = cluster.nodes()[calls.size() % cluster.nodes().size()];
+          calls.push_back(cluster.client_at(at).call<Add, Total>(add(1)));
+          return ++submitted < 200;
+        });
+        cluster.run_safety_phase();
+        cluster.run_liveness_phase();
+        cluster.advance(6s);
+        auto total = cluster.client_at("a").call<Get, Total>(visitors);
+        cluster.advance(1s);
+        ASSERT_TRUE(total.done()) << total.error_message();
+        const auto ended = [&](understudy::outcome_kind how_it_ended) {
+          return std::count_if(calls.begin(), calls.end(),
+                               [&](const auto& call) { return call.outcome() == how_it_ended; });
+        };
+        EXPECT_GE(total.reply().getValue(), ended(understudy::outcome_kind::done));
+        EXPECT_LE(total.reply().getValue(), submitted - ended(understudy::outcome_kind::rejected));
+        EXPECT_GT(ended(understudy::outcome_kind::done), 0);
+      });
 }
 
 }  // namespace

@@ -33,7 +33,8 @@ cell_delta some_change() {
 TEST(Cells, AdditionsStayUnlessTheyWereSeen) {
   cell_map all;
   const auto add = [&](dot id, std::int64_t amount, std::int64_t sum) {
-    cell_delta made{false, {{"n", false, {}, std::nullopt, cell_change::counter_increment{amount, sum}}}};
+    cell_delta made{false,
+                    {{"n", false, {}, std::nullopt, cell_change::counter_increment{amount, sum}}}};
     all.apply(made, cells_entry(id), cells_tag(id), cells_id);
   };
   add({cells_a, 1}, 10, 10);
@@ -86,4 +87,4 @@ TEST(Cells, AreReadBackAndRefusedWhenMalformed) {
 }
 
 }  // namespace
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -108,4 +108,4 @@ TEST(Convergence, WhatIsThereFollowsFromTheSetOfEntries) {
 }
 
 }  // namespace
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -163,8 +163,8 @@ class leader {
     change(target);
     target.flush();
     const dot id{origin_, records.applied()[origin_] + 1};
-    const entry made{id, {records.latest_timestamp().value + 1}, name_, records.applied(), view.changes(id),
-                     {}};
+    const entry made{
+        id, {records.latest_timestamp().value + 1}, name_, records.applied(), view.changes(id), {}};
     log_.push_back(std::make_unique<std::string>());
     entry_batch_writer{*log_.back()}.add(made);
     ASSERT_TRUE(records.apply(made));
@@ -228,4 +228,4 @@ TEST(AddingConvergence, ASumStopsAtTheLargestNumber) {
 }
 
 }  // namespace
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

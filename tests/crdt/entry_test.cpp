@@ -140,4 +140,4 @@ TEST(Bundle, OfANewerFormatSaysSo) {
 }
 
 }  // namespace
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -44,7 +44,8 @@ std::string bundle_of_all_kinds() {
     made.encode(bytes);
     return bytes;
   };
-  const auto adds = merge({false, {{"n", false, {}, std::nullopt, cell_change::counter_increment{5, 5}}}});
+  const auto adds =
+      merge({false, {{"n", false, {}, std::nullopt, cell_change::counter_increment{5, 5}}}});
   const auto adds_more =
       merge({false, {{"n", false, {}, std::nullopt, cell_change::counter_increment{2, 7}}}});
   const auto takes = merge({true, {{"n", true, {{{0xa}, 5}}, "8 bytes."}}});
@@ -164,11 +165,12 @@ TEST(Formats, EntriesThatGoByALandmarkMatchTheirGoldenSample) {
   const auto bytes = unhex(landmark_bundle);
   entry read;
   ASSERT_TRUE(*entry_batch_reader{bytes}.next(read));
-  EXPECT_EQ(*record_store{}.apply(read), apply_outcome::missing_dependencies) << "its landmark is not known";
+  EXPECT_EQ(*record_store{}.apply(read), apply_outcome::missing_dependencies)
+      << "its landmark is not known";
   ASSERT_TRUE((*entry_batch_reader{bytes, fresh.bases()}.next(read)));
   EXPECT_EQ(read.context, all.applied());
   EXPECT_EQ(*fresh.apply(read), apply_outcome::applied);
 }
 
 }  // namespace
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -181,4 +181,4 @@ TEST(Landmarks, AreReadBack) {
 }
 
 }  // namespace
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

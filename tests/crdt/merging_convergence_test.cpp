@@ -228,4 +228,4 @@ TEST(MergingConvergence, WhatIsThereFollowsFromTheSetOfOperations) {
 }
 
 }  // namespace
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -194,7 +194,8 @@ TEST(Merging, WhatWasWrittenBeforeTheSchemaDeclaredMergesIsKept) {
   before.initRoot<merges::Article>().setReads(4);
   const auto bytes = to_bytes(before);
   ASSERT_TRUE(all.apply({{{1}, 1}, {1}, "a", {}, {{change_kind::put, "k", bytes, {}}}, {}}));
-  const auto plans = *merge_plans::from_service(keeping<merges::Article>(), conflict_policy::newest);
+  const auto plans =
+      *merge_plans::from_service(keeping<merges::Article>(), conflict_policy::newest);
   request_view view{all, 0, {}, plans};
   record<merges::Article> article{view, "k"};
   EXPECT_EQ(article.read().getReads(), 4);
@@ -219,4 +220,4 @@ TEST(Merging, AsksForWhatThereIs) {
 }
 
 }  // namespace
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -143,7 +143,8 @@ class random_replicas {
 
   /// Real ones take all pieces at once: none is left with a part of what nobody has any more.
   bool nobody_takes_records() const {
-    return std::ranges::all_of(replicas_, [](const auto& each) { return each.records.is_consistent(); });
+    return std::ranges::all_of(replicas_,
+                               [](const auto& each) { return each.records.is_consistent(); });
   }
 
   void go_back(replica& one) {
@@ -230,4 +231,4 @@ class random_replicas {
   std::vector<replica> replicas_;
 };
 
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -252,4 +252,4 @@ TEST(Records, RefuseAMalformedPiece) {
 }
 
 }  // namespace
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -94,4 +94,4 @@ TEST(RequestView, MarksChangeWithTheRecords) {
 }
 
 }  // namespace
-}  // namespace understudy::versions
+}  // namespace understudy::crdt

@@ -6,7 +6,8 @@
 #include <exception>
 
 int main(int argc, char** argv) {
-  const auto seeds = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : understudy::test::hashed_seeds;
+  const auto seeds =
+      argc > 1 ? std::strtoull(argv[1], nullptr, 10) : understudy::test::hashed_seeds;
   try {
     for (unsigned long long seed = 1; seed <= seeds; ++seed)
       std::printf("%llu %016llx\n", seed,

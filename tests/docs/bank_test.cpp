@@ -1,6 +1,6 @@
 // The bank of docs/services.md and docs/partitions.md: page_test.sh compares them with this file.
-#include <understudy/testing.hpp>
 #include <understudy/service.hpp>
+#include <understudy/testing.hpp>
 
 #include "tests/docs/bank.capnp.h"
 
@@ -20,27 +20,31 @@ understudy::service bank_service() {
                      to.edit().setBalance(to.read().getBalance() + pay.getAmount());
                      total.setValue(to.read().getBalance());
                    });
-  s.on<Move, Total>([](understudy::records<Account>& accounts, Move::Reader move, Total::Builder left) {
-    auto& from = accounts[move.getFrom().cStr()];
-    auto& to = accounts[move.getTo().cStr()];
-    if (from.read().getBalance() < move.getAmount()) throw understudy::rejected{"not enough money"};
-    from.edit().setBalance(from.read().getBalance() - move.getAmount());
-    to.edit().setBalance(to.read().getBalance() + move.getAmount());
-    left.setValue(from.read().getBalance());
-  });
+  s.on<Move, Total>(
+      [](understudy::records<Account>& accounts, Move::Reader move, Total::Builder left) {
+        auto& from = accounts[move.getFrom().cStr()];
+        auto& to = accounts[move.getTo().cStr()];
+        if (from.read().getBalance() < move.getAmount())
+          throw understudy::rejected{"not enough money"};
+        from.edit().setBalance(from.read().getBalance() - move.getAmount());
+        to.edit().setBalance(to.read().getBalance() + move.getAmount());
+        left.setValue(from.read().getBalance());
+      });
   // About two accounts: both must be in one partition.
   s.declare_keys<Move>([](Move::Reader move) {
     return understudy::key_set{.keys = {move.getFrom().cStr(), move.getTo().cStr()}};
   });
-  s.on<Count, Total>([](understudy::records<Account>& accounts, Count::Reader, Total::Builder total) {
-    accounts.read_only();
-    total.setValue(static_cast<std::int64_t>(accounts.size()));
-  });
+  s.on<Count, Total>(
+      [](understudy::records<Account>& accounts, Count::Reader, Total::Builder total) {
+        accounts.read_only();
+        total.setValue(static_cast<std::int64_t>(accounts.size()));
+      });
   // About all accounts: each partition counts its own, and the counts are added.
   s.declare_keys<Count>([](Count::Reader) {
-    return understudy::all_partitions<Total>([](const std::vector<Total::Reader>& each, Total::Builder all) {
-      for (auto one : each) all.setValue(all.getValue() + one.getValue());
-    });
+    return understudy::all_partitions<Total>(
+        [](const std::vector<Total::Reader>& each, Total::Builder all) {
+          for (auto one : each) all.setValue(all.getValue() + one.getValue());
+        });
   });
   return s;
 }
@@ -54,8 +58,8 @@ auto pay(const char* to, std::int64_t amount) {
 
 // What a request about several records does in one partition, and where it is refused.
 TEST(BankPage, MovesMoneyWithinAPartitionAndCountsInAll) {
-  understudy::simulated_cluster cluster{{.nodes = 3, .seed = understudy::test_seed(), .partitions = 8},
-                                bank_service};
+  understudy::simulated_cluster cluster{
+      {.nodes = 3, .seed = understudy::test_seed(), .partitions = 8}, bank_service};
   ASSERT_TRUE(cluster.wait_for_leader());
   auto& client = cluster.client_at("a");
   std::vector<understudy::simulated_call<Total>> paid;

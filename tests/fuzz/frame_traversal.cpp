@@ -70,7 +70,8 @@ class walker {
     const auto words = data.size() / sizeof(capnp::word);
     if (words == 0 || reinterpret_cast<std::uintptr_t>(data.begin()) % sizeof(capnp::word) != 0)
       return;
-    kj::ArrayPtr<const capnp::word> inner{reinterpret_cast<const capnp::word*>(data.begin()), words};
+    kj::ArrayPtr<const capnp::word> inner{reinterpret_cast<const capnp::word*>(data.begin()),
+                                          words};
     capnp::FlatArrayMessageReader reader{inner, reader_options(words)};
     read_struct(reader.getRoot<capnp::DynamicStruct>(capnp::Schema::from<message::LogEntry>()));
   }

@@ -64,8 +64,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (size < 2) return 0;
   const auto input = std::as_bytes(std::span{data, size}).subspan(2);
   const std::size_t piece = 1u + data[1];
-  const auto stream = data[0] % 2 == 0 ? std::vector(input.begin(), input.end())
-                                       : under_valid_header(input);
+  const auto stream =
+      data[0] % 2 == 0 ? std::vector(input.begin(), input.end()) : under_valid_header(input);
   if (stream.empty()) return 0;
   const auto whole = read_in_pieces(stream, stream.size(), true);
   require(whole == read_in_pieces(stream, piece, false));

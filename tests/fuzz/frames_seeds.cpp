@@ -18,22 +18,24 @@ understudy::frame sample(Fill fill) {
 }
 
 understudy::frame submit() {
-  return sample<understudy::message::SubmitBatch>([](understudy::message::SubmitBatch::Builder batch) {
-    batch.setSession(1);
-    auto requests = batch.initRequests(2);
-    requests[0].setSequence(1);
-    requests[0].setType(77);
-    requests[0].getBody().initAs<understudy::message::Hello>().setNode("inner");
-    requests[1].getBody().setAs<capnp::Text>("text");
-  });
+  return sample<understudy::message::SubmitBatch>(
+      [](understudy::message::SubmitBatch::Builder batch) {
+        batch.setSession(1);
+        auto requests = batch.initRequests(2);
+        requests[0].setSequence(1);
+        requests[0].setType(77);
+        requests[0].getBody().initAs<understudy::message::Hello>().setNode("inner");
+        requests[1].getBody().setAs<capnp::Text>("text");
+      });
 }
 
 understudy::frame replies() {
-  return sample<understudy::message::ReplyBatch>([](understudy::message::ReplyBatch::Builder batch) {
-    auto reply = batch.initReplies(1)[0];
-    reply.setText("why");
-    reply.setBody(kj::StringPtr{"12345678"}.asBytes());
-  });
+  return sample<understudy::message::ReplyBatch>(
+      [](understudy::message::ReplyBatch::Builder batch) {
+        auto reply = batch.initReplies(1)[0];
+        reply.setText("why");
+        reply.setBody(kj::StringPtr{"12345678"}.asBytes());
+      });
 }
 
 understudy::frame append() {
@@ -47,17 +49,19 @@ understudy::frame append() {
   log.initOutcomes(1)[0].setSequence(3);
   log.initSessions(1)[0].setSession(4);
   const auto words = capnp::messageToFlatArray(entry);
-  return sample<understudy::message::AppendRequest>([&](understudy::message::AppendRequest::Builder request) {
-    request.initEntries(1).set(0, words.asBytes());
-  });
+  return sample<understudy::message::AppendRequest>(
+      [&](understudy::message::AppendRequest::Builder request) {
+        request.initEntries(1).set(0, words.asBytes());
+      });
 }
 
 understudy::frame node_status() {
-  return sample<understudy::message::NodeStatus>([](understudy::message::NodeStatus::Builder status) {
-    status.setNode("a");
-    status.initNodes(1)[0].setState("alive");
-    status.initServices(1)[0].initReplicas(1)[0].setNode("b");
-  });
+  return sample<understudy::message::NodeStatus>(
+      [](understudy::message::NodeStatus::Builder status) {
+        status.setNode("a");
+        status.initNodes(1)[0].setState("alive");
+        status.initServices(1)[0].initReplicas(1)[0].setNode("b");
+      });
 }
 
 std::vector<understudy::frame> samples() {

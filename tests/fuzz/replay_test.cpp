@@ -1,5 +1,5 @@
-// Inputs that once crashed a fuzz target, and its seeds, each whole and cut: in every build, also where
-// clang is missing.
+// Inputs that once crashed a fuzz target, and its seeds, each whole and cut: in every build, also
+// where clang is missing.
 #include <gtest/gtest.h>
 
 #include <cstdint>

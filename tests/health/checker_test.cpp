@@ -1,6 +1,6 @@
 // The checker against a prober that answers what the test says, in virtual time.
-#include "runtime/caf/post.hpp"
 #include "actors/node/health/health_checker.hpp"
+#include "runtime/caf/post.hpp"
 #include "tests/support/manual_node.hpp"
 
 #include <caf/actor_system.hpp>

@@ -1,8 +1,8 @@
 #include "actors/node/health/phi_accrual.hpp"
 
-#include <cmath>
-
 #include <gtest/gtest.h>
+
+#include <cmath>
 
 namespace understudy {
 namespace {

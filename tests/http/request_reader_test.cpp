@@ -135,7 +135,8 @@ TEST(HttpMessage, NeverBecomesTwo) {
 TEST(HttpMessage, ComesBackAsItWasSent) {
   const http_request request{"POST", "/a b?/%", "{}", {{"q", "1&2 +"}}, {{"Idempotency-Key", "k"}}};
   request_reader reader;
-  ASSERT_EQ(reader.feed(serialize_http(request, "h:1")), state::complete) << reader.rejection().body;
+  ASSERT_EQ(reader.feed(serialize_http(request, "h:1")), state::complete)
+      << reader.rejection().body;
   EXPECT_EQ(reader.request().path, request.path);
   EXPECT_EQ(reader.request().query, request.query);
   EXPECT_EQ(reader.request().body, request.body);

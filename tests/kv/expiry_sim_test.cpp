@@ -1,5 +1,6 @@
 // What a key holds is decided by the group, not by the clock of whoever leads.
 #include <understudy/testing.hpp>
+
 #include "apps/kv/commands/commands.hpp"
 
 #include <gtest/gtest.h>
@@ -104,15 +105,17 @@ TEST_P(Expiry, AReplicaThatAnswersReadsSeesTheGroupsTime) {
   lead("b");
   EXPECT_EQ(run({"SET", "k", "v", "EX", "10"}), "OK");
   cluster.advance(1s);
-  for (const auto& how : {understudy::read_policy{.mode = understudy::read_policy::kind::local},
-                          understudy::read_policy{.mode = understudy::read_policy::kind::bounded}}) {
+  for (const auto& how :
+       {understudy::read_policy{.mode = understudy::read_policy::kind::local},
+        understudy::read_policy{.mode = understudy::read_policy::kind::bounded}}) {
     auto there = send(cluster, "a", {"GET", "k"}, 0, {.reads = how});
     ASSERT_TRUE(cluster.advance_until([&] { return there.completed(); }, 5s));
     EXPECT_EQ(text_of(there), "v");
   }
   cluster.advance(10s);
-  for (const auto& how : {understudy::read_policy{.mode = understudy::read_policy::kind::local},
-                          understudy::read_policy{.mode = understudy::read_policy::kind::bounded}}) {
+  for (const auto& how :
+       {understudy::read_policy{.mode = understudy::read_policy::kind::local},
+        understudy::read_policy{.mode = understudy::read_policy::kind::bounded}}) {
     auto there = send(cluster, "a", {"GET", "k"}, 0, {.reads = how});
     ASSERT_TRUE(cluster.advance_until([&] { return there.completed(); }, 5s));
     EXPECT_EQ(text_of(there), "nil");
@@ -193,7 +196,8 @@ class key_watch {
 
   understudy::simulated_cluster& cluster_;
   std::vector<key> keys_;
-  std::vector<std::pair<understudy::duration, understudy::duration>> owners_;  ///< who asked then, and got it then
+  std::vector<std::pair<understudy::duration, understudy::duration>>
+      owners_;  ///< who asked then, and got it then
 };
 
 /// The plan of a seed in which only one clock is wrong, and that by hours.
@@ -205,33 +209,34 @@ understudy::fault_plan with_one_wrong_clock(const understudy::cluster_options& h
   for (auto& each : plan.faults)
     if (each.kind == understudy::fault_kind::clock_jump) each.nodes = {"a"};
   for (understudy::duration at = 500ms; at < how.fault_duration; at += 3s)
-    plan.faults.push_back({at, 0s, understudy::fault_kind::clock_jump, {"a"}, at % 2s == 0s ? 9e6 : -7e6});
+    plan.faults.push_back(
+        {at, 0s, understudy::fault_kind::clock_jump, {"a"}, at % 2s == 0s ? 9e6 : -7e6});
   std::ranges::sort(plan.faults, {}, &understudy::fault::at);
   return plan;
 }
 
 TEST(ExpirySweep, KeysLiveForTheirTimeAndStayGone) {
   understudy::sweep({.fault_intensity = understudy::intensity::rough, .fault_duration = 15s}, 12,
-            [](const understudy::cluster_options& how) {
-              auto with = how;
-              with.plan = with_one_wrong_clock(how);
-              understudy::simulated_cluster cluster{with, make_service};
-              key_watch watch{cluster};
-              std::size_t turn = 0;
-              cluster.run_every(37ms, [&] {
-                ++turn;
-                const auto& nodes = cluster.nodes();
-                watch.take_lock(nodes[turn % 3]);
-                if (turn % 4 == 0) watch.set_key(nodes[turn / 4 % 3]);
-                for (std::size_t back = 1; back <= 20; back += 3)
-                  if (watch.keys() > back)
-                    watch.read_key(nodes[(turn + back) % 3], watch.keys() - back);
-                return cluster.now() < 18s;
-              });
-              cluster.run_safety_phase();
-              cluster.run_liveness_phase();
-              EXPECT_GT(watch.gone, 0u);
-            });
+                    [](const understudy::cluster_options& how) {
+                      auto with = how;
+                      with.plan = with_one_wrong_clock(how);
+                      understudy::simulated_cluster cluster{with, make_service};
+                      key_watch watch{cluster};
+                      std::size_t turn = 0;
+                      cluster.run_every(37ms, [&] {
+                        ++turn;
+                        const auto& nodes = cluster.nodes();
+                        watch.take_lock(nodes[turn % 3]);
+                        if (turn % 4 == 0) watch.set_key(nodes[turn / 4 % 3]);
+                        for (std::size_t back = 1; back <= 20; back += 3)
+                          if (watch.keys() > back)
+                            watch.read_key(nodes[(turn + back) % 3], watch.keys() - back);
+                        return cluster.now() < 18s;
+                      });
+                      cluster.run_safety_phase();
+                      cluster.run_liveness_phase();
+                      EXPECT_GT(watch.gone, 0u);
+                    });
 }
 
 }  // namespace

@@ -69,7 +69,8 @@ std::vector<std::string> replica_script::reads() const {
   return reads_;
 }
 
-fake_replica::fake_replica(caf::actor_config& config, node_ptr node, std::shared_ptr<replica_script> script)
+fake_replica::fake_replica(caf::actor_config& config, node_ptr node,
+                           std::shared_ptr<replica_script> script)
     : node_actor(config, std::move(node)), script_(std::move(script)) {}
 
 caf::behavior fake_replica::make_behavior() {
@@ -83,12 +84,13 @@ caf::behavior fake_replica::make_behavior() {
     };
   }
   return serve(dispatch_table{{
-      on<message::OpenSession>([this](message::OpenSession::Reader open, const understudy::sender& from) {
-        send_frame<message::SessionOpened>(from.reply_address(), {}, [&](auto opened) {
-          opened.setNonce(open.getNonce());
-          opened.setSession(1);
-        });
-      }),
+      on<message::OpenSession>(
+          [this](message::OpenSession::Reader open, const understudy::sender& from) {
+            send_frame<message::SessionOpened>(from.reply_address(), {}, [&](auto opened) {
+              opened.setNonce(open.getNonce());
+              opened.setSession(1);
+            });
+          }),
       on<message::WatchLeader>([](message::WatchLeader::Reader, const understudy::sender&) {}),
       on_frame<message::SubmitBatch>(
           [this](const frame& batch, const understudy::sender& from) { take(batch, from); }),

@@ -2,8 +2,9 @@
 /// Stands in for the kv service's seat on a node: executes requests on records in memory, at once
 /// or when the test says so, or answers with an outcome that the test chose.
 
-#include "apps/kv/commands/commands.hpp"
 #include <understudy/actor.hpp>
+
+#include "apps/kv/commands/commands.hpp"
 #include "tests/kv/map_view.hpp"
 
 #include <caf/actor.hpp>
@@ -58,7 +59,8 @@ class replica_script {
 
 class fake_replica final : public understudy::node_actor {
  public:
-  fake_replica(caf::actor_config& config, understudy::node_ptr node, std::shared_ptr<replica_script> script);
+  fake_replica(caf::actor_config& config, understudy::node_ptr node,
+               std::shared_ptr<replica_script> script);
 
  protected:
   caf::behavior make_behavior() override;

@@ -42,7 +42,7 @@ std::string waiting_log::field(const std::string& what, const std::string& name)
 }
 
 frontend_node::frontend_node(redis_options options, const std::string& host,
-                     std::chrono::milliseconds request_timeout) {
+                             std::chrono::milliseconds request_timeout) {
   auto node = std::make_shared<understudy::node_context>();
   node->cluster = "test";
   node->name = "a";
@@ -59,7 +59,8 @@ frontend_node::frontend_node(redis_options options, const std::string& host,
   node->loop = system_.loop();
   node_ = node;
   caf::actor_config config{system_.loop()};
-  replica_ = system_.actors().spawn_class<fake_replica, caf::no_spawn_options>(config, node_, script_);
+  replica_ =
+      system_.actors().spawn_class<fake_replica, caf::no_spawn_options>(config, node_, script_);
   on_loop([] {});  // the seat is listed before the edge looks for it
   auto started = redis_frontend(options).start(system_.actors(), node_, {host, 0}, {});
   if (!started) throw std::runtime_error{started.error().text};

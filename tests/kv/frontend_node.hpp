@@ -38,7 +38,7 @@ class waiting_log final : public understudy::log_sink {
 class frontend_node {
  public:
   explicit frontend_node(redis_options options = {}, const std::string& host = "127.0.0.1",
-                     std::chrono::milliseconds request_timeout = std::chrono::seconds{30});
+                         std::chrono::milliseconds request_timeout = std::chrono::seconds{30});
   ~frontend_node();
 
   std::uint16_t port() const { return port_; }

@@ -19,7 +19,8 @@ namespace {
 
 class no_lines final : public understudy::log_sink {
  public:
-  void write(understudy::severity, std::string_view, std::initializer_list<understudy::log_field>) override {}
+  void write(understudy::severity, std::string_view,
+             std::initializer_list<understudy::log_field>) override {}
 };
 
 class Gateway : public testing::Test {
@@ -38,10 +39,10 @@ class Gateway : public testing::Test {
     for (unsigned i = 0; i < command.size(); ++i) into.set(i, as_data(command[i]));
     auto promise = std::make_shared<std::promise<understudy::call_outcome>>();
     auto outcome = promise->get_future();
-    understudy::post(gateway_,
-             understudy::execute_request{capnp::typeId<Command>(), body, [promise](understudy::call_outcome o) {
-                                   promise->set_value(std::move(o));
-                                 }});
+    understudy::post(gateway_, understudy::execute_request{capnp::typeId<Command>(), body,
+                                                           [promise](understudy::call_outcome o) {
+                                                             promise->set_value(std::move(o));
+                                                           }});
     return outcome.get();
   }
 
@@ -67,8 +68,8 @@ class Gateway : public testing::Test {
   caf::actor_system system_{config_};
   understudy::node_ptr node_ = make_node();
   caf::actor replica_ = system_.spawn<fake_replica>(node_, script_);
-  caf::actor gateway_ =
-      understudy::spawn_gateway(system_, node_, "kv", {}, false, understudy::make_partitioning(make_service(), 1));
+  caf::actor gateway_ = understudy::spawn_gateway(system_, node_, "kv", {}, false,
+                                                  understudy::make_partitioning(make_service(), 1));
 };
 
 TEST_F(Gateway, MakesManyRequestsOfACommandAboutAllKeys) {
@@ -79,13 +80,15 @@ TEST_F(Gateway, MakesManyRequestsOfACommandAboutAllKeys) {
   const auto before = script_->batches().size();
   const auto outcome = ask({"KEYS", "*"});
   ASSERT_EQ(outcome.kind, understudy::outcome_kind::done) << outcome.text;
-  capnp::FlatArrayMessageReader reply{understudy::as_words(outcome.reply), understudy::record_reader_options()};
+  capnp::FlatArrayMessageReader reply{understudy::as_words(outcome.reply),
+                                      understudy::record_reader_options()};
   EXPECT_EQ(reply.getRoot<Reply>().getArray().size(), count);
   EXPECT_GE(script_->batches().size() - before, count / understudy::scan_budget::default_steps);
 }
 
 TEST_F(Gateway, TellsWhyOneOfThemWasNotExecuted) {
-  script_->answer_with({{understudy::message::Outcome::REJECTED, understudy::message::Reason::FAILED, "not now"}});
+  script_->answer_with(
+      {{understudy::message::Outcome::REJECTED, understudy::message::Reason::FAILED, "not now"}});
   const auto outcome = ask({"KEYS", "*"});
   EXPECT_EQ(outcome.kind, understudy::outcome_kind::rejected);
   EXPECT_EQ(outcome.text, "not now");

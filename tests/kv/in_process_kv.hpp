@@ -19,7 +19,8 @@ namespace kv::test {
 
 class in_process_kv {
  public:
-  explicit in_process_kv(understudy::service service = make_service()) : service_(std::move(service)) {
+  explicit in_process_kv(understudy::service service = make_service())
+      : service_(std::move(service)) {
     server_.now = [this] { return understudy::time_point{std::chrono::milliseconds{view.now}}; };
   }
 
@@ -39,7 +40,8 @@ class in_process_kv {
           });
       protocol.release_input();
       for (const auto& [i, reply] : batch) {
-        capnp::FlatArrayMessageReader reader{understudy::as_words(reply), understudy::record_reader_options()};
+        capnp::FlatArrayMessageReader reader{understudy::as_words(reply),
+                                             understudy::record_reader_options()};
         protocol.complete(i, reader.getRoot<Reply>());
       }
     } while (protocol.has_input());

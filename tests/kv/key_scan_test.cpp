@@ -13,7 +13,8 @@
 namespace kv::test {
 namespace {
 
-constexpr std::uint64_t shown_max = understudy::scan_budget::default_steps + 1000;  // and the rest of a slot
+constexpr std::uint64_t shown_max =
+    understudy::scan_budget::default_steps + 1000;  // and the rest of a slot
 
 class KeyWalk : public testing::TestWithParam<std::uint32_t> {
  protected:
@@ -23,7 +24,8 @@ class KeyWalk : public testing::TestWithParam<std::uint32_t> {
   }
   std::uint32_t partitions() const { return GetParam(); }
   in_process_kv& at(const std::vector<std::string_view>& command) {
-    const auto place = partitions() > 1 ? route_of(command, partitions()) : understudy::request_route{};
+    const auto place =
+        partitions() > 1 ? route_of(command, partitions()) : understudy::request_route{};
     return parts[place.partition];
   }
   void set(const std::string& key, const std::string& expiry = "9000000") {

@@ -2,8 +2,9 @@
 /// Records in memory under a clock that the test moves: what a service's handlers run on when no
 /// pattern is around them.
 
-#include "actors/leader_follower/requests/record_revisions.hpp"
 #include <understudy/record.hpp>
+
+#include "actors/leader_follower/requests/record_revisions.hpp"
 #include "runtime/storage/state/memory_state.hpp"
 
 namespace kv::test {

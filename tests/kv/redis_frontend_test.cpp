@@ -76,7 +76,8 @@ TEST(RedisEdge, MakesManyRequestsOfACommandAboutAllKeys) {
   const auto second = replies.substr(replies.find("+OK\r\n*2\r\n"));
   EXPECT_NE(second.find("$5\r\nfirst\r\n"), std::string::npos);
   EXPECT_NE(second.find("$4\r\nlast\r\n"), std::string::npos);
-  EXPECT_GT(node.replica().batches().size() - before, 2u * count / understudy::scan_budget::default_steps);
+  EXPECT_GT(node.replica().batches().size() - before,
+            2u * count / understudy::scan_budget::default_steps);
 }
 
 TEST(RedisEdge, GivesAVeryLongListOfKeysOutInParts) {

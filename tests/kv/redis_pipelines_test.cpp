@@ -94,8 +94,8 @@ TEST(RedisPipelines, SaysWhenTheOutcomeOfATransactionIsNotKnown) {
   raw_client client{node.port()};
   client.send("MULTI\r\nINCR n\r\n");
   EXPECT_EQ(client.read_until("+QUEUED\r\n"), "+OK\r\n+QUEUED\r\n");
-  node.replica().answer_with(
-      replica_script::answer{understudy::message::Outcome::UNKNOWN, understudy::message::Reason::TIMED_OUT, "late"});
+  node.replica().answer_with(replica_script::answer{
+      understudy::message::Outcome::UNKNOWN, understudy::message::Reason::TIMED_OUT, "late"});
   EXPECT_TRUE(line_for(client, "EXEC\r\n").starts_with("-UNKNOWN the outcome is not known"));
   EXPECT_EQ(line_for(client, "EXEC\r\n"), "-ERR EXEC without MULTI\r\n");
 }

@@ -18,7 +18,8 @@ std::string written(bool resp3, const std::function<void(resp_writer&)>& write) 
 std::string answered(bool resp3, const std::function<void(Reply::Builder)>& fill) {
   capnp::MallocMessageBuilder message;
   fill(message.initRoot<Reply>());
-  return written(resp3, [&](resp_writer& w) { w.write_reply(message.getRoot<Reply>().asReader()); });
+  return written(resp3,
+                 [&](resp_writer& w) { w.write_reply(message.getRoot<Reply>().asReader()); });
 }
 
 TEST(RespWriter, WritesEveryKindOfAnswer) {

@@ -21,7 +21,8 @@ understudy::request_route place(const std::vector<std::string>& command) {
 std::string key_like(const std::string& other, bool same) {
   for (int i = 0;; ++i) {
     auto key = "key-" + std::to_string(i);
-    const bool is = understudy::partition_of(key, partitions) == understudy::partition_of(other, partitions);
+    const bool is =
+        understudy::partition_of(key, partitions) == understudy::partition_of(other, partitions);
     if (is == same && key != other) return key;
   }
 }

@@ -1,6 +1,7 @@
 // Work on all keys is done in pieces. Nodes crash, disks fail and networks split between the
 // pieces.
 #include <understudy/testing.hpp>
+
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/scans/key_scan.hpp"
 #include "tests/kv/reply_keys.hpp"
@@ -95,65 +96,71 @@ class lister {
 
 TEST(WalksInACluster, ListEachKeyThatIsThereThroughoutOnce) {
   int lists = 0;
-  understudy::sweep({.fault_intensity = understudy::intensity::rough, .fault_duration = 3s}, 3, [&](const understudy::cluster_options& how) {
-    understudy::simulated_cluster cluster{how, make_service};
-    ASSERT_TRUE(cluster.wait_for_leader());
-    set_lasting_keys(cluster);
-    lister tested{cluster};
-    int n = 0;
-    cluster.run_every(10ms, [&] {
-      (void)ask(cluster, "b", {"SET", "short" + std::to_string(++n), "v", "PX", "100"});
-      return true;
-    });
-    cluster.run_safety_phase();
-    cluster.run_liveness_phase();
-    lists += tested.lists();
-  });
+  understudy::sweep(
+      {.fault_intensity = understudy::intensity::rough, .fault_duration = 3s}, 3,
+      [&](const understudy::cluster_options& how) {
+        understudy::simulated_cluster cluster{how, make_service};
+        ASSERT_TRUE(cluster.wait_for_leader());
+        set_lasting_keys(cluster);
+        lister tested{cluster};
+        int n = 0;
+        cluster.run_every(10ms, [&] {
+          (void)ask(cluster, "b", {"SET", "short" + std::to_string(++n), "v", "PX", "100"});
+          return true;
+        });
+        cluster.run_safety_phase();
+        cluster.run_liveness_phase();
+        lists += tested.lists();
+      });
   EXPECT_GT(lists, 10);
 }
 
 TEST(WalksInACluster, RemoveWhatHasExpiredFromAllReplicas) {
-  understudy::sweep({.fault_intensity = understudy::intensity::rough, .fault_duration = 3s}, 5, [](const understudy::cluster_options& how) {
-    understudy::simulated_cluster cluster{how, make_service};
-    ASSERT_TRUE(cluster.wait_for_leader());
-    set_lasting_keys(cluster, {"PEXPIRE", "1000"});
-    (void)done(cluster, ask(cluster, "a", {"SET", "ever", "v"}));
-    cluster.run_safety_phase();
-    cluster.run_liveness_phase();
-    cluster.advance(5s);
-    EXPECT_EQ(done(cluster, ask(cluster, "b", {"DBSIZE"})).reply().getInteger(), 1);
-    cluster.advance(1s);
-    EXPECT_EQ(cluster.describe_divergence(), "");
-  });
+  understudy::sweep({.fault_intensity = understudy::intensity::rough, .fault_duration = 3s}, 5,
+                    [](const understudy::cluster_options& how) {
+                      understudy::simulated_cluster cluster{how, make_service};
+                      ASSERT_TRUE(cluster.wait_for_leader());
+                      set_lasting_keys(cluster, {"PEXPIRE", "1000"});
+                      (void)done(cluster, ask(cluster, "a", {"SET", "ever", "v"}));
+                      cluster.run_safety_phase();
+                      cluster.run_liveness_phase();
+                      cluster.advance(5s);
+                      EXPECT_EQ(done(cluster, ask(cluster, "b", {"DBSIZE"})).reply().getInteger(),
+                                1);
+                      cluster.advance(1s);
+                      EXPECT_EQ(cluster.describe_divergence(), "");
+                    });
 }
 
 // Memory is given back in pieces, or by others; nobody sees half of the keys.
 TEST(WalksInACluster, FlushAtOneMoment) {
-  understudy::sweep({.fault_intensity = understudy::intensity::rough, .fault_duration = 3s}, 5, [](const understudy::cluster_options& how) {
-    understudy::simulated_cluster cluster{how, make_service};
-    ASSERT_TRUE(cluster.wait_for_leader());
-    set_lasting_keys(cluster);
-    std::vector<reply> sizes;
-    cluster.run_every(5ms, [&] {
-      for (const auto& at : cluster.nodes()) sizes.push_back(ask(cluster, at, {"DBSIZE"}));
-      return sizes.size() < 1000;
-    });
-    cluster.advance(20ms);
-    const auto flush = ask(cluster, "c", {"FLUSHALL"});
-    cluster.run_safety_phase();
-    cluster.run_liveness_phase();
-    for (const auto& size : sizes) {
-      if (size.done()) {
-        EXPECT_TRUE(size.reply().getInteger() == 0 || size.reply().getInteger() == lasting);
-      }
-    }
-    const auto left = done(cluster, ask(cluster, "b", {"DBSIZE"})).reply().getInteger();
-    if (flush.done()) {
-      EXPECT_EQ(left, 0);
-    }
-    cluster.advance(1s);
-    EXPECT_EQ(cluster.describe_divergence(), "");
-  });
+  understudy::sweep(
+      {.fault_intensity = understudy::intensity::rough, .fault_duration = 3s}, 5,
+      [](const understudy::cluster_options& how) {
+        understudy::simulated_cluster cluster{how, make_service};
+        ASSERT_TRUE(cluster.wait_for_leader());
+        set_lasting_keys(cluster);
+        std::vector<reply> sizes;
+        cluster.run_every(5ms, [&] {
+          for (const auto& at : cluster.nodes()) sizes.push_back(ask(cluster, at, {"DBSIZE"}));
+          return sizes.size() < 1000;
+        });
+        cluster.advance(20ms);
+        const auto flush = ask(cluster, "c", {"FLUSHALL"});
+        cluster.run_safety_phase();
+        cluster.run_liveness_phase();
+        for (const auto& size : sizes) {
+          if (size.done()) {
+            EXPECT_TRUE(size.reply().getInteger() == 0 || size.reply().getInteger() == lasting);
+          }
+        }
+        const auto left = done(cluster, ask(cluster, "b", {"DBSIZE"})).reply().getInteger();
+        if (flush.done()) {
+          EXPECT_EQ(left, 0);
+        }
+        cluster.advance(1s);
+        EXPECT_EQ(cluster.describe_divergence(), "");
+      });
 }
 
 }  // namespace

@@ -28,9 +28,10 @@ TEST(Sha1, OfKnownTexts) {
 TEST(KnownScripts, AreKnownHoweverTheyAreLaidOut) {
   const auto* known = find_script_by_text(release);
   ASSERT_NE(known, nullptr);
-  EXPECT_EQ(find_script_by_text("-- releases a lock\n  if redis.call('GET', KEYS[1]) == ARGV[1]\r\n"
-                             "then\n\treturn redis.call('del', KEYS[1]);\nelse return 0 end -- ok"),
-            known);
+  EXPECT_EQ(
+      find_script_by_text("-- releases a lock\n  if redis.call('GET', KEYS[1]) == ARGV[1]\r\n"
+                          "then\n\treturn redis.call('del', KEYS[1]);\nelse return 0 end -- ok"),
+      known);
   EXPECT_EQ(find_script_by_text("return 1"), nullptr);
   EXPECT_EQ(find_script_by_text(std::string{release} + " return 1"), nullptr);
   EXPECT_EQ(find_script_by_text("--[[ x\n]] " + std::string{release}), nullptr);
@@ -44,7 +45,8 @@ struct Scripts : testing::Test {
     words.insert(words.end(), keys.begin(), keys.end());
     words.insert(words.end(), values.begin(), values.end());
     const auto reply = server.answer(words);
-    capnp::FlatArrayMessageReader reader{understudy::as_words(reply), understudy::record_reader_options()};
+    capnp::FlatArrayMessageReader reader{understudy::as_words(reply),
+                                         understudy::record_reader_options()};
     const auto answer = reader.getRoot<Reply>();
     return answer.isInteger() ? answer.getInteger() : -1;
   }

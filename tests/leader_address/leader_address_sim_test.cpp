@@ -126,8 +126,9 @@ TEST_P(LeaderAddressSweep, IsNeverAtTwoAndAtTheLeaderOnceHealed) {
   std::size_t runs = 0;
   std::size_t moves = 0;  // the first hold of a run counts too
   for_each_seed(1, with.seeds, [&](std::uint64_t seed) {
-    addressed_cluster cluster{{.nodes = with.nodes, .seed = seed, .fault_intensity = with.how, .fault_duration = 6s},
-                              with.lease};
+    addressed_cluster cluster{
+        {.nodes = with.nodes, .seed = seed, .fault_intensity = with.how, .fault_duration = 6s},
+        with.lease};
     std::string last;
     cluster.nodes().run_every(5ms, [&] {
       const auto now = cluster.holder();

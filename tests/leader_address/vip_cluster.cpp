@@ -26,7 +26,8 @@ node_program program_of(std::size_t nodes, bool lease, vip_tracker& board) {
 addressed_cluster::addressed_cluster(cluster_options how, bool lease)
     : nodes_(how, program_of(how.nodes, lease, board_), "counter") {
   board_.attach(nodes_.world());
-  if (lease) nodes_.world().add_check("one holder", [this] { return board_.check_single_holder(); });
+  if (lease)
+    nodes_.world().add_check("one holder", [this] { return board_.check_single_holder(); });
 }
 
 std::string addressed_cluster::holder() const {

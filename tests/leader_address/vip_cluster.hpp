@@ -3,6 +3,7 @@
 /// who holds it.
 
 #include <understudy/simulated_cluster.hpp>
+
 #include "runtime/simulation/ports/sim_vip_manager.hpp"
 
 #include <string>

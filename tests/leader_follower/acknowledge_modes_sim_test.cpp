@@ -115,7 +115,8 @@ TEST_F(Modes, AsyncNotesATailThatASnapshotReplaces) {
   cluster->sim().network().heal();
   cluster->sim().run_for(8s);
   cluster->sim().node(old).start();
-  ASSERT_TRUE(cluster->sim().run_until([&] { return reached(coverage_point::snapshot_installed) > 0; }, 10s));
+  ASSERT_TRUE(cluster->sim().run_until(
+      [&] { return reached(coverage_point::snapshot_installed) > 0; }, 10s));
   cluster->start_clients();
   cluster->sim().run_for(1s);
   EXPECT_GT(noted(old, loss_kind::ACKNOWLEDGED, loss_state::LOST) +
@@ -218,11 +219,13 @@ TEST_F(Modes, AllWaitsForAFollowerUntilItLagsTooFar) {
   cluster->sim().run_for(400ms);
   EXPECT_EQ(writes_done(), before) << "acknowledged without a follower that is in sync";
   EXPECT_EQ(reached(coverage_point::in_sync_shrunk), 0u);
-  ASSERT_TRUE(cluster->sim().run_until([&] { return reached(coverage_point::in_sync_shrunk) > 0; }, 1s));
+  ASSERT_TRUE(
+      cluster->sim().run_until([&] { return reached(coverage_point::in_sync_shrunk) > 0; }, 1s));
   cluster->sim().run_for(300ms);
   EXPECT_GT(writes_done(), before);
   cluster->sim().network().heal();
-  ASSERT_TRUE(cluster->sim().run_until([&] { return reached(coverage_point::in_sync_expanded) > 0; }, 3s));
+  ASSERT_TRUE(
+      cluster->sim().run_until([&] { return reached(coverage_point::in_sync_expanded) > 0; }, 3s));
   cluster->sim().run_for(500ms);
   cluster->finish();
 }

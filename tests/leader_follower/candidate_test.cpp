@@ -65,8 +65,8 @@ TEST(Candidate, HandsOnARequestForItsVoteWhenItGivesWay) {
   auto& disk = *log;
   auto kept = std::make_shared<role_ended>();
   auto replica = at.system().spawn(listen_to_role, kept);
-  auto role = at.system().spawn<candidate_actor>(start_alone(at, store_with(std::move(log)), replica),
-                                                 candidate);
+  auto role = at.system().spawn<candidate_actor>(
+      start_alone(at, store_with(std::move(log)), replica), candidate);
   at.run();
   const envelope from_rival{0, {node_id_of("b"), lone_replica_key()}, lone_replica_key(), {1}};
   caf::anon_send(role, make_frame<message::VoteReply>(from_rival, [](auto) {}));
@@ -214,7 +214,8 @@ TEST_F(AskedToStand, AsksAtOnceAndLeadsOnceItsOwnVoteIsDurable) {
   EXPECT_EQ(asked(), 2u);
   vote_of("b");
   vote_of("c");
-  EXPECT_EQ(kept_->next, understudy::role::candidate) << "restarted, it could win this epoch once more";
+  EXPECT_EQ(kept_->next, understudy::role::candidate)
+      << "restarted, it could win this epoch once more";
   own_vote_is_durable();
   EXPECT_EQ(kept_->next, understudy::role::leader);
 }

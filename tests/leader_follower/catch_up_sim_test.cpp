@@ -1,8 +1,8 @@
 // Catching up by snapshot, and disks that are lost or damaged, step by step.
 #include "actors/leader_follower/recovery/recovery_state.hpp"
-#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
 

@@ -21,12 +21,13 @@ int main(int argc, char** argv) {
     return 2;
   }
   const auto began = std::chrono::steady_clock::now();
-  understudy::test::sim_cluster cluster{{.nodes = 5,
-                                 .timing = *timing,
-                                 .fault_intensity = how == "calm"    ? understudy::intensity::calm
-                                           : how == "rough" ? understudy::intensity::rough
-                                                            : understudy::intensity::brutal,
-                                 .fault_duration = std::chrono::seconds{seconds}}};
+  understudy::test::sim_cluster cluster{
+      {.nodes = 5,
+       .timing = *timing,
+       .fault_intensity = how == "calm"    ? understudy::intensity::calm
+                          : how == "rough" ? understudy::intensity::rough
+                                           : understudy::intensity::brutal,
+       .fault_duration = std::chrono::seconds{seconds}}};
   // Five clients, one to three requests every 50 ms each: 200 requests a second.
   cluster.work().interval = 50ms;
   cluster.start_clients();

@@ -82,7 +82,10 @@ TEST(LeaderFollower, GoesOnWhenTheWantedNodeDoesNotTakeOver) {
   cluster.sim().network().isolate({wanted});
   cluster.cluster().request_leadership_transfer(wanted);
   ASSERT_TRUE(cluster.sim().run_until(
-      [&] { return cluster.sim().coverage().count(coverage_point::leadership_transfer_aborted) > 0; }, 500ms));
+      [&] {
+        return cluster.sim().coverage().count(coverage_point::leadership_transfer_aborted) > 0;
+      },
+      500ms));
   EXPECT_EQ(cluster.leader(), leads);
   const auto done = cluster.work().history.count(outcome_kind::done);
   cluster.sim().run_for(500ms);

@@ -45,15 +45,16 @@ void member_operator::ask() {
   const auto& node = work_->nodes[chance.between(0, work_->nodes.size() - 1)];
   const bool witness = std::ranges::find(work_->witnesses, node) != work_->witnesses.end();
   client_->submit({"lists", {}, action, node, node + ".example:7101", witness},
-               std::chrono::milliseconds{chance.between(300, 1500)},
-               [this](const change_outcome& outcome) {
-                 if (outcome.status == change_outcome::kind::done) ++work_->done;
-                 next();
-               });
+                  std::chrono::milliseconds{chance.between(300, 1500)},
+                  [this](const change_outcome& outcome) {
+                    if (outcome.status == change_outcome::kind::done) ++work_->done;
+                    next();
+                  });
 }
 
 member_request::member_request(caf::actor_config& config, node_ptr node,
-                               members_client::change_request what, std::chrono::milliseconds timeout,
+                               members_client::change_request what,
+                               std::chrono::milliseconds timeout,
                                std::shared_ptr<std::optional<change_outcome>> into)
     : node_actor(config, std::move(node)),
       what_(std::move(what)),

@@ -1,8 +1,9 @@
 #pragma once
 /// Who changes a group's members in a simulation: at random all the time, or once as told.
 
-#include "actors/client/members_client.hpp"
 #include <understudy/actor.hpp>
+
+#include "actors/client/members_client.hpp"
 #include "runtime/simulation/random_stream.hpp"
 
 #include <memory>

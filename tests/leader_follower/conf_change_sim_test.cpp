@@ -179,7 +179,8 @@ TEST_F(Members, ARemovedOneKnows) {
   EXPECT_EQ(voters_seen_by(removed), 2u);
   const auto asked = reached(coverage_point::pre_vote_rejected_leader_alive);
   cluster_.sim().run_for(5s);
-  EXPECT_EQ(reached(coverage_point::pre_vote_rejected_leader_alive), asked) << "it stands although it knows";
+  EXPECT_EQ(reached(coverage_point::pre_vote_rejected_leader_alive), asked)
+      << "it stands although it knows";
   make_voter(removed);
   make_voter("d");
   finish_with_all();
@@ -194,8 +195,8 @@ TEST_F(Members, AChangeThatIsNotCommittedIsUndone) {
   ASSERT_TRUE(
       cluster_.sim().run_until([&] { return !leader().empty() && leader() != former; }, 3s));
   EXPECT_TRUE(answers());
-  EXPECT_TRUE(
-      cluster_.sim().run_until([&] { return reached(coverage_point::conf_change_reverted) > 0; }, 6s));
+  EXPECT_TRUE(cluster_.sim().run_until(
+      [&] { return reached(coverage_point::conf_change_reverted) > 0; }, 6s));
   EXPECT_EQ(voters_seen_by(former), 3u);
   make_voter("d");
   finish_with_all();
@@ -251,8 +252,8 @@ TEST_F(MembersBySnapshot, AreKnownWhenTheLogHasForgottenTheEntry) {
   expect_done(action::REMOVE, removed);
   cluster_.sim().run_for(6s);
   expect_done(action::ADD, "d");
-  ASSERT_TRUE(
-      cluster_.sim().run_until([&] { return reached(coverage_point::configuration_from_snapshot) > 0; }, 10s));
+  ASSERT_TRUE(cluster_.sim().run_until(
+      [&] { return reached(coverage_point::configuration_from_snapshot) > 0; }, 10s));
   cluster_.sim().run_for(6s);
   promote("d");
   cluster_.sim().run_for(6s);

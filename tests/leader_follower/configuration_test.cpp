@@ -62,8 +62,8 @@ TEST(Configuration, CountsVotersOnly) {
 
 TEST(Configuration, CountsWitnessesAndTellsThemApart) {
   const group_configuration now{{4},
-                          {voter("a"), voter("b"), of_kind("w", member_kind::witness),
-                           of_kind("x", member_kind::witness_learner), learner("d")}};
+                                {voter("a"), voter("b"), of_kind("w", member_kind::witness),
+                                 of_kind("x", member_kind::witness_learner), learner("d")}};
   EXPECT_EQ(now.voter_count(), 3u);
   EXPECT_TRUE(now.is_voter(node_id_of("w")));
   EXPECT_FALSE(now.is_voter(node_id_of("x")));
@@ -85,7 +85,8 @@ TEST(Membership, AWitnessDoesNotStand) {
   EXPECT_TRUE(members.can_campaign(node_id_of("a"), {}));
   EXPECT_FALSE(members.can_campaign(node_id_of("w"), {}));
   members.append({{5}, {voter("a"), voter("b")}});
-  EXPECT_FALSE(members.can_campaign(node_id_of("w"), {4})) << "nor while its removal is not committed";
+  EXPECT_FALSE(members.can_campaign(node_id_of("w"), {4}))
+      << "nor while its removal is not committed";
 }
 
 // It knows once the group has committed that; not before, and not when it is to come back.
@@ -94,7 +95,8 @@ TEST(Membership, KnowsWhoWasRemoved) {
   const std::vector<group_member> a_and_b{voter("a"), voter("b")};
   configuration_history members;
   members.set_initial({{}, a_and_b});
-  EXPECT_FALSE(members.is_removed(c, {9})) << "no configuration is in the log: it may be a new node";
+  EXPECT_FALSE(members.is_removed(c, {9}))
+      << "no configuration is in the log: it may be a new node";
   members.restore(abc(3));
   EXPECT_FALSE(members.is_removed(c, {4}));
   members.append({{5}, a_and_b});
@@ -108,14 +110,17 @@ TEST(Membership, KnowsWhoWasRemoved) {
 
 TEST(JudgeChange, AWitnessIsPromotedToOneAndStaysOne) {
   auto now = abc();
-  const auto added = check_conf_change(now, {conf_change_action::add, "d", "", true}, all_is_well());
+  const auto added =
+      check_conf_change(now, {conf_change_action::add, "d", "", true}, all_is_well());
   ASSERT_EQ(added.verdict, conf_change_verdict::propose) << added.text;
   now = {{5}, added.new_members};
   EXPECT_EQ(now.find(node_id_of("d"))->kind, member_kind::witness_learner);
-  const auto otherwise = check_conf_change(now, {conf_change_action::add, "d", "", false}, all_is_well());
+  const auto otherwise =
+      check_conf_change(now, {conf_change_action::add, "d", "", false}, all_is_well());
   EXPECT_EQ(otherwise.verdict, conf_change_verdict::rejected);
   EXPECT_TRUE(contains(otherwise.text, "empty its data directory")) << otherwise.text;
-  const auto promoted = check_conf_change(now, {conf_change_action::promote, "d", ""}, all_is_well());
+  const auto promoted =
+      check_conf_change(now, {conf_change_action::promote, "d", ""}, all_is_well());
   ASSERT_EQ(promoted.verdict, conf_change_verdict::propose) << promoted.text;
   now = {{6}, promoted.new_members};
   EXPECT_EQ(now.find(node_id_of("d"))->kind, member_kind::witness);
@@ -127,12 +132,13 @@ TEST(JudgeChange, EveryMajorityHasOneThatKeepsTheRecords) {
   const auto w = of_kind("w", member_kind::witness);
   auto now = all_is_well();
   for (const char* name : {"w", "x"}) now.followers.push_back({node_id_of(name), true, false, 0s});
-  const group_configuration one_each{{1}, {voter("a"), w, of_kind("x", member_kind::witness_learner)}};
+  const group_configuration one_each{{1},
+                                     {voter("a"), w, of_kind("x", member_kind::witness_learner)}};
   const auto promoted = check_conf_change(one_each, {conf_change_action::promote, "x", ""}, now);
   EXPECT_EQ(promoted.verdict, conf_change_verdict::rejected);
   EXPECT_TRUE(contains(promoted.text, "of a; witness w, x a majority")) << promoted.text;
-  const group_configuration two_each{{1},
-                               {voter("a"), voter("b"), w, of_kind("x", member_kind::witness)}};
+  const group_configuration two_each{
+      {1}, {voter("a"), voter("b"), w, of_kind("x", member_kind::witness)}};
   EXPECT_EQ(check_conf_change(two_each, {conf_change_action::remove, "b", ""}, now).verdict,
             conf_change_verdict::rejected);
   EXPECT_EQ(check_conf_change(two_each, {conf_change_action::remove, "w", ""}, now).verdict,
@@ -150,8 +156,8 @@ TEST(JudgeChange, AWitnessDoesNotStayAlone) {
 }
 
 TEST(Configuration, ComesBackFromASnapshotAsItWas) {
-  group_configuration with_address{{7},
-                             {voter("a"), {node_id_of("d"), "d", "host:1", member_kind::learner}}};
+  group_configuration with_address{
+      {7}, {voter("a"), {node_id_of("d"), "d", "host:1", member_kind::learner}}};
   std::string bytes;
   with_address.save(bytes);
   group_configuration read;
@@ -236,7 +242,8 @@ TEST(Membership, ALearnerNeverStands) {
 }
 
 TEST(MemberChange, AddsAsLearner) {
-  const auto judged = check_conf_change(abc(), {conf_change_action::add, "d", "host:1"}, all_is_well());
+  const auto judged =
+      check_conf_change(abc(), {conf_change_action::add, "d", "host:1"}, all_is_well());
   EXPECT_EQ(judged.verdict, conf_change_verdict::propose);
   const group_configuration next{{10}, judged.new_members};
   EXPECT_EQ(next.voter_count(), 3u);
@@ -248,7 +255,8 @@ TEST(MemberChange, AddsAsLearner) {
 TEST(MemberChange, WaitsForAnEntryOfTheLeadersOwnEpoch) {
   auto now = all_is_well();
   now.own_epoch_committed = false;
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "d", ""}, now).verdict, conf_change_verdict::retry_later);
+  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "d", ""}, now).verdict,
+            conf_change_verdict::retry_later);
   EXPECT_EQ(check_conf_change(abc(), {conf_change_action::remove, "a", ""}, now).verdict,
             conf_change_verdict::retry_later);
 }
@@ -256,11 +264,13 @@ TEST(MemberChange, WaitsForAnEntryOfTheLeadersOwnEpoch) {
 TEST(MemberChange, WaitsForTheOneBeforeIt) {
   auto now = all_is_well();
   now.commit = {3};
-  EXPECT_EQ(check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d", ""}, now).verdict,
-            conf_change_verdict::retry_later);
+  EXPECT_EQ(
+      check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d", ""}, now).verdict,
+      conf_change_verdict::retry_later);
   now.commit = {4};
-  EXPECT_EQ(check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d", ""}, now).verdict,
-            conf_change_verdict::propose);
+  EXPECT_EQ(
+      check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d", ""}, now).verdict,
+      conf_change_verdict::propose);
 }
 
 TEST(MemberChange, IsDoneOnceHoweverOftenItIsAskedFor) {
@@ -274,12 +284,14 @@ TEST(MemberChange, IsDoneOnceHoweverOftenItIsAskedFor) {
 }
 
 TEST(MemberChange, OfAnAddressIsRefused) {
-  const group_configuration with{{2},
-                           {voter("a"), {node_id_of("d"), "d", "host:1", member_kind::learner}}};
-  EXPECT_EQ(check_conf_change(with, {conf_change_action::add, "d", "host:2"}, all_is_well()).verdict,
-            conf_change_verdict::rejected);
-  EXPECT_EQ(check_conf_change(with, {conf_change_action::add, "d", "host:1"}, all_is_well()).verdict,
-            conf_change_verdict::already_applied);
+  const group_configuration with{
+      {2}, {voter("a"), {node_id_of("d"), "d", "host:1", member_kind::learner}}};
+  EXPECT_EQ(
+      check_conf_change(with, {conf_change_action::add, "d", "host:2"}, all_is_well()).verdict,
+      conf_change_verdict::rejected);
+  EXPECT_EQ(
+      check_conf_change(with, {conf_change_action::add, "d", "host:1"}, all_is_well()).verdict,
+      conf_change_verdict::already_applied);
 }
 
 // A founder's address is in the configuration files only.
@@ -318,7 +330,8 @@ TEST(MemberChange, NeedsAnAddress) {
 TEST(MemberChange, PromotesOnlyWhoHasCaughtUp) {
   auto now = all_is_well();
   const conf_change_spec promote{conf_change_action::promote, "d", ""};
-  EXPECT_EQ(check_conf_change(abc(), promote, now).verdict, conf_change_verdict::rejected) << "no member";
+  EXPECT_EQ(check_conf_change(abc(), promote, now).verdict, conf_change_verdict::rejected)
+      << "no member";
   at(now, "d").lag = 1500ms;
   auto judged = check_conf_change(abc_and_learner_d(), promote, now);
   EXPECT_EQ(judged.verdict, conf_change_verdict::rejected);
@@ -328,10 +341,12 @@ TEST(MemberChange, PromotesOnlyWhoHasCaughtUp) {
   EXPECT_EQ(judged.verdict, conf_change_verdict::propose);
   EXPECT_EQ((group_configuration{{10}, judged.new_members}.voter_count()), 4u);
   at(now, "d").recovering = true;
-  EXPECT_EQ(check_conf_change(abc_and_learner_d(), promote, now).verdict, conf_change_verdict::rejected);
+  EXPECT_EQ(check_conf_change(abc_and_learner_d(), promote, now).verdict,
+            conf_change_verdict::rejected);
   at(now, "d").recovering = false;
   at(now, "d").reachable = false;
-  EXPECT_EQ(check_conf_change(abc_and_learner_d(), promote, now).verdict, conf_change_verdict::rejected);
+  EXPECT_EQ(check_conf_change(abc_and_learner_d(), promote, now).verdict,
+            conf_change_verdict::rejected);
 }
 
 TEST(MemberChange, RemovesADeadOneButNotTheMajority) {
@@ -342,8 +357,9 @@ TEST(MemberChange, RemovesADeadOneButNotTheMajority) {
   EXPECT_EQ((group_configuration{{10}, judged.new_members}.voter_count()), 2u);
   judged = check_conf_change(abc(), {conf_change_action::remove, "b", ""}, now);
   EXPECT_EQ(judged.verdict, conf_change_verdict::rejected) << "a alone of {a, c} would be left";
-  EXPECT_EQ(check_conf_change(abc_and_learner_d(), {conf_change_action::remove, "d", ""}, now).verdict,
-            conf_change_verdict::propose)
+  EXPECT_EQ(
+      check_conf_change(abc_and_learner_d(), {conf_change_action::remove, "d", ""}, now).verdict,
+      conf_change_verdict::propose)
       << "a learner is never needed";
 }
 
@@ -377,12 +393,14 @@ TEST(MemberChange, HasBounds) {
   EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "", ""}, all_is_well()).verdict,
             conf_change_verdict::rejected);
   EXPECT_EQ(
-      check_conf_change(abc(), {conf_change_action::add, std::string(300, 'x'), ""}, all_is_well()).verdict,
+      check_conf_change(abc(), {conf_change_action::add, std::string(300, 'x'), ""}, all_is_well())
+          .verdict,
       conf_change_verdict::rejected);
   std::vector<group_member> many;
   for (std::size_t i = 0; i < members_max; ++i) many.push_back(voter("n" + std::to_string(i)));
-  EXPECT_EQ(check_conf_change({{1}, many}, {conf_change_action::add, "d", ""}, all_is_well()).verdict,
-            conf_change_verdict::rejected);
+  EXPECT_EQ(
+      check_conf_change({{1}, many}, {conf_change_action::add, "d", ""}, all_is_well()).verdict,
+      conf_change_verdict::rejected);
 }
 
 }  // namespace

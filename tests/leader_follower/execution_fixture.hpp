@@ -84,7 +84,7 @@ class Execution : public ::testing::Test {
 
   template <class Body, class Fill>
   pending_reply submit(session_id session, std::uint64_t sequence, std::uint64_t first_open,
-                     Fill fill, batch_limits limits = {}) {
+                       Fill fill, batch_limits limits = {}) {
     auto f = make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder b) {
       b.setSession(session.value);
       b.setFirstPending(first_open);
@@ -101,7 +101,7 @@ class Execution : public ::testing::Test {
                         end_entry());
   }
   pending_reply write(session_id session, std::uint64_t sequence, std::uint64_t value,
-                    std::uint64_t first_open = 1, batch_limits limits = {}) {
+                      std::uint64_t first_open = 1, batch_limits limits = {}) {
     return submit<test::Write>(
         session, sequence, first_open,
         [&](test::Write::Builder w) {
@@ -111,7 +111,7 @@ class Execution : public ::testing::Test {
         limits);
   }
   pending_reply write_if_absent(session_id session, std::uint64_t sequence, std::uint64_t value,
-                              batch_limits limits = {}) {
+                                batch_limits limits = {}) {
     return submit<test::AppendOnce>(
         session, sequence, 1,
         [&](test::AppendOnce::Builder w) {

@@ -278,14 +278,14 @@ TEST(SessionTable, AnExpiredSessionIsNotRevivedByALaterMark) {
 
 TEST_F(Execution, KeepsNothingOfAnUpkeepThatThrowsOrChangesTooMuch) {
   const service::periodic_task writes{std::chrono::seconds{1}, [](record_view& view) {
-                                 view.put("a", "12345");
-                                 view.put("b", "67890");
-                                 return true;
-                               }};
+                                        view.put("a", "12345");
+                                        view.put("b", "67890");
+                                        return true;
+                                      }};
   const service::periodic_task throws{std::chrono::seconds{1}, [&](record_view& view) -> bool {
-                                 writes.run(view);
-                                 throw std::runtime_error{"not today"};
-                               }};
+                                        writes.run(view);
+                                        throw std::runtime_error{"not today"};
+                                      }};
   EXPECT_EQ(now->run_periodic_task(throws, next(), {}).error->text, "not today");
   EXPECT_TRUE(now->run_periodic_task(writes, next(), {.request_bytes = 11}).error);
   EXPECT_TRUE(now->empty());

@@ -48,7 +48,8 @@ class Follower : public testing::Test {
     for (const auto* directory : {"lists", "lists/snapshots"})
       if (!disk->make_directory(directory)) throw std::runtime_error{"no directory"};
     store->snapshots = std::make_unique<snapshot_manager>(
-        at_.node()->ports, acquire_directory(disk, "lists/snapshots"), std::vector<snapshot_info>{});
+        at_.node()->ports, acquire_directory(disk, "lists/snapshots"),
+        std::vector<snapshot_info>{});
     role_ = at_.system().spawn<follower_actor>(start_alone(at_, std::move(store), {}, acknowledge),
                                                follower);
     at_.run();
@@ -236,9 +237,10 @@ TEST_F(Follower, LeavesToItsSeatWhatIsTheSeatsOwnOnceItEnds) {
 class OlderFollower : public Follower {
  protected:
   OlderFollower()
-      : Follower(
-            {}, {.kind = recovery_kind::recovering, .disk_id = 7, .initial_members = {}, .rolled_back = true}) {
-  }
+      : Follower({}, {.kind = recovery_kind::recovering,
+                      .disk_id = 7,
+                      .initial_members = {},
+                      .rolled_back = true}) {}
 };
 
 // Its disk went back in time. Then it voted for c in the epoch that b won.
@@ -273,8 +275,9 @@ TEST_F(PromisingFollower, VotesForNobodyUntilItsPromiseIsOver) {
 // that voters break for an election in their leader's name.
 TEST_F(PromisingFollower, StandsInNobodysNameButItsPresentLeaders) {
   const auto asks_it_to_lead = [this](const std::string& leader, epoch when) {
-    caf::anon_send(role_, make_frame<message::TimeoutNow>(
-                              {0, {node_id_of(leader), replica_key_}, replica_key_, when}, [](auto) {}));
+    caf::anon_send(role_,
+                   make_frame<message::TimeoutNow>(
+                       {0, {node_id_of(leader), replica_key_}, replica_key_, when}, [](auto) {}));
     at_.run();
   };
   const auto follows = [this] {

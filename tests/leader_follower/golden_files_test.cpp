@@ -1,7 +1,7 @@
 // Opens the golden data directory (tests/data/formats/README.md) as a starting node does. These
 // tests fail when a file format changes.
-#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/open_store.hpp"
+#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/storage/log/record_format.hpp"
@@ -142,9 +142,9 @@ TEST_F(GoldenFiles, HoldTheIdentityMembersAndLosses) {
   EXPECT_EQ(to_string(store_->configurations.latest()), "a, b; learner c");
   EXPECT_EQ(store_->configurations.latest().index(), log_index{1});
   std::vector<loss> losses;
-  auto read =
-      read_loss_files(*disk_, "kv/losses",
-                      {[&](const loss& what) { losses.push_back(what); }, [](const loss_update&) {}});
+  auto read = read_loss_files(
+      *disk_, "kv/losses",
+      {[&](const loss& what) { losses.push_back(what); }, [](const loss_update&) {}});
   ASSERT_TRUE(read);
   EXPECT_EQ(read->unreadable_bytes, 0u);
   ASSERT_EQ(losses.size(), 1u);
@@ -205,9 +205,9 @@ std::string sample_snapshot() {
     epochs.record({1}, {i});
   }
   const group_configuration members{{1},
-                              {{{1}, "a", {}, member_kind::voter},
-                               {{2}, "b", "127.0.0.1:7102", member_kind::voter},
-                               {{3}, "c", {}, member_kind::learner}}};
+                                    {{{1}, "a", {}, member_kind::voter},
+                                     {{2}, "b", "127.0.0.1:7102", member_kind::voter},
+                                     {{3}, "c", {}, member_kind::learner}}};
   auto bytes = encode_snapshot_prefix(info, sessions, epochs, members);
   const auto at = begin_block(bytes);
   encode_record("x", "1", bytes);
@@ -248,10 +248,10 @@ TEST(GoldenFilesGenerator, DISABLED_Regenerate) {
   write(path_in("kv/log", segment), sample_segment(segment));
   write("kv/snapshots/0000000000000002-0000000000005a17.installed", sample_snapshot());
   ASSERT_TRUE(store_recovery_state(**disk, "kv/standing",
-                             {.kind = recovery_kind::recovering,
-                              .disk_id = 0xd15c,
-                              .initial_members = {{{1}, 0xd15c}, {{2}, 0xd25c}},
-                              .votes_intact = true}));
+                                   {.kind = recovery_kind::recovering,
+                                    .disk_id = 0xd15c,
+                                    .initial_members = {{{1}, 0xd15c}, {{2}, 0xd25c}},
+                                    .votes_intact = true}));
   loss_writer journal{*disk, "kv/losses", loss_file_kind::losses, 1 << 20};
   const std::vector<std::string> entries{encode(sample_loss())};
   ASSERT_TRUE(journal.append(entries));

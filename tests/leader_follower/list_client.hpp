@@ -2,8 +2,9 @@
 /// A client of the tests' service on a simulated node: keeps a number of requests under way and
 /// records what became of each.
 
-#include <understudy/client.hpp>
 #include <understudy/actor.hpp>
+#include <understudy/client.hpp>
+
 #include "runtime/service/acknowledgement.hpp"
 #include "runtime/simulation/simulation.hpp"
 #include "tests/leader_follower/list_history.hpp"

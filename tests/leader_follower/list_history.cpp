@@ -78,8 +78,8 @@ std::optional<std::string> list_history::check_index(
     const operation& read, const std::vector<const operation*>& answered) {
   const auto by = "a read by " + to_string(read.reads);
   if (read.index < read.reads.min_index)
-    return by + " tells index " + to_string(read.index) + ", and " + to_string(read.reads.min_index) +
-           " was asked for";
+    return by + " tells index " + to_string(read.index) + ", and " +
+           to_string(read.reads.min_index) + " was asked for";
   if (read.index.is_none() && !read.seen.empty()) return by + " saw items and tells no index";
   for (const auto* o : answered) {
     if (o->seen.size() <= read.seen.size() || o->index.is_none()) continue;

@@ -57,7 +57,7 @@ class list_history {
   static std::optional<std::string> check_index(const operation& read,
                                                 const std::vector<const operation*>& answered);
 
-  std::deque<operation> operations_;  ///< long runs have many: none is moved for the next
+  std::deque<operation> operations_;     ///< long runs have many: none is moved for the next
   std::array<std::size_t, 3> counts_{};  ///< by outcome
 };
 

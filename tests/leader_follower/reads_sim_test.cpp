@@ -147,7 +147,8 @@ TEST_F(Reads, WhatMayChangeSomethingIsForTheLeader) {
           [](auto what) { what.setKey("list"); }, {.reads = how});
       cluster.sim().run_for(500ms);
       EXPECT_EQ(call.outcome(), outcome_kind::rejected) << at << " " << to_string(how);
-      EXPECT_NE(call.error_message().find("may change something"), std::string::npos) << call.error_message();
+      EXPECT_NE(call.error_message().find("may change something"), std::string::npos)
+          << call.error_message();
     }
   auto left = read(one, within(0ms));
   cluster.sim().run_for(500ms);

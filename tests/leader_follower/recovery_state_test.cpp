@@ -20,7 +20,8 @@ class StandingFile : public testing::Test {
 
   sim::disk_image image_{sim::random_stream{1}};
   std::shared_ptr<disk> disk_ = sim::make_disk_port(std::make_shared<sim::disk_access>(image_));
-  const recovery_state own_{.kind = recovery_kind::member, .disk_id = 7, .initial_members = {{{1}, 7}, {{2}, 8}}};
+  const recovery_state own_{
+      .kind = recovery_kind::member, .disk_id = 7, .initial_members = {{{1}, 7}, {{2}, 8}}};
 };
 
 TEST_F(StandingFile, ComesBackAsItWasStored) {

@@ -1,6 +1,6 @@
 // Entries that are too old are removed also where nothing happens any more.
-#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/simulation/gtest.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
 
 #include <gtest/gtest.h>

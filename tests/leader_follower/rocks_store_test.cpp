@@ -59,7 +59,8 @@ class RocksStore : public testing::Test {
     store_ = std::move(*opened);
     if (store_->recovery.kind == recovery_kind::fresh) {  // it takes entries: it belongs to a group
       store_->recovery.admit();
-      ASSERT_TRUE(store_recovery_state(*ports_.disk, recovery_state_file("lists/log"), store_->recovery));
+      ASSERT_TRUE(
+          store_recovery_state(*ports_.disk, recovery_state_file("lists/log"), store_->recovery));
     }
     store_->log->attach(new_owner(), {});
     store_->snapshots->attach(new_owner(), *store_, limits_);
@@ -121,7 +122,8 @@ class RocksStore : public testing::Test {
       EXPECT_EQ(*got, value);
     }
     EXPECT_TRUE(store_->sessions.contains(last_session_));
-    EXPECT_TRUE(store_->recovery.counts_for_quorum() || store_->recovery.kind == recovery_kind::fresh);
+    EXPECT_TRUE(store_->recovery.counts_for_quorum() ||
+                store_->recovery.kind == recovery_kind::fresh);
     store_->check_invariants();
   }
   std::vector<std::string> databases() const { return *ports_.disk->list("lists/records"); }
@@ -334,8 +336,8 @@ TEST_F(RocksStore, GoesOnFromWhatWasInstalledThoughTheLogIsStillTheFormerOne) {
     (*made)->apply({&put, 1}, {sent.id.index, sent.id.epoch});
     ASSERT_TRUE((*made)->persistence()->flush_and_wait());
   }
-  const auto bytes =
-      encode_snapshot_without_records(sent, client_sessions{}, epoch_history{}, group_configuration{});
+  const auto bytes = encode_snapshot_without_records(sent, client_sessions{}, epoch_history{},
+                                                     group_configuration{});
   const snapshot_name name{sent.id.index, sent.id.salt, snapshot_kind::installed};
   std::ofstream{home_ / ("lists/snapshots/" + name.text()), std::ios::binary} << bytes;
   open(rocks_);

@@ -23,8 +23,8 @@ inline actor_key lone_replica_key() {
 }
 
 inline role_args start_alone(const manual_node& at, std::unique_ptr<replica_store> store,
-                              caf::actor replica = {}, const acknowledge_policy& acknowledge = {},
-                              service what = service{"lists"}) {
+                             caf::actor replica = {}, const acknowledge_policy& acknowledge = {},
+                             service what = service{"lists"}) {
   auto of = std::make_shared<const group>(group{.service = std::move(what),
                                                 .partition = {},
                                                 .name = "lists",

@@ -43,7 +43,8 @@ TEST(PreVote, IsRefusedWhileALeaderIsHeard) {
   EXPECT_TRUE(should_grant_pre_vote({3}, {{2}, {5}}, false, asks(a, 4, 2, 5)));
   EXPECT_FALSE(should_grant_pre_vote({4}, {{2}, {5}}, false, asks(a, 4, 2, 5)))
       << "that epoch is not new";
-  EXPECT_FALSE(should_grant_pre_vote({3}, {{2}, {5}}, false, asks(a, 4, 2, 4))) << "its log is behind";
+  EXPECT_FALSE(should_grant_pre_vote({3}, {{2}, {5}}, false, asks(a, 4, 2, 4)))
+      << "its log is behind";
 }
 
 TEST(ElectionPatience, DoublesWithEpochsThatNobodyLed) {
@@ -112,7 +113,8 @@ TEST(LogMatching, ARepeatedRequestFindsItsEntriesPresent) {
     return log_entry{{index}, {epoch}, nullptr};
   };
   EXPECT_EQ(count_already_present(log, {entry(2, 1), entry(3, 2)}), 2u);
-  EXPECT_EQ(count_already_present(log, {entry(2, 1), entry(3, 3), entry(4, 3)}), 1u) << "conflict at 3";
+  EXPECT_EQ(count_already_present(log, {entry(2, 1), entry(3, 3), entry(4, 3)}), 1u)
+      << "conflict at 3";
   EXPECT_EQ(count_already_present(log, {entry(4, 2)}), 0u);
 }
 

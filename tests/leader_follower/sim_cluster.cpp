@@ -1,11 +1,11 @@
 #include "tests/leader_follower/sim_cluster.hpp"
 
-#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/open_store.hpp"
+#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 #include "actors/leader_follower/role_supervisor.hpp"
-#include "actors/replica/partition_files.hpp"
 #include "actors/node/health/heartbeat_monitor.hpp"
+#include "actors/replica/partition_files.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/supervision/supervisor.hpp"
 #include "tests/leader_follower/append_service.hpp"
@@ -35,7 +35,7 @@ child_spec replica_child(const node_ptr& node, const monitor_ptr& monitor, const
 }
 
 child_spec replicas_child(const node_ptr& node, const monitor_ptr& monitor, const group& common,
-                       std::uint32_t partitions) {
+                          std::uint32_t partitions) {
   if (partitions == 1) return replica_child(node, monitor, common);
   return {.name = "seats", .start = [node, monitor, common, partitions](caf::actor_system& system) {
             supervisor_spec spec;
@@ -154,7 +154,8 @@ std::string sim_cluster::what_replicas_are() {
       const auto now = replica->view();
       auto standing = load_recovery_state(*disk_of(name), "lists/standing");
       text += "\n  " + name + ": " + std::string{now.role} + ", epoch " + to_string(now.epoch) +
-              ", log up to " + to_string(now.last_index) + ", committed " + to_string(now.commit_index) +
+              ", log up to " + to_string(now.last_index) + ", committed " +
+              to_string(now.commit_index) +
               (standing && standing->counts_for_quorum() ? "" : ", does not count") + ", voters";
       for (const auto voter : now.members.first(now.voters))
         for (const auto& other : sim().nodes())
@@ -189,8 +190,8 @@ change_outcome sim_cluster::change(const std::string& at, message::ConfChangeAct
   const auto address = exists ? node + ".example:7101" : "";
   sim().node(at).spawn([&](caf::actor_system& system, const node_ptr& context) -> caf::actor {
     return system.spawn<member_request>(
-        context, members_client::change_request{"lists", {}, action, node, address, witness}, timeout,
-        ended);
+        context, members_client::change_request{"lists", {}, action, node, address, witness},
+        timeout, ended);
   });
   (void)sim().run_until([&] { return ended->has_value(); }, timeout + 1s);
   return ended->value_or(change_outcome{change_outcome::kind::unknown, "its node is gone"});

@@ -6,12 +6,13 @@
 /// loss journals, each group's in its own, and nothing else. Where entries are synced at intervals,
 /// some may be lost, but only when a leader said so.
 
-#include "actors/leader_follower/group.hpp"
 #include <understudy/simulated_cluster.hpp>
-#include "tests/leader_follower/truncation_observer.hpp"
+
+#include "actors/leader_follower/group.hpp"
+#include "tests/leader_follower/conf_change_driver.hpp"
 #include "tests/leader_follower/list_client.hpp"
 #include "tests/leader_follower/loss_reconciliation.hpp"
-#include "tests/leader_follower/conf_change_driver.hpp"
+#include "tests/leader_follower/truncation_observer.hpp"
 
 #include <map>
 #include <memory>
@@ -75,7 +76,9 @@ class sim_cluster {
   /// What the replicas hold at the end; after finish().
   const final_lists& final_records() const { return final_; }
   /// Whether a leader was elected that may lack what a majority had acknowledged.
-  bool majority_lost_power() { return sim().coverage().count(coverage_point::majority_lost_power) > 0; }
+  bool majority_lost_power() {
+    return sim().coverage().count(coverage_point::majority_lost_power) > 0;
+  }
   /// Another way to that node's disk.
   std::shared_ptr<disk> disk_of(const std::string& node);
   /// From now on sees what replicas cut, and finish() holds every loss journal against it. Of runs

@@ -1,8 +1,9 @@
 #pragma once
 /// Asks the seat of the tests' service on its node for its status, once, as the HTTP side does.
 
-#include "actors/client/service_client.hpp"
 #include <understudy/actor.hpp>
+
+#include "actors/client/service_client.hpp"
 
 #include <memory>
 #include <optional>

@@ -1,6 +1,7 @@
 // Sweeps over seeds: safe under faults, alive once healed. UNDERSTUDY_SEED is the first seed,
 // UNDERSTUDY_SEEDS how many of each sweep.
 #include <understudy/testing.hpp>
+
 #include "tests/leader_follower/sim_cluster.hpp"
 
 #include <gtest/gtest.h>
@@ -43,11 +44,11 @@ cluster_options stormy(std::size_t nodes) {
   how.plan = fault_plan{{},
                         10s,
                         generator_options{.level = intensity::brutal,
-                                    .length = 10s,
-                                    .gap_min = 20ms,
-                                    .gap_max = 400ms,
-                                    .lasts_min = 20ms,
-                                    .lasts_max = 1200ms}};
+                                          .length = 10s,
+                                          .gap_min = 20ms,
+                                          .gap_max = 400ms,
+                                          .lasts_min = 20ms,
+                                          .lasts_max = 1200ms}};
   return how;
 }
 
@@ -294,10 +295,14 @@ class Sweep : public ::testing::TestWithParam<sweep_kind> {
   /// What sweeps need not reach, since tests of their own do: damaged files, and moments that are
   /// made there (catch_up_sim_test.cpp, follower_test.cpp, conf_change_sim_test.cpp).
   static bool need_not_be_reached(coverage_point branch) {
-    return branch == coverage_point::snapshot_corrupted || branch == coverage_point::data_corrupted ||
-           branch == coverage_point::snapshot_rejected || branch == coverage_point::snapshot_without_log ||
-           branch == coverage_point::snapshot_obsolete || branch == coverage_point::reply_from_lost_disk ||
-           branch == coverage_point::conf_change_reverted || branch == coverage_point::witness_directory_mismatch ||
+    return branch == coverage_point::snapshot_corrupted ||
+           branch == coverage_point::data_corrupted ||
+           branch == coverage_point::snapshot_rejected ||
+           branch == coverage_point::snapshot_without_log ||
+           branch == coverage_point::snapshot_obsolete ||
+           branch == coverage_point::reply_from_lost_disk ||
+           branch == coverage_point::conf_change_reverted ||
+           branch == coverage_point::witness_directory_mismatch ||
            branch == coverage_point::committed_log_diverged;
   }
 
@@ -347,7 +352,8 @@ TEST_P(Sweep, StaysSafeUnderFaultsAndLivesOnceHealed) {
     if (kind.transfers)
       cluster.cluster().run_every(300ms, [&] {
         const auto& nodes = cluster.sim().nodes();
-        cluster.cluster().request_leadership_transfer(nodes[cluster.sim().random().between(0, nodes.size() - 1)]);
+        cluster.cluster().request_leadership_transfer(
+            nodes[cluster.sim().random().between(0, nodes.size() - 1)]);
         return true;
       });
     if (kind.stale_reads) cluster.work().reads = stale_reads();

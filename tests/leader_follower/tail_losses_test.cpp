@@ -62,7 +62,8 @@ TEST(TailLosses, UpkeepAndEmptyEntriesAreNone) {
   test::manual_node b{"b"};
   entry_content periodic_task;
   periodic_task.changes = {{change_kind::erased, "expired", {}}};
-  EXPECT_TRUE(losses_of(encode_entry({9}, {3}, periodic_task), "lists", {3, 8}, *b.node(), "").empty());
+  EXPECT_TRUE(
+      losses_of(encode_entry({9}, {3}, periodic_task), "lists", {3, 8}, *b.node(), "").empty());
   EXPECT_TRUE(losses_of(encode_entry({9}, {3}, {}), "lists", {3, 8}, *b.node(), "").empty());
 }
 
@@ -157,8 +158,8 @@ class BySnapshot : public testing::Test {
   }
   loss_state judge(std::uint64_t epoch, std::uint64_t index, std::uint64_t session,
                    std::uint64_t sequence) {
-    return rules::loss_state_from_snapshot({{epoch}, {index}, 0}, {session}, {sequence}, {8}, history,
-                                    sessions);
+    return rules::loss_state_from_snapshot({{epoch}, {index}, 0}, {session}, {sequence}, {8},
+                                           history, sessions);
   }
   epoch_history history;
   client_sessions sessions;

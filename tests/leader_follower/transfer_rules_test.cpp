@@ -33,10 +33,12 @@ TEST(SnapshotUse, IsNoneWhenTheLogBeginsLater) {
 }
 
 TEST(SnapshotUse, ContradictsALogThatLostWhatWasDurable) {
-  EXPECT_EQ(classify_snapshot(taken(10, 12), {1}, {9}, std::nullopt), snapshot_use::conflicts_with_log);
+  EXPECT_EQ(classify_snapshot(taken(10, 12), {1}, {9}, std::nullopt),
+            snapshot_use::conflicts_with_log);
   EXPECT_EQ(classify_snapshot(taken(10, 12), {1}, {11}, epoch{2}), snapshot_use::conflicts_with_log)
       << "not complete";
-  EXPECT_EQ(classify_snapshot(taken(10, 12), {1}, {20}, epoch{1}), snapshot_use::conflicts_with_log);
+  EXPECT_EQ(classify_snapshot(taken(10, 12), {1}, {20}, epoch{1}),
+            snapshot_use::conflicts_with_log);
 }
 
 // A crash after the leader's snapshot got its name and before the log began anew.
@@ -62,15 +64,18 @@ snapshot_chunk part(std::uint64_t offset, std::string_view bytes, snapshot_id of
 TEST(Chunk, IsTakenWhereTheLastOneEnded) {
   const snapshot_download now{at_ten, 100, 40, false};
   EXPECT_EQ(check_chunk(now, part(40, "next")), chunk_verdict::accept);
-  EXPECT_EQ(check_chunk(now, part(40, std::string(60, 'x'))), chunk_verdict::accept) << "the last one";
+  EXPECT_EQ(check_chunk(now, part(40, std::string(60, 'x'))), chunk_verdict::accept)
+      << "the last one";
 }
 
 TEST(Chunk, ThatIsEarlyLateOrDoubledIsAnsweredWithHowFarItIs) {
   const snapshot_download now{at_ten, 100, 40, false};
   EXPECT_EQ(check_chunk(now, part(36, "late")), chunk_verdict::resend_offset);
   EXPECT_EQ(check_chunk(now, part(44, "early")), chunk_verdict::resend_offset);
-  EXPECT_EQ(check_chunk(now, part(40, "")), chunk_verdict::resend_offset) << "the leader asks how far it is";
-  EXPECT_EQ(check_chunk(now, part(40, std::string(61, 'x'))), chunk_verdict::resend_offset) << "beyond its end";
+  EXPECT_EQ(check_chunk(now, part(40, "")), chunk_verdict::resend_offset)
+      << "the leader asks how far it is";
+  EXPECT_EQ(check_chunk(now, part(40, std::string(61, 'x'))), chunk_verdict::resend_offset)
+      << "beyond its end";
 }
 
 TEST(Chunk, OfAnotherSnapshotIsNotMixedIn) {
@@ -93,15 +98,18 @@ TEST(Standing, IsWhatWasStored) {
     EXPECT_TRUE(store_recovery_state(*disk, "standing", stored));
     auto found = load_recovery_state(*disk, "standing");
     return found && found->kind == stored.kind && found->disk_id == stored.disk_id &&
-           found->initial_members == stored.initial_members && found->votes_intact == stored.votes_intact &&
-           found->boot_id == stored.boot_id && found->witness == stored.witness;
+           found->initial_members == stored.initial_members &&
+           found->votes_intact == stored.votes_intact && found->boot_id == stored.boot_id &&
+           found->witness == stored.witness;
   };
   const auto member = recovery_kind::member;
   const auto recovering = recovery_kind::recovering;
   EXPECT_TRUE(round_trips({.kind = member, .disk_id = 7, .initial_members = {{a, 7}, {b, 8}}}));
-  EXPECT_TRUE(round_trips({.kind = member, .disk_id = 7, .initial_members = {{a, 7}}, .boot_id = 9}));
+  EXPECT_TRUE(
+      round_trips({.kind = member, .disk_id = 7, .initial_members = {{a, 7}}, .boot_id = 9}));
   EXPECT_TRUE(round_trips({.kind = member, .disk_id = 3, .initial_members = {}, .witness = true}));
-  EXPECT_TRUE(round_trips({.kind = recovering, .disk_id = 3, .initial_members = {}, .votes_intact = true}));
+  EXPECT_TRUE(
+      round_trips({.kind = recovering, .disk_id = 3, .initial_members = {}, .votes_intact = true}));
 }
 
 const recovery_state fresh{recovery_kind::fresh, 10, {}};

@@ -1,7 +1,7 @@
 // Witnesses, in simulation: they vote, count, and have no records. What happens to them at random
 // is in sweep_test.cpp.
-#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/open_store.hpp"
+#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/leader_follower/sim_cluster.hpp"
 
@@ -208,7 +208,8 @@ TEST_F(Witness, DoesNotAnswerAReadThatCameBeforeItKnew) {
 
 // What is in it would pass for a replica's log: the same entries, epochs and places.
 TEST_F(Witness, ItsDirectoryIsNeverTakenForAReplicas) {
-  EXPECT_EQ(cluster.change(cluster.leader(), action::REMOVE, "c").status, change_outcome::kind::done);
+  EXPECT_EQ(cluster.change(cluster.leader(), action::REMOVE, "c").status,
+            change_outcome::kind::done);
   EXPECT_EQ(cluster.change(cluster.leader(), action::ADD, "c").status, change_outcome::kind::done);
   cluster.sim().run_for(3s);
   EXPECT_GT(reached(coverage_point::witness_directory_mismatch), 0u);
@@ -248,8 +249,8 @@ TEST_F(WitnessOfTinyLogs, CatchesUpByASnapshotWithoutRecords) {
   cluster.sim().node("c").kill();
   cluster.sim().run_for(5s);
   cluster.sim().node("c").start();
-  ASSERT_TRUE(
-      cluster.sim().run_until([&] { return reached(coverage_point::witness_snapshot_sent) > 0; }, 3s));
+  ASSERT_TRUE(cluster.sim().run_until(
+      [&] { return reached(coverage_point::witness_snapshot_sent) > 0; }, 3s));
   cluster.work().stopped = true;
   cluster.sim().run_for(2s);
   EXPECT_EQ(replica_of("c").view().commit_index, replica_of(other).view().commit_index);

@@ -3,6 +3,7 @@
 /// them.
 
 #include <understudy/testing.hpp>
+
 #include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 

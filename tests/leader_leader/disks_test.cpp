@@ -108,7 +108,8 @@ TEST(LeaderLeaderDisks, ANodeWithoutSpaceForTheRecordsWaitsForIt) {
   cluster.node("c").disk().heal();
   ASSERT_TRUE(all_lead(cluster, 20s));
   ASSERT_TRUE(agree(cluster, 10s));
-  EXPECT_LT(cluster.node("c").disk().used_bytes(), 64u << 20) << "the records were taken again and again";
+  EXPECT_LT(cluster.node("c").disk().used_bytes(), 64u << 20)
+      << "the records were taken again and again";
   clients.expect_all_at("c");
 }
 

@@ -1,7 +1,7 @@
 // Requests whose effect is gone since another leader wrote the same record unseen.
+#include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/loss_journal/conflict_list.hpp"
 #include "runtime/storage/loss_journal/loss_files.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/leader_leader/cluster_fixture.hpp"
 
 #include "tests/crdt/merges.capnp.h"

@@ -34,7 +34,8 @@ TEST(LeaderLeaderSessions, AClientThatMovesReadsWhatItHadSeen) {
   ASSERT_TRUE(cluster.advance_until([&] { return read.done(); }, 5s));
   EXPECT_EQ(value_at(cluster, "b", "own"), 0) << "who has seen nothing waits for nothing";
   auto own = get(cluster, "b", "own", {.min_vector = read.session_token()});
-  auto others = get(cluster, "c", "others", {.mode = read_policy::kind::local, .min_vector = read.session_token()});
+  auto others = get(cluster, "c", "others",
+                    {.mode = read_policy::kind::local, .min_vector = read.session_token()});
   cluster.advance(1s);
   EXPECT_FALSE(own.completed());
   EXPECT_FALSE(others.completed());
@@ -54,7 +55,8 @@ TEST(LeaderLeaderSessions, WhatDoesNotComeIsRefusedInTheEnd) {
   cluster.network().split({"a"}, {"b", "c"});
   auto wrote = add(cluster, "a", "x");
   ASSERT_TRUE(cluster.advance_until([&] { return wrote.done(); }, 5s));
-  auto read = get(cluster, "b", "x", {.mode = read_policy::kind::local, .min_vector = wrote.session_token()});
+  auto read = get(cluster, "b", "x",
+                  {.mode = read_policy::kind::local, .min_vector = wrote.session_token()});
   ASSERT_TRUE(cluster.advance_until([&] { return read.completed(); }, 20s));
   EXPECT_EQ(read.outcome(), outcome_kind::rejected);
   EXPECT_EQ(read.error_message(), "this node has not got what its client has seen at another one");
@@ -152,8 +154,8 @@ TEST(LeaderLeaderSessions, ARequestThatCannotBeCopiedIsRefused) {
   for (const std::uint64_t sequence : {1, 2}) {
     node.call([&] {
       post(node.context()->registry->find(replica_key("counter")),
-           hostile_addition({node_id_of("b"), actor_key{99}}, node.context()->cluster_time_ms(), sequence,
-                            sequence - 1));
+           hostile_addition({node_id_of("b"), actor_key{99}}, node.context()->cluster_time_ms(),
+                            sequence, sequence - 1));
     });
     cluster.advance(1s);
   }

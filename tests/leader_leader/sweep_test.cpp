@@ -9,8 +9,8 @@ using namespace std::chrono_literals;
 
 cluster_options under(intensity how, std::map<fault_kind, std::uint32_t> weights) {
   auto options = leaders(3, 1);
-  options.plan =
-      fault_plan{{}, 10s, generator_options{.level = how, .length = 10s, .weights = std::move(weights)}};
+  options.plan = fault_plan{
+      {}, 10s, generator_options{.level = how, .length = 10s, .weights = std::move(weights)}};
   return options;
 }
 

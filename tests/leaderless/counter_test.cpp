@@ -135,8 +135,8 @@ TEST(Leaderless, RestsWhileNobodyAsks) {
 /// That node is replaced by one with an empty disk and a file that says this.
 void replace(simulated_cluster& cluster, const std::string& node, const cluster_options& wrong) {
   cluster.node(node).crash();
-  cluster.node(node).set_next_program(make_program({.name = "counter", .services = {counter_service()}},
-                                             simulated_config("counter", wrong)));
+  cluster.node(node).set_next_program(make_program(
+      {.name = "counter", .services = {counter_service()}}, simulated_config("counter", wrong)));
   cluster.node(node).upgrade();
   cluster.node(node).restart_empty();
   cluster.advance(2s);

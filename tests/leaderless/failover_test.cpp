@@ -22,7 +22,8 @@ class adders {
   void end() {
     over_ = true;
     ASSERT_TRUE(cluster_.advance_until(
-        [&] { return std::ranges::all_of(calls_, [](auto& each) { return each.completed(); }); }, 15s));
+        [&] { return std::ranges::all_of(calls_, [](auto& each) { return each.completed(); }); },
+        15s));
   }
   std::int64_t asked() const { return std::ssize(calls_); }
   std::int64_t done() const {
@@ -97,15 +98,17 @@ TEST(LeaderlessFailover, AskedAgainAfterAPowerLossOfAllItIsDoneOnce) {
     }
     ASSERT_TRUE(owners_begin(cluster));
     ASSERT_TRUE(cluster.advance_until(
-        [&] { return std::ranges::all_of(calls, [](const auto& each) { return each.completed(); }); },
+        [&] {
+          return std::ranges::all_of(calls, [](const auto& each) { return each.completed(); });
+        },
         10s));
     for (std::size_t i = 0; i < calls.size(); ++i) {
       const auto value = value_at(cluster, "d", std::to_string(i));
       if (calls[i].done())
         EXPECT_EQ(value, 1) << i;
       else  // no third owner gets what two had when they died
-        EXPECT_TRUE(value <= 1 &&
-                    calls[i].error_message().find("2 nodes that had it failed") != std::string::npos)
+        EXPECT_TRUE(value <= 1 && calls[i].error_message().find("2 nodes that had it failed") !=
+                                      std::string::npos)
             << i << ": " << value << ", " << calls[i].error_message();
     }
   });
@@ -131,7 +134,9 @@ TEST(LeaderlessFailover, AnOwnerThatMayTakeBackEntriesCountsForNoMajority) {
     cluster.node("b").crash();
     cluster.node("c").disk().heal();
     ASSERT_TRUE(cluster.advance_until(
-        [&] { return std::ranges::all_of(calls, [](const auto& each) { return each.completed(); }); },
+        [&] {
+          return std::ranges::all_of(calls, [](const auto& each) { return each.completed(); });
+        },
         10s));
     for (std::size_t i = 0; i < calls.size(); ++i) {
       if (!calls[i].done()) continue;

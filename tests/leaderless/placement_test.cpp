@@ -38,7 +38,8 @@ TEST(Owners, TheFirstThatCanExecutes) {
   EXPECT_EQ(select_executor({{{1}, able::READY}, {{2}, able::READY}}), node_id{1});
   EXPECT_EQ(select_executor({{{1}, able::UNAVAILABLE}, {{2}, able::READY}}), node_id{2});
   EXPECT_EQ(select_executor({{{1}, able::REJECTING}, {{2}, able::READY}}), node_id{2});
-  EXPECT_EQ(select_executor({{{1}, able::UNAVAILABLE}, {{2}, able::REJECTING}}), node_id{2}) << "it can say why";
+  EXPECT_EQ(select_executor({{{1}, able::UNAVAILABLE}, {{2}, able::REJECTING}}), node_id{2})
+      << "it can say why";
   EXPECT_EQ(select_executor({{{1}, able::UNAVAILABLE}, {{2}, able::UNAVAILABLE}}), node_id{});
 }
 

@@ -28,7 +28,8 @@ TEST(LeaderlessRepeated, AWriteThatChangedNothingIsNotExecutedAgain) {
 
 /// a executes the pipeline, its answers to d are lost, and it dies: d asks b.
 template <class Reply>
-auto asked_again(simulated_cluster& cluster, const std::vector<simulated_client::request_builder>& pipeline) {
+auto asked_again(simulated_cluster& cluster,
+                 const std::vector<simulated_client::request_builder>& pipeline) {
   cluster.network().cut("a", "d");
   const auto calls = cluster.client_at("d").pipeline<Reply>(pipeline);
   cluster.advance(30ms);

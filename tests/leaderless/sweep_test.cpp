@@ -16,7 +16,9 @@ const std::map<fault_kind, std::uint32_t> disks_stay{{fault_kind::replace, 0},
 cluster_options under(std::size_t nodes, std::map<fault_kind, std::uint32_t> weights) {
   auto options = owners(nodes, 1);
   options.plan = fault_plan{
-      {}, 10s, generator_options{.level = intensity::rough, .length = 10s, .weights = std::move(weights)}};
+      {},
+      10s,
+      generator_options{.level = intensity::rough, .length = 10s, .weights = std::move(weights)}};
   return options;
 }
 
@@ -54,8 +56,8 @@ void expect_pipelines_in_order(const cluster_options& how) {
       const auto key = std::to_string(sent.size());
       if (!over && cluster.node(node).running())
         sent[key] = cluster.client_at(node).pipeline<kv::Reply>({command_of({"DEL", key}),
-                                                                  command_of({"EXISTS", key}, true),
-                                                                  command_of({"SET", key, "1"})});
+                                                                 command_of({"EXISTS", key}, true),
+                                                                 command_of({"SET", key, "1"})});
     }
     return !over;
   });

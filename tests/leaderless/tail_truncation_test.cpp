@@ -22,7 +22,9 @@ class single_additions {
   /// Each that was acknowledged was executed once.
   void expect_done_once() {
     ASSERT_TRUE(cluster_.advance_until(
-        [&] { return std::ranges::all_of(calls_, [](const auto& each) { return each.completed(); }); },
+        [&] {
+          return std::ranges::all_of(calls_, [](const auto& each) { return each.completed(); });
+        },
         15s));
     for (std::size_t i = 0; i < calls_.size(); ++i)
       if (calls_[i].done()) {

@@ -49,7 +49,9 @@ TEST_F(BusyHeartbeat, TellsTheOthersThatANodeIsAtWork) {
   ASSERT_TRUE(b.log->wait_for("a is heard (seen from b)"));
   for (auto* at_work : {&a, &b}) {
     auto& other = at_work == &a ? b : a;
-    const auto heard_of = [&] { return other.node()->ports.busy_heartbeat->last_busy_at(at_work->node()->id); };
+    const auto heard_of = [&] {
+      return other.node()->ports.busy_heartbeat->last_busy_at(at_work->node()->id);
+    };
     EXPECT_EQ(heard_of(), time_point{});
     std::promise<void> over;
     caf::anon_send(at_work->works, task{[done = over.get_future().share()] { done.wait(); }});

@@ -67,7 +67,7 @@ TEST_F(Datagrams, FromAnUnknownAddressAreNotDeliveredAndToldOf) {
   cluster.nodes[0].address.port = test::free_port();
   auto foreign = start(0, "demo");
   (void)foreign->node()->send(b->node()->id,
-                               test::make_heartbeat(foreign->node(), "x", "listener", 1));
+                              test::make_heartbeat(foreign->node(), "x", "listener", 1));
   EXPECT_TRUE(b->log->wait_for("it says that it is node 'a', which is at"));
 }
 

@@ -2,11 +2,11 @@
 #include "runtime/live/live_disk.hpp"
 #include "tests/live/temporary_directory.hpp"
 
+#include <gtest/gtest.h>
+
 #include <cstring>
 #include <fstream>
 #include <string_view>
-
-#include <gtest/gtest.h>
 
 namespace understudy {
 namespace {

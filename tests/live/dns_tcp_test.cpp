@@ -1,6 +1,6 @@
 // DNS over TCP between real sockets: its bounds, and that it goes on answering beyond them.
-#include "runtime/net/dns/dns_tcp.hpp"
 #include "runtime/metrics.hpp"
+#include "runtime/net/dns/dns_tcp.hpp"
 #include "tests/dns/sample_zone.hpp"
 
 #include <gtest/gtest.h>

@@ -66,8 +66,8 @@ TEST(LiveExecutor, RunsABriefJobAtOnceWhenTheLaneIsIdle) {
 TEST(LiveExecutor, RunsNoBriefJobAtOnceAfterOneThatTookLong) {
   live_executor jobs{std::chrono::hours{1}};
   std::promise<void> never;
-  jobs.try_run_inline(lane::log,
-                 [&never] { never.get_future().wait_for(std::chrono::milliseconds{20}); }, {}, {});
+  jobs.try_run_inline(
+      lane::log, [&never] { never.get_future().wait_for(std::chrono::milliseconds{20}); }, {}, {});
   std::thread::id ran_on;
   jobs.try_run_inline(lane::log, [&ran_on] { ran_on = std::this_thread::get_id(); }, {}, {});
   jobs.finish();
@@ -78,7 +78,8 @@ TEST(LiveExecutor, RunsNoBriefJobAtOnceWhileAnotherLaneIsBusy) {
   live_executor jobs;
   auto release = keep_busy(jobs, lane::bulk);
   std::promise<std::thread::id> ran_on;
-  jobs.try_run_inline(lane::log, [&ran_on] { ran_on.set_value(std::this_thread::get_id()); }, {}, {});
+  jobs.try_run_inline(lane::log, [&ran_on] { ran_on.set_value(std::this_thread::get_id()); }, {},
+                      {});
   EXPECT_NE(ran_on.get_future().get(), std::this_thread::get_id());
   release.set_value();
 }

@@ -1,9 +1,9 @@
 // What strangers and broken peers do to a node's links. The node under test is "b": "a", the
 // smaller name, is the one that dials, and here a raw socket.
-#include "runtime/net/links/link_hello.hpp"
-#include "runtime/net/links/link_network.hpp"
 #include "runtime/live/live_disk.hpp"
 #include "runtime/metrics.hpp"
+#include "runtime/net/links/link_hello.hpp"
+#include "runtime/net/links/link_network.hpp"
 #include "tests/live/live_cluster.hpp"
 #include "tests/live/raw_peer.hpp"
 
@@ -37,7 +37,8 @@ struct HostilePeer : testing::Test {
     foreign.send(test::make_hello(words));
     auto answer = foreign.receive();
     foreign.await_close();
-    return answer ? read_rejection(*answer).value_or(link_rejection{"no refusal"}).reason : "nothing";
+    return answer ? read_rejection(*answer).value_or(link_rejection{"no refusal"}).reason
+                  : "nothing";
   }
   /// b knows its cluster's id.
   void start_b_with(cluster_id id) {

@@ -1,6 +1,6 @@
 // The server before clients of every speed.
-#include "runtime/net/http/http_server.hpp"
 #include "runtime/net/http/http_client.hpp"
+#include "runtime/net/http/http_server.hpp"
 #include "runtime/net/socket.hpp"
 
 #include <gtest/gtest.h>
@@ -75,7 +75,8 @@ struct HttpServer : testing::Test {
   void serve() {
     server->serve([this](const http_request& request, const http_reply& reply) {
       if (request.path == "/throws") throw std::runtime_error{"x"};
-      if (request.path == "/work") return reply.run_on_worker([] { throw std::runtime_error{"x"}; });
+      if (request.path == "/work")
+        return reply.run_on_worker([] { throw std::runtime_error{"x"}; });
       if (request.path == "/drops") return reply.set_fallback(enough, {504, "gone"});
       if (request.path == "/late") {
         const std::lock_guard lock{mutex};

@@ -154,7 +154,8 @@ TEST_F(Links, ReportFramesForActorsThatDoNotExist) {
   auto a = start("a");
   auto b = start("b");
   ASSERT_TRUE(a.log->wait_for("link_up peer=b"));
-  EXPECT_EQ(a.node()->send(b.node()->id, test::make_heartbeat(a.node(), "x", "nobody", 1)), errc::none);
+  EXPECT_EQ(a.node()->send(b.node()->id, test::make_heartbeat(a.node(), "x", "nobody", 1)),
+            errc::none);
   EXPECT_TRUE(b.log->wait_for("frame_dropped reason=no_actor"));
 }
 

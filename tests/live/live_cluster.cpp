@@ -18,11 +18,12 @@ class echo_actor final : public node_actor {
     register_as(actor_key_of(key));
   }
   caf::behavior make_behavior() override {
-    return serve(dispatch_table{{on<heartbeat>([this](heartbeat::Reader b, const understudy::sender& from) {
-      (void)send_frame<heartbeat>(from.reply_address(), {}, [&](heartbeat::Builder reply) {
-        reply.setIncarnation(b.getIncarnation());
-      });
-    })}});
+    return serve(
+        dispatch_table{{on<heartbeat>([this](heartbeat::Reader b, const understudy::sender& from) {
+          (void)send_frame<heartbeat>(from.reply_address(), {}, [&](heartbeat::Builder reply) {
+            reply.setIncarnation(b.getIncarnation());
+          });
+        })}});
   }
 };
 
@@ -34,13 +35,14 @@ class listener_actor final : public node_actor {
     register_as(actor_key_of(key));
   }
   caf::behavior make_behavior() override {
-    return serve(dispatch_table{{on<heartbeat>([this](heartbeat::Reader b, const understudy::sender&) {
-      in_order_ = in_order_ && b.getIncarnation() == ++last_;
-      if (!in_order_)
-        to_->add("out of order " + std::to_string(b.getIncarnation()));
-      else if (last_ % every_ == 0)
-        to_->add("heard " + std::to_string(b.getIncarnation()) + ".");
-    })}});
+    return serve(
+        dispatch_table{{on<heartbeat>([this](heartbeat::Reader b, const understudy::sender&) {
+          in_order_ = in_order_ && b.getIncarnation() == ++last_;
+          if (!in_order_)
+            to_->add("out of order " + std::to_string(b.getIncarnation()));
+          else if (last_ % every_ == 0)
+            to_->add("heard " + std::to_string(b.getIncarnation()) + ".");
+        })}});
   }
 
  private:
@@ -95,9 +97,9 @@ caf::actor spawn_listener(live_system& system, const node_ptr& node, const std::
 }
 
 frame make_heartbeat(const node_ptr& from, const std::string& from_key, const std::string& to_key,
-                std::uint64_t sequence) {
+                     std::uint64_t sequence) {
   return make_frame<heartbeat>({0, {from->id, actor_key_of(from_key)}, actor_key_of(to_key), {}},
-                          [&](heartbeat::Builder b) { b.setIncarnation(sequence); });
+                               [&](heartbeat::Builder b) { b.setIncarnation(sequence); });
 }
 
 void end_actors(live_system& system, std::initializer_list<caf::actor> actors) {

@@ -2,8 +2,9 @@
 /// Nodes for tests of the live family: each with a fresh data directory and a free port, all in
 /// this process, over TCP or handed over in process; and actors that tell a test what came.
 
-#include "runtime/live/live_node.hpp"
 #include <understudy/actor.hpp>
+
+#include "runtime/live/live_node.hpp"
 #include "tests/live/temporary_directory.hpp"
 
 #include <caf/scoped_actor.hpp>
@@ -83,13 +84,13 @@ running_node start_node(live_system& system, const cluster_config& cluster, cons
 
 /// Sends each beat (see make_beat) back to where it came from.
 caf::actor spawn_echo(live_system& system, const node_ptr& node, const std::string& key);
-/// Tells a happening "heard SEQUENCE." of every `every`-th beat as long as they come in order from 1,
-/// and nothing but that once they do not.
+/// Tells a happening "heard SEQUENCE." of every `every`-th beat as long as they come in order from
+/// 1, and nothing but that once they do not.
 caf::actor spawn_listener(live_system& system, const node_ptr& node, const std::string& key,
                           std::shared_ptr<happenings> to, std::uint64_t every = 1);
 
 frame make_heartbeat(const node_ptr& from, const std::string& from_key, const std::string& to_key,
-                std::uint64_t sequence);
+                     std::uint64_t sequence);
 
 /// Ends actors and waits until they are gone.
 void end_actors(live_system& system, std::initializer_list<caf::actor> actors);

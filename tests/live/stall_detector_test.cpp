@@ -1,6 +1,6 @@
 // Which handler is blamed for a node whose loop had no turn.
-#include "runtime/live/stall_detector.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
+#include "runtime/live/stall_detector.hpp"
 #include "tests/health/manual_node.hpp"
 
 #include <gmock/gmock.h>

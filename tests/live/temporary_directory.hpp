@@ -1,11 +1,11 @@
 #pragma once
 /// A fresh directory for one test, removed with all that is in it.
 
+#include <stdlib.h>
+
 #include <filesystem>
 #include <stdexcept>
 #include <string>
-
-#include <stdlib.h>
 
 namespace understudy::test {
 

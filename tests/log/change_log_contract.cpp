@@ -226,7 +226,8 @@ TEST_P(ChangeLog, GivesCachedEntriesByBytes) {
 
 TEST_P(ChangeLog, BoundsTheCacheAndReadsTheRestFromTheDisk) {
   for (int i = 1; i <= 50; ++i) append(1, std::string(100, static_cast<char>('a' + i % 26)));
-  EXPECT_FALSE(log->read_cached({1}, 1).empty()) << "not durable yet: it can be read from nowhere else";
+  EXPECT_FALSE(log->read_cached({1}, 1).empty())
+      << "not durable yet: it can be read from nowhere else";
   run();
   EXPECT_TRUE(log->read_cached({1}, 1).empty());
   EXPECT_FALSE(log->read_cached({50}, 1).empty());

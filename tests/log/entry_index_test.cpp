@@ -1,6 +1,5 @@
-#include "runtime/storage/log/entry_index.hpp"
-
 #include "runtime/ensure.hpp"
+#include "runtime/storage/log/entry_index.hpp"
 
 #include <gtest/gtest.h>
 

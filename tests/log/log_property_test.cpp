@@ -28,7 +28,7 @@ struct content {
 /// What the log may hold after a crash: it is one of the states it went through
 /// since the last one that was known to be durable, perhaps without its beginning.
 struct model {
-  std::vector<content> states{{}};  ///< [0]: durable
+  std::vector<content> states{{}};          ///< [0]: durable
   std::vector<understudy::vote> votes{{}};  ///< [0]: durable
 
   bool allows(const content& found, std::uint64_t compacted) const {

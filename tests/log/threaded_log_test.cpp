@@ -9,7 +9,6 @@
 #include <filesystem>
 #include <mutex>
 #include <thread>
-
 #include <unistd.h>
 
 namespace understudy::test {
@@ -97,8 +96,8 @@ class ThreadedLog : public testing::Test {
   }
 
   void open() {
-    auto opened = open_segmented_log(disk_, jobs_, time_, "log",
-                                     {.segment_bytes = 4096, .cache_bytes = 500});
+    auto opened =
+        open_segmented_log(disk_, jobs_, time_, "log", {.segment_bytes = 4096, .cache_bytes = 500});
     if (!opened) throw std::runtime_error{opened.error().text};
     log_ = std::move(*opened);
     attach();

@@ -1,7 +1,7 @@
 // A loss journal notes each loss once, reports it only when it is on the disk, and knows what
 // became of the lost request.
-#include "runtime/storage/loss_journal/loss_journal.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/storage/loss_journal/loss_journal.hpp"
 #include "tests/log/log_harness.hpp"
 #include "tests/loss/sample_losses.hpp"
 
@@ -30,8 +30,9 @@ class Journal : public testing::Test {
     auto opened = loss_journal::open(with, directory, 1 << 20);
     ASSERT_TRUE(opened) << opened.error().text;
     journal = std::move(*opened);
-    journal->attach(new_owner(),
-                    [this](const loss_journal& now) { lost = now.lost_count(loss_kind::ACKNOWLEDGED); });
+    journal->attach(new_owner(), [this](const loss_journal& now) {
+      lost = now.lost_count(loss_kind::ACKNOWLEDGED);
+    });
   }
   /// The process loses power.
   void crash() {

@@ -27,12 +27,12 @@ inline loss sample_loss(std::uint64_t epoch, std::uint64_t index, std::uint32_t 
 }
 
 inline std::string line_of(const loss& what) {
-  return "loss " + understudy::to_string(what.key.epoch) + " " + understudy::to_string(what.key.index) + " " +
-         std::to_string(what.key.position);
+  return "loss " + understudy::to_string(what.key.epoch) + " " +
+         understudy::to_string(what.key.index) + " " + std::to_string(what.key.position);
 }
 inline std::string line_of(const loss_update& mark) {
-  return "mark " + understudy::to_string(mark.key.epoch) + " " + understudy::to_string(mark.key.index) + " " +
-         understudy::to_string(mark.state);
+  return "mark " + understudy::to_string(mark.key.epoch) + " " +
+         understudy::to_string(mark.key.index) + " " + understudy::to_string(mark.state);
 }
 
 struct seen_losses {

@@ -115,14 +115,16 @@ TEST(HostileFrame, WithAListOfNothingThrowsWhenRead) {
   // SubmitBatch.requests as half a billion elements that take no space at all.
   const std::uint64_t voids = 1 | (((1ull << 29) - 1) << 35);
   frame f;
-  if (frame::decode(payload_with_body(struct_pointer(0, 0, 1), {voids}), {}, f) != frame_error::none)
+  if (frame::decode(payload_with_body(struct_pointer(0, 0, 1), {voids}), {}, f) !=
+      frame_error::none)
     return;
   opened_frame opened{f};
   EXPECT_THROW((void)opened.body<message::SubmitBatch>().getRequests(), kj::Exception);
 }
 
 TEST(HostileFrame, MustNotHaveManySegments) {
-  for (std::uint32_t count_less_one : {511u, 512u, 100'000u, 0x7fffffffu, 0xfffffffeu, 0xffffffffu}) {
+  for (std::uint32_t count_less_one :
+       {511u, 512u, 100'000u, 0x7fffffffu, 0xfffffffeu, 0xffffffffu}) {
     bytes table((std::size_t{count_less_one} & 0xfffff) / 2 * 8 + 64);
     std::memcpy(table.data(), &count_less_one, sizeof count_less_one);
     EXPECT_NE(decoded(table), frame_error::none) << count_less_one;

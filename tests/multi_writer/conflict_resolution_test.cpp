@@ -18,7 +18,7 @@ constexpr crdt::origin_id a{1}, b{2}, c{3};
 
 /// "number" of an origin, at a time, built on one, having seen those.
 concurrent_write write(crdt::dot id, std::uint64_t at, crdt::dot base,
-                std::initializer_list<crdt::dot> saw, change_kind kind = change_kind::put) {
+                       std::initializer_list<crdt::dot> saw, change_kind kind = change_kind::put) {
   concurrent_write made{id, {at}, "n", base, {}, kind};
   for (const auto& each : saw) made.context.advance_to(each);
   return made;
@@ -65,9 +65,11 @@ TEST(Contests, WritingAnewAfterAnEraseLosesNothing) {
 TEST(Contests, AnEraseIsLostOnlyIfTheRecordIsStillThere) {
   const auto first = write({a, 1}, 1, {}, {});
   const auto erase = write({b, 1}, 9, {a, 1}, {{a, 1}}, change_kind::erase);
-  EXPECT_EQ(resolve_conflict({first, erase, write({c, 1}, 2, {a, 1}, {{a, 1}})}, 3).lost, places{1});
-  EXPECT_TRUE(resolve_conflict({first, erase, write({c, 1}, 2, {a, 1}, {{a, 1}}, change_kind::erase)}, 3)
-                  .lost.empty());
+  EXPECT_EQ(resolve_conflict({first, erase, write({c, 1}, 2, {a, 1}, {{a, 1}})}, 3).lost,
+            places{1});
+  EXPECT_TRUE(
+      resolve_conflict({first, erase, write({c, 1}, 2, {a, 1}, {{a, 1}}, change_kind::erase)}, 3)
+          .lost.empty());
 }
 
 // c was shown both, as versions or merged: it kept what it wanted of each.
@@ -198,7 +200,8 @@ class by_the_rule {
     line[one] = true;
     const auto& child = all_[one];
     std::optional<std::size_t> removed;
-    for (const auto each : living_among([&](const concurrent_write& other) { return child.has_seen(other); })) {
+    for (const auto each :
+         living_among([&](const concurrent_write& other) { return child.has_seen(other); })) {
       if (child.resolves_siblings || all_[each].id == child.base) follow(each, line);
       if (!all_[each].is_put() && (!removed || newer(all_[each], all_[*removed]))) removed = each;
     }

@@ -27,7 +27,12 @@ struct executed {
 void note(executed_requests& all, const executed& what, crdt::hlc_timestamp at = now) {
   static std::uint64_t number = 0;
   all.record_entry(
-      {.id = {{1}, ++number}, .timestamp = at, .node = "a", .context = {}, .changes = {}, .metadata = {}},
+      {.id = {{1}, ++number},
+       .timestamp = at,
+       .node = "a",
+       .context = {},
+       .changes = {},
+       .metadata = {}},
       {what.session, what.sequence, 7, "body",
        request_metadata::reply_info{what.first_open, what.reply, false, what.name, what.mark}});
 }
@@ -139,7 +144,7 @@ TEST(KnownRequests, AreKnownAsIfEachWereKeptByItself) {
         all.record_outcome(here, {sequence}, {no}, now);
       else
         all.record_entry({{{1}, entries}, now, "a", {}, {}, {}},
-                 {here, {sequence}, 7, "", request_metadata::reply_info{{1}, reply}});
+                         {here, {sequence}, 7, "", request_metadata::reply_info{{1}, reply}});
       if (each[sequence].second == 0)
         each[sequence] = {refused ? "" : reply, refused ? 0 : entries};
       if (chance() % 10 == 0) all.advance(here, {first_open += chance() % 12});

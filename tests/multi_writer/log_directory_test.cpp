@@ -51,7 +51,8 @@ TEST(LogContents, TellHowManyBytesSomebodyLacks) {
   log.push({from_a, 5, 6}, 50);
   EXPECT_EQ(log.bytes_not_covered_by({}), 160u);
   EXPECT_EQ(log.bytes_not_covered_by(having({{from_a, 4}})), 60u);
-  EXPECT_EQ(log.bytes_not_covered_by(having({{from_a, 5}, {from_b, 2}})), 50u) << "a part of a bundle";
+  EXPECT_EQ(log.bytes_not_covered_by(having({{from_a, 5}, {from_b, 2}})), 50u)
+      << "a part of a bundle";
   log.compact_before({3});
   EXPECT_EQ(log.bytes_not_covered_by({}), 50u);
   EXPECT_EQ(log.bytes_not_covered_by(having({{from_a, 6}, {from_b, 2}})), 0u);

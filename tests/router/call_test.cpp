@@ -8,8 +8,10 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr time_point call_start{1h};
-constexpr call_timing times{
-    .attempt_timeout = 200ms, .hedge_delay = 5ms, .budget_poll_interval = 10ms, .unsent_retry_interval = 50ms};
+constexpr call_timing times{.attempt_timeout = 200ms,
+                            .hedge_delay = 5ms,
+                            .budget_poll_interval = 10ms,
+                            .unsent_retry_interval = 50ms};
 
 call made(bool idempotent) {
   call c;

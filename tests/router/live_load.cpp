@@ -1,8 +1,9 @@
 #include "tests/router/live_load.hpp"
 
-#include "actors/router/router.hpp"
-#include "actors/node/health/heartbeat_monitor.hpp"
 #include <understudy/actor.hpp>
+
+#include "actors/node/health/heartbeat_monitor.hpp"
+#include "actors/router/router.hpp"
 #include "tests/router/echo_service.hpp"
 
 #include <caf/scoped_actor.hpp>
@@ -43,8 +44,9 @@ class load_actor final : public node_actor {
                            [this](request_sequence id, const outcome& o) { ended(id, o); });
     router_->watch_nodes();
     begin();
-    return serve(dispatch_table{router_->handlers()},
-                 {[this](const node_status_changed& change) { router_->on_node_status_changed(change); }});
+    return serve(dispatch_table{router_->handlers()}, {[this](const node_status_changed& change) {
+                   router_->on_node_status_changed(change);
+                 }});
   }
 
  private:

@@ -1,7 +1,7 @@
 #include "tests/router/routed_cluster.hpp"
 
-#include "actors/stateless/worker.hpp"
 #include "actors/node/health/heartbeat_monitor.hpp"
+#include "actors/stateless/worker.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <algorithm>
@@ -35,8 +35,9 @@ class routed_client final : public node_actor {
     router_->watch_nodes();
     *shown_ = router_;
     next();
-    return serve(dispatch_table{router_->handlers()},
-                 {[this](const node_status_changed& change) { router_->on_node_status_changed(change); }});
+    return serve(dispatch_table{router_->handlers()}, {[this](const node_status_changed& change) {
+                   router_->on_node_status_changed(change);
+                 }});
   }
 
  private:
@@ -124,7 +125,7 @@ caf::actor routed_cluster::start(caf::actor_system& system, const node_ptr& node
   else
     spec.children.push_back({.name = "seat", .start = [node, count = executions_](auto& with) {
                                return spawn_stateless_worker(with, node,
-                                                           echo_service(node->name, count));
+                                                             echo_service(node->name, count));
                              }});
   return spawn_supervisor(system, node, std::move(spec)).root;
 }

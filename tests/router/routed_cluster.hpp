@@ -2,8 +2,9 @@
 /// Three simulated nodes of a service that keeps nothing, and a fourth whose router sends it
 /// requests all the time: what became of each, and how often it was executed.
 
-#include "actors/router/router.hpp"
 #include <understudy/actor.hpp>
+
+#include "actors/router/router.hpp"
 #include "runtime/simulation/simulation.hpp"
 #include "tests/router/echo_service.hpp"
 

@@ -145,8 +145,8 @@ TEST_F(RouterOverThreeNodes, BlamesNobodyForItsOwnPause) {
 }
 
 TEST(RouterStrategies, AllAnswerAndSpread) {
-  for (auto strategy : {balancing_strategy::round_robin, balancing_strategy::least_in_flight, balancing_strategy::two_choices,
-                        balancing_strategy::consistent_hash}) {
+  for (auto strategy : {balancing_strategy::round_robin, balancing_strategy::least_in_flight,
+                        balancing_strategy::two_choices, balancing_strategy::consistent_hash}) {
     routed_cluster cluster{test_seed(), {.service = "echo", .balancing = {.strategy = strategy}}};
     cluster.sim().run_for(2s);
     cluster.finish();
@@ -157,10 +157,11 @@ TEST(RouterStrategies, AllAnswerAndSpread) {
 }
 
 TEST(RouterStrategies, ConsistentHashingKeepsAKeyAtItsNode) {
-  routed_cluster cluster{test_seed(),
-                         {.service = "echo",
-                          .balancing = {.strategy = balancing_strategy::consistent_hash, .load_factor = 0},
-                          .hedging = {.enabled = false}}};
+  routed_cluster cluster{
+      test_seed(),
+      {.service = "echo",
+       .balancing = {.strategy = balancing_strategy::consistent_hash, .load_factor = 0},
+       .hedging = {.enabled = false}}};
   cluster.sim().run_for(2s);
   cluster.finish();
   std::map<std::uint64_t, std::string> owners;

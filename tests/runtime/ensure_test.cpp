@@ -1,5 +1,6 @@
-#include "runtime/ensure.hpp"
 #include <understudy/error.hpp>
+
+#include "runtime/ensure.hpp"
 #include "runtime/node/timing.hpp"
 
 #include <gmock/gmock.h>

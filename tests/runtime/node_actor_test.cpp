@@ -1,4 +1,5 @@
 #include <understudy/actor.hpp>
+
 #include "tests/support/manual_node.hpp"
 
 #include <caf/exit_reason.hpp>
@@ -36,7 +37,8 @@ class listener final : public node_actor {
             send_frame<message::Heartbeat>(to, epoch{3}, [](auto reply) { reply.setSequence(1); });
           });
         }),
-        on<message::Leave>([](auto, const understudy::sender&) { throw std::runtime_error{"bye"}; }),
+        on<message::Leave>(
+            [](auto, const understudy::sender&) { throw std::runtime_error{"bye"}; }),
     }});
   }
 

@@ -1,6 +1,7 @@
 // Where keys lie is on disks: these values never change.
-#include "runtime/service/partition.hpp"
 #include <understudy/service.hpp>
+
+#include "runtime/service/partition.hpp"
 
 #include <capnp/message.h>
 #include <gtest/gtest.h>
@@ -88,15 +89,15 @@ TEST(ServicePlaces, ARequestAboutSeveralRecordsHasToSayWhere) {
   EXPECT_EQ(s.first_unroutable(), nullptr);
   EXPECT_EQ(s.route(capnp::typeId<test::ledger::Deposit>(), body, 8).partition,
             partition_of("a", 8));
-  EXPECT_THROW(
-      s.declare_keys<test::ledger::Account>([](test::ledger::Account::Reader) { return key_set{}; }),
-      std::logic_error);
+  EXPECT_THROW(s.declare_keys<test::ledger::Account>(
+                   [](test::ledger::Account::Reader) { return key_set{}; }),
+               std::logic_error);
 }
 
 TEST(ServicePlaces, RepliesOfAllPartitionsBecomeOne) {
-  const auto all =
-      all_partitions<test::ledger::Account>([](const std::vector<test::ledger::Account::Reader>& each,
-                                           test::ledger::Account::Builder sum) {
+  const auto all = all_partitions<test::ledger::Account>(
+      [](const std::vector<test::ledger::Account::Reader>& each,
+         test::ledger::Account::Builder sum) {
         for (auto one : each) sum.setBalance(sum.getBalance() + one.getBalance());
       });
   std::vector<std::string> replies;

@@ -1,4 +1,5 @@
 #include <understudy/record.hpp>
+
 #include "tests/runtime/map_view.hpp"
 
 #include <gtest/gtest.h>

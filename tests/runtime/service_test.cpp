@@ -1,4 +1,5 @@
 #include <understudy/service.hpp>
+
 #include "tests/runtime/map_view.hpp"
 
 #include <gmock/gmock.h>

@@ -113,7 +113,8 @@ TEST(FaultKind, LargeMessagesAreHeldAndOthersPassThem) {
   auto& sim = cluster.sim;
   std::vector<duration> arrives;
   const auto send = [&](const char* to, std::size_t bytes, bool overtakes) {
-    sim.network().set_observer([&](const sim::frame_event& seen) { arrives.push_back(seen.arrives_at); });
+    sim.network().set_observer(
+        [&](const sim::frame_event& seen) { arrives.push_back(seen.arrives_at); });
     const auto f = make_frame<message::Hello>(
         {0, {sim.node("a").id(), {}}, actor_key_of(to), {}, overtakes},
         [&](message::Hello::Builder hello) { hello.initNode(static_cast<unsigned>(bytes)); });

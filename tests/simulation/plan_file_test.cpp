@@ -48,15 +48,14 @@ pause = 0
 )",
                                     "plan.toml");
   ASSERT_TRUE(plan) << plan.error().text;
-  EXPECT_EQ(
-      *plan,
-      (fault_plan{{{1250ms, 300ms, fault_kind::partition, {"a", "b"}, 0},
-                   {0s, 7ns, fault_kind::loss, {}, 0.25}},
-                  10s,
-                  generator_options{.level = intensity::brutal,
-                              .length = 2min,
-                              .gap_max = 100ms,
-                              .weights = {{fault_kind::crash, 7u}, {fault_kind::pause, 0u}}}}));
+  EXPECT_EQ(*plan, (fault_plan{{{1250ms, 300ms, fault_kind::partition, {"a", "b"}, 0},
+                                {0s, 7ns, fault_kind::loss, {}, 0.25}},
+                               10s,
+                               generator_options{.level = intensity::brutal,
+                                                 .length = 2min,
+                                                 .gap_max = 100ms,
+                                                 .weights = {{fault_kind::crash, 7u},
+                                                             {fault_kind::pause, 0u}}}}));
 }
 
 TEST(PlanFile, IsAsLongAsItsFaultsWhenItSaysNothing) {
@@ -86,11 +85,11 @@ TEST(PlanFile, GivesBackNamesNumbersAndRecipesExactly) {
                    {1s, 1us, fault_kind::clock_jump, {"a"}, 6e7}},
                   1234567us,
                   generator_options{.length = 1ns,
-                              .gap_min = 1ms,
-                              .gap_max = 2ms,
-                              .lasts_min = 3ms,
-                              .lasts_max = 4ms,
-                              .weights = {{fault_kind::kill, 1'000'000u}}}};
+                                    .gap_min = 1ms,
+                                    .gap_max = 2ms,
+                                    .lasts_min = 3ms,
+                                    .lasts_max = 4ms,
+                                    .weights = {{fault_kind::kill, 1'000'000u}}}};
   plan.faults[1].at = 9999h;
   const auto read = read_fault_plan(to_toml(plan), "plan.toml");
   ASSERT_TRUE(read) << read.error().text << "\n" << to_toml(plan);

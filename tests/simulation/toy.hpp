@@ -3,6 +3,7 @@
 /// appends to a file, through the executor, what it hears.
 
 #include <understudy/actor.hpp>
+
 #include "runtime/node/program.hpp"
 #include "runtime/simulation/simulation.hpp"
 
@@ -48,7 +49,9 @@ class beater final : public node_actor {
     if (stores_) log_ = open_log();
     tick();
     return serve(dispatch_table{{on<message::Heartbeat>(
-        [this](message::Heartbeat::Reader heartbeat, const understudy::sender& from) { hear(heartbeat, from); })}});
+        [this](message::Heartbeat::Reader heartbeat, const understudy::sender& from) {
+          hear(heartbeat, from);
+        })}});
   }
 
   void tick() {

@@ -1,6 +1,7 @@
 // A singleton as part of an app in a user's simulated cluster, as docs/singleton.md has it.
-#include <understudy/testing.hpp>
 #include <understudy/simulated_cluster.hpp>
+#include <understudy/testing.hpp>
+
 #include "tests/singleton/desk_service.hpp"
 
 #include <gtest/gtest.h>

@@ -1,5 +1,6 @@
 // The ticket desk as a program: a node of its cluster, for tests with real processes.
 #include <understudy/app.hpp>
+
 #include "tests/singleton/desk_service.hpp"
 
 int main(int argc, char** argv) {

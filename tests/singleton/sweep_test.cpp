@@ -61,7 +61,8 @@ TEST_P(SingletonSweep, StaysOneUnderFaultsAndEveryOutcomeIsTrue) {
     if (!cluster.settles("", 20s)) cluster.sim().fail("healed, and yet none lives and stays");
     auto last = cluster.take(with.nodes.front());
     cluster.sim().run_for(7s);
-    if (!last.done()) cluster.sim().fail("healed, and yet it does not answer: " + last.error_message());
+    if (!last.done())
+      cluster.sim().fail("healed, and yet it does not answer: " + last.error_message());
     if (const auto wrong = cluster.check_outcomes(); !wrong.empty()) cluster.sim().fail(wrong);
     requests += cluster.requests().size();
     done += cluster.count(outcome_kind::done);

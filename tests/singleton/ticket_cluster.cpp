@@ -31,9 +31,10 @@ void enter(desk_actor* self, const std::shared_ptr<desk_log>& log) {
   }
   auto& state = self->state;
   state.life = log->lives.size();
-  log->lives.push_back({how.node->name, log->sim->node(how.node->name).start_count(), how.epoch, how.reason,
-                        how.previous_node.is_none() ? "" : how.node->name_of(how.previous_node), log->sim->now(),
-                        how.lease});
+  log->lives.push_back({how.node->name, log->sim->node(how.node->name).start_count(), how.epoch,
+                        how.reason,
+                        how.previous_node.is_none() ? "" : how.node->name_of(how.previous_node),
+                        log->sim->now(), how.lease});
   self->attach_functor([log, life = state.life] { log->lives[life].ended = true; });
 }
 
@@ -72,11 +73,13 @@ caf::behavior serve_desk(desk_actor* self, const std::shared_ptr<desk_log>& log)
       {on_request<Take, Ticket>([self, log](Take::Reader take, Ticket::Builder ticket) {
          give(self, *log, take.getRequest(), ticket);
        }),
-       on_deferred_request<TakeLater>([self, log](TakeLater::Reader take, const pending_request& request) {
-         give_later(self, log, take, request);
-       }),
+       on_deferred_request<TakeLater>(
+           [self, log](TakeLater::Reader take, const pending_request& request) {
+             give_later(self, log, take, request);
+           }),
        on_request<Refuse, Ticket>([](auto, auto) { throw rejected{"refused on purpose"}; }),
-       on_request<Crash, Ticket>([](auto, auto) { throw std::runtime_error{"crashed on purpose"}; })});
+       on_request<Crash, Ticket>(
+           [](auto, auto) { throw std::runtime_error{"crashed on purpose"}; })});
 }
 
 singleton_config settings_of(const ticket_options& how) {

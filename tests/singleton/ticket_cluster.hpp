@@ -2,8 +2,9 @@
 /// A simulated cluster whose singleton is a ticket desk, with a log of every instance and of every
 /// request that one executed, and clients on every node.
 
-#include "actors/testkit/simulated_client.hpp"
 #include <understudy/singleton.hpp>
+
+#include "actors/testkit/simulated_client.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/simulation.hpp"
 

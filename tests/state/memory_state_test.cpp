@@ -1,7 +1,5 @@
 #include "runtime/storage/state/memory_state.hpp"
-
 #include "runtime/storage/state/slot_table.hpp"
-
 #include "tests/state/state_contract.hpp"
 
 namespace understudy::test {

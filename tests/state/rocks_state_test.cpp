@@ -104,8 +104,8 @@ class RocksState : public testing::Test {
   }
   std::vector<std::filesystem::path> tables() const {
     std::vector<std::filesystem::path> found;
-    for (const auto& file :
-         std::filesystem::directory_iterator{place_.storage->real_path(state_directory(place_, number))})
+    for (const auto& file : std::filesystem::directory_iterator{
+             place_.storage->real_path(state_directory(place_, number))})
       if (file.path().extension() == ".sst") found.push_back(file.path());
     return found;
   }
@@ -220,7 +220,8 @@ TEST_F(RocksState, OfAnotherNumberIsRefused) {
   fill(**other, 3);
   ASSERT_TRUE((*other)->persistence()->flush_and_wait());
   (*other).reset();
-  ASSERT_TRUE(place_.storage->rename(state_directory(place_, number + 1), state_directory(place_, number)));
+  ASSERT_TRUE(
+      place_.storage->rename(state_directory(place_, number + 1), state_directory(place_, number)));
   EXPECT_EQ(trouble().code, errc::corrupted);
 }
 

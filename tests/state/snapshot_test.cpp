@@ -140,9 +140,9 @@ TEST_F(Snapshot, IsGoneOnWithFromItsLastWholeBlock) {
   for (std::size_t size = 0; size < third + snapshot_block_header_bytes + 59; ++size) {
     write(whole.substr(0, size));
     const auto expected = size < snapshot_header_bytes ? 0
-                          : size < second            ? snapshot_header_bytes
-                          : size < third             ? second
-                                                     : third;
+                          : size < second              ? snapshot_header_bytes
+                          : size < third               ? second
+                                                       : third;
     auto found = verified_prefix_bytes(*disk_, path_, id);
     ASSERT_TRUE(found);
     EXPECT_EQ(*found, expected) << size;

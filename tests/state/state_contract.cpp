@@ -157,7 +157,8 @@ TEST_P(State, IsWalkedOverInPieces) {
 
 TEST_P(State, EndsAWalkWhenToldOrWhenThereIsNothing) {
   scan_budget none{0};
-  EXPECT_EQ(state->scan(understudy::state::slot_count, none, [](auto, auto) {}), 0u) << "beyond the last";
+  EXPECT_EQ(state->scan(understudy::state::slot_count, none, [](auto, auto) {}), 0u)
+      << "beyond the last";
   for (int i = 0; i < 1000; ++i) put(std::to_string(i), "v");
   int seen = 0;
   scan_budget budget;

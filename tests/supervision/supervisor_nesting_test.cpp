@@ -2,7 +2,6 @@
 
 #include <caf/exit_reason.hpp>
 #include <caf/send.hpp>
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -3,7 +3,6 @@
 #include <caf/exit_reason.hpp>
 #include <caf/send.hpp>
 #include <caf/system_messages.hpp>
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -4,7 +4,6 @@
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>
 #include <caf/system_messages.hpp>
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

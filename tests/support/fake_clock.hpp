@@ -7,7 +7,7 @@ namespace understudy::test {
 
 struct fake_clock final : clock {
   duration uptime = std::chrono::hours{1};  ///< since the machine's boot
-  std::int64_t offset_ms = 0;                ///< of the right time
+  std::int64_t offset_ms = 0;               ///< of the right time
 
   time_point now() const override { return time_point{uptime}; }
   std::int64_t wall_ms() const override { return true_time_ms() + offset_ms; }

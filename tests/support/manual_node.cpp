@@ -24,7 +24,7 @@ void manual_clock::advance_to(time_point time) {
 }
 
 void recording_log::write(severity level, std::string_view message,
-                         std::initializer_list<log_field> fields) {
+                          std::initializer_list<log_field> fields) {
   line entry{level, std::string{message}, {}};
   for (const auto& field : fields) entry.fields.emplace(field.name, field.value);
   lines.push_back(std::move(entry));

@@ -93,10 +93,10 @@ void network_namespaces::make_switch(const std::string& interface, const std::st
 }
 
 void network_namespaces::add_interface(const std::string& host, const std::string& interface,
-                                 const std::string& bridge) const {
+                                       const std::string& bridge) const {
   const auto port = interface + host;
-  run_command({"ip", "link", "add", interface, "netns", namespace_of(host), "type", "veth", "peer", "name",
-               port, "netns", namespace_of("switch")});
+  run_command({"ip", "link", "add", interface, "netns", namespace_of(host), "type", "veth", "peer",
+               "name", port, "netns", namespace_of("switch")});
   ip("switch", {"link", "set", port, "master", bridge, "up"});
 }
 
@@ -105,7 +105,7 @@ void network_namespaces::add_second_switch() {
 }
 
 void network_namespaces::set_link_up(const std::string& host, bool up,
-                              const std::string& interface) const {
+                                     const std::string& interface) const {
   ip("switch", {"link", "set", interface + host, up ? "up" : "down"});
 }
 
@@ -117,7 +117,8 @@ bool network_namespaces::has_address(const std::string& host, const std::string&
 
 netns_guard::netns_guard(const network_namespaces& namespaces, const std::string& host) {
   previous_fd_ = ::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
-  const int target_fd = ::open(("/run/netns/" + namespaces.namespace_of(host)).c_str(), O_RDONLY | O_CLOEXEC);
+  const int target_fd =
+      ::open(("/run/netns/" + namespaces.namespace_of(host)).c_str(), O_RDONLY | O_CLOEXEC);
   if (previous_fd_ < 0 || target_fd < 0 || ::setns(target_fd, CLONE_NEWNET) != 0)
     throw std::runtime_error{std::string{"cannot enter the namespace: "} + std::strerror(errno)};
   ::close(target_fd);

@@ -31,7 +31,7 @@ class network_namespaces {
   bool has_address(const std::string& host, const std::string& address) const;
   /// A new interface of the host, down and without addresses, on the switch.
   void add_interface(const std::string& host, const std::string& interface = "e0",
-               const std::string& bridge = "br0") const;
+                     const std::string& bridge = "br0") const;
   /// A second switch that joins the same hosts: e1 with 10.78.0.i/24.
   void add_second_switch();
   /// The host's cable on the switch's side of `interface`.

@@ -30,8 +30,8 @@ class skewed_clock {
   std::map<std::string, std::string> environment() const {
     const char* existing = std::getenv("ASAN_OPTIONS");
     // Else AddressSanitizer wants its library to be the first.
-    const auto sanitizer =
-        (existing == nullptr ? std::string{} : existing + std::string{":"}) + "verify_asan_link_order=0";
+    const auto sanitizer = (existing == nullptr ? std::string{} : existing + std::string{":"}) +
+                           "verify_asan_link_order=0";
     return {{"LD_PRELOAD", WRONG_CLOCK},
             {"UNDERSTUDY_WRONG_CLOCK", file_},
             {"ASAN_OPTIONS", sanitizer}};

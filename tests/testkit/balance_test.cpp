@@ -1,5 +1,6 @@
 // Leaders of partitions are spread over the nodes, and move no more than that takes.
 #include <understudy/testing.hpp>
+
 #include "apps/counter/counter_service.hpp"
 
 #include <map>

@@ -35,7 +35,8 @@ TEST(ClusterChecks, AllowOneLeaderPerEpoch) {
   fake_replica leader;
   leader.now.role = "leader";
   EXPECT_EQ(checks.check_replica("a", 1, leader, 0ms), std::nullopt);
-  EXPECT_THAT(checks.check_replica("b", 1, leader, 0ms).value_or(""), HasSubstr("epoch 1 has two leaders"));
+  EXPECT_THAT(checks.check_replica("b", 1, leader, 0ms).value_or(""),
+              HasSubstr("epoch 1 has two leaders"));
   leader.now.epoch = {2};
   EXPECT_EQ(checks.check_replica("c", 1, leader, 0ms), std::nullopt);
   EXPECT_EQ(checks.latest_leadership("s")->node, "c");
@@ -50,7 +51,8 @@ TEST(ClusterChecks, SeeTimeGoBackFromOneEntryToTheNext) {
   replica.now.commit_index = {3};
   EXPECT_EQ(checks.check_replica("a", 1, replica, 0ms), std::nullopt);
   replica.now.commit_index = {4};
-  EXPECT_THAT(checks.check_replica("a", 1, replica, 0ms).value_or(""), HasSubstr("entry 4 was made before"));
+  EXPECT_THAT(checks.check_replica("a", 1, replica, 0ms).value_or(""),
+              HasSubstr("entry 4 was made before"));
 }
 
 TEST(ClusterChecks, SeeTheEpochOrTheCommitGoBack) {
@@ -65,7 +67,8 @@ TEST(ClusterChecks, SeeTheEpochOrTheCommitGoBack) {
   replica.now.epoch = {2};
   EXPECT_THAT(checks.check_replica("a", 1, replica, 0ms).value_or(""),
               HasSubstr("epoch went back from 3 to 2"));
-  EXPECT_EQ(checks.check_replica("a", 2, replica, 0ms), std::nullopt) << "its node was started again";
+  EXPECT_EQ(checks.check_replica("a", 2, replica, 0ms), std::nullopt)
+      << "its node was started again";
   replica.now.epoch = {1};
   replica.now.opened_at = time_point{std::chrono::seconds{1}};
   EXPECT_EQ(checks.check_replica("a", 2, replica, 0ms), std::nullopt) << "the replica was";
@@ -95,7 +98,8 @@ TEST(ClusterChecks, SeeALeaderThatDoesNotLetGo) {
   ASSERT_EQ(checks.check_replica("b", 1, newer, 10s), std::nullopt);
   for (auto at = 10'000ms; at <= 10'500ms; at += 20ms)
     ASSERT_EQ(checks.check_replica("a", 1, former, at), std::nullopt) << at.count();
-  EXPECT_EQ(checks.check_replica("a", 1, former, 20s), std::nullopt) << "it was stopped for ten seconds";
+  EXPECT_EQ(checks.check_replica("a", 1, former, 20s), std::nullopt)
+      << "it was stopped for ten seconds";
   EXPECT_THAT(checks.check_replica("a", 1, former, 20'020ms).value_or(""),
               HasSubstr("leads epoch 1 still, while b leads epoch 2"));
 }
@@ -119,7 +123,8 @@ TEST(ClusterChecks, ForgetOnlyWhatNobodyHasOnceALeaderSaysThatItMayBeLost) {
   EXPECT_EQ(checks.commit_index("s"), log_index{1});
   b.digest = 9;
   b.now.commit_index = {1};
-  EXPECT_THAT(checks.check_replica("b", 2, b, 0ms).value_or(""), HasSubstr("entry 1 is not what another"))
+  EXPECT_THAT(checks.check_replica("b", 2, b, 0ms).value_or(""),
+              HasSubstr("entry 1 is not what another"))
       << "a has it";
   b.now.commit_index = {2};
   EXPECT_EQ(checks.check_replica("b", 2, b, 0ms), std::nullopt);

@@ -1,9 +1,10 @@
 // What a beginner makes of the tutorial: what would go wrong on real machines goes wrong here too,
 // or is refused.
-#include "actors/client/service_client.hpp"
-#include <understudy/testing.hpp>
-#include <understudy/simulated_cluster.hpp>
 #include <understudy/actor.hpp>
+#include <understudy/simulated_cluster.hpp>
+#include <understudy/testing.hpp>
+
+#include "actors/client/service_client.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,7 @@
 // Two of three disks are restored from older copies, and no file shows it. The missing entries are
 // lost, or the third node brings them back if it is heard first. The cluster goes on either way.
 #include <understudy/testing.hpp>
+
 #include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 

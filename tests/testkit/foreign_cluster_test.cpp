@@ -1,6 +1,7 @@
 // Another cluster of the same name has the address of one of this cluster's nodes, or that address
 // has changed.
 #include <understudy/testing.hpp>
+
 #include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 

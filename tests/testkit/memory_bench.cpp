@@ -1,6 +1,7 @@
 // How much memory a simulated cluster takes over time: five nodes, 200 requests a second of virtual
 // time on a thousand counters, calm faults. usage: simulation_memory_bench [VIRTUAL_MINUTES=60]
 #include <understudy/simulated_cluster.hpp>
+
 #include "apps/counter/counter_service.hpp"
 
 #include <chrono>

@@ -74,7 +74,8 @@ TEST(FullDisk, GetsNoSnapshotThatFreesNothing) {
     for (int i = 0; i < 10'000 && !call.completed(); ++i) {
       for (const auto& node : cluster.nodes()) {
         auto& disk = cluster.node(node).disk();
-        disk.capacity(disk.used_bytes() + 100'000);  // a snapshot has room, a further file of the log not
+        disk.capacity(disk.used_bytes() +
+                      100'000);  // a snapshot has room, a further file of the log not
       }
       cluster.advance(1ms);
     }
@@ -86,7 +87,9 @@ TEST(FullDisk, GetsNoSnapshotThatFreesNothing) {
   for (int i = 0; i < 3000 && refused.empty(); ++i)
     refused = run({"SET", "again and again", std::string(1000, 'x')});
   ASSERT_THAT(refused, HasSubstr("no space left"));
-  const auto taken = [&] { return cluster.world().coverage().count(coverage_point::snapshot_created); };
+  const auto taken = [&] {
+    return cluster.world().coverage().count(coverage_point::snapshot_created);
+  };
   const auto before = taken();
   for (int i = 0; i < keys; ++i) EXPECT_EQ(run({"DEL", std::to_string(i)}), "");
   EXPECT_LE(taken() - before, 2 * cluster.nodes().size());

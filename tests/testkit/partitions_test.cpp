@@ -1,5 +1,6 @@
 // A service with partitions: each a group of its own, one service for its clients.
 #include <understudy/testing.hpp>
+
 #include "apps/counter/counter_service.hpp"
 
 #include <map>
@@ -108,8 +109,11 @@ TEST(Partitions, GoOnWithoutANode) {
 
 // Under faults of every kind: what was acknowledged is counted, once, whichever partition has it.
 TEST(Partitions, KeepWhatTheyAcknowledged) {
-  sweep({.nodes = 3, .fault_intensity = intensity::rough, .fault_duration = 5s, .partitions = partitions}, 12,
-        [](const cluster_options& how) {
+  sweep({.nodes = 3,
+         .fault_intensity = intensity::rough,
+         .fault_duration = 5s,
+         .partitions = partitions},
+        12, [](const cluster_options& how) {
           simulated_cluster cluster{how, counter_service()};
           adding_load load{cluster};
           cluster.run_safety_phase();

@@ -2,6 +2,7 @@
 // stands is checked after every event (cluster_options::priorities). What they are under faults is
 // in leader_follower/sweep_test.cpp.
 #include <understudy/testing.hpp>
+
 #include "apps/counter/counter_service.hpp"
 
 #include <algorithm>
@@ -156,7 +157,8 @@ TEST(PriorityZero, IsNotHandedTheLeadByOrder) {
   cluster.request_leadership_transfer("c");
   cluster.advance(2s);
   EXPECT_EQ(led_in(cluster), before);
-  EXPECT_EQ(cluster.world().coverage().count(coverage_point::leadership_transfer_aborted), 0u) << "refused, not tried";
+  EXPECT_EQ(cluster.world().coverage().count(coverage_point::leadership_transfer_aborted), 0u)
+      << "refused, not tried";
 }
 
 TEST(PriorityZero, IsNotHandedTheLeadByALeaderThatStops) {

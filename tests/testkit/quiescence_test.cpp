@@ -1,6 +1,7 @@
 // Groups that do nothing: no beats, and yet nothing is noticed later than the heartbeat monitor
 // does.
 #include <understudy/testing.hpp>
+
 #include "apps/counter/counter_service.hpp"
 
 #include <caf/send.hpp>
@@ -125,8 +126,9 @@ TEST_F(QuietGroups, GoOnWhenOnlyTheLeadersSeatHasEnded) {
   settle();
   auto& node = cluster_.node(cluster_.leader(2));
   node.call([&] {
-    caf::anon_send_exit(node.context()->registry->find(replica_key("counter", {2, quiet_partitions})),
-                        caf::exit_reason::kill);
+    caf::anon_send_exit(
+        node.context()->registry->find(replica_key("counter", {2, quiet_partitions})),
+        caf::exit_reason::kill);
   });
   cluster_.advance(50ms);
   std::string other = "a";
@@ -143,8 +145,9 @@ TEST_F(QuietGroups, FollowALeaderWhoseSeatHasEndedWhenItStandsAnew) {
   const auto before = cluster_.latest_leadership(2)->epoch;
   auto& node = cluster_.node(cluster_.leader(2));
   node.call([&] {
-    caf::anon_send_exit(node.context()->registry->find(replica_key("counter", {2, quiet_partitions})),
-                        caf::exit_reason::kill);
+    caf::anon_send_exit(
+        node.context()->registry->find(replica_key("counter", {2, quiet_partitions})),
+        caf::exit_reason::kill);
   });
   EXPECT_TRUE(cluster_.advance_until(
       [&] { return cluster_.latest_leadership(2)->epoch > before && !cluster_.leader(2).empty(); },

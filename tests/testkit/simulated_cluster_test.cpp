@@ -1,5 +1,6 @@
 // What the public kit promises about clusters and clients.
 #include <understudy/testing.hpp>
+
 #include "apps/counter/counter_service.hpp"
 
 #include "apps/counter/counter.capnp.h"

@@ -2,6 +2,7 @@
 /// Redis commands to a simulated cluster of kv.
 
 #include <understudy/testing.hpp>
+
 #include "apps/kv/commands/commands.hpp"
 
 #include <string>
@@ -12,7 +13,8 @@
 namespace understudy {
 
 /// `remember`: see Request.remember.
-inline simulated_client::request_builder command_of(std::vector<std::string> words, bool remember = false) {
+inline simulated_client::request_builder command_of(std::vector<std::string> words,
+                                                    bool remember = false) {
   return [words = std::move(words), remember](message::Request::Builder to) {
     to.setType(capnp::typeId<kv::Command>());
     to.setCacheReply(remember);
@@ -24,7 +26,7 @@ inline simulated_client::request_builder command_of(std::vector<std::string> wor
 }
 
 inline simulated_call<kv::Reply> begin_command(simulated_cluster& cluster, const std::string& node,
-                                                const std::vector<std::string>& words) {
+                                               const std::vector<std::string>& words) {
   return cluster.client_at(node).call_any<kv::Reply>(command_of(words));
 }
 

@@ -1,5 +1,6 @@
 // A sweep reports the seed that fails, the shortest plan, and how to run it again.
 #include <understudy/testing.hpp>
+
 #include "apps/counter/counter_service.hpp"
 #include "runtime/simulation/faults/shrink.hpp"
 
@@ -68,8 +69,8 @@ TEST(Sweep, FindsTheShortestPlanThatFails) {
   cluster_options how;
   how.seed = 5;
   how.plan = crashes({"a", "b", "c", "b", "a"});
-  const auto failed =
-      run_seed(how, [](const cluster_options& with) { return run_scenario(fails_when_c_crashes, with); });
+  const auto failed = run_seed(
+      how, [](const cluster_options& with) { return run_scenario(fails_when_c_crashes, with); });
   ASSERT_TRUE(failed);
   EXPECT_EQ(failed->original_fault_count, 5u);
   ASSERT_EQ(failed->plan.faults.size(), 1u);
@@ -110,11 +111,12 @@ TEST(Sweep, RunsEverySeedOfAScenarioThatHolds) {
 }
 
 TEST(Sweep, PlaysThePlanOfItsSeed) {
-  sweep({.nodes = 3, .fault_intensity = intensity::brutal, .fault_duration = 3s}, 2, [](const cluster_options& how) {
-    simulated_cluster cluster{how, counter_service()};
-    EXPECT_EQ(to_string(cluster.plan()), to_string(fault_plan_of(how)));
-    EXPECT_FALSE(cluster.plan().faults.empty());
-  });
+  sweep({.nodes = 3, .fault_intensity = intensity::brutal, .fault_duration = 3s}, 2,
+        [](const cluster_options& how) {
+          simulated_cluster cluster{how, counter_service()};
+          EXPECT_EQ(to_string(cluster.plan()), to_string(fault_plan_of(how)));
+          EXPECT_FALSE(cluster.plan().faults.empty());
+        });
 }
 
 }  // namespace

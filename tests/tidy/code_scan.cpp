@@ -83,7 +83,8 @@ struct function_finder {
   std::vector<function_size> found;
 
   void open() {
-    braces.push_back({scope_of(head, braces.empty() ? scope::open : braces.back().kind), line, head});
+    braces.push_back(
+        {scope_of(head, braces.empty() ? scope::open : braces.back().kind), line, head});
     head.clear();
   }
   void close(std::size_t at) {

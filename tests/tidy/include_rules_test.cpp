@@ -11,9 +11,9 @@ namespace {
 
 constexpr std::array<std::string_view, 5> layers{"messages", "runtime", "actors", "apps", "tests"};
 /// Folders of actors/ that serve every pattern. Each other one holds a pattern.
-constexpr std::array<std::string_view, 6> shared_actors{"actors/node",     "actors/client",
+constexpr std::array<std::string_view, 6> shared_actors{"actors/node",      "actors/client",
                                                         "apps/lab/compare", "actors/multi_writer",
-                                                        "actors/replica", "actors/testkit"};
+                                                        "actors/replica",   "actors/testkit"};
 
 /// The first `parts` folders of a path.
 std::string_view folder_of(std::string_view path, int parts) {

@@ -1,6 +1,6 @@
 #pragma once
-/// The project's own sources as the tidy tests see them: text, lines, includes, and code without its
-/// comments and literals. Reads the tree once; nothing here knows a rule.
+/// The project's own sources as the tidy tests see them: text, lines, includes, and code without
+/// its comments and literals. Reads the tree once; nothing here knows a rule.
 
 #include <cstddef>
 #include <functional>

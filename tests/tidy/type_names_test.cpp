@@ -10,8 +10,8 @@
 namespace understudy::tidy {
 namespace {
 
-/// The types that a file defines at the level of its namespaces, with these: "understudy::frame". Goes by
-/// the comments that clang-format puts behind namespaces.
+/// The types that a file defines at the level of its namespaces, with these: "understudy::frame".
+/// Goes by the comments that clang-format puts behind namespaces.
 std::vector<std::string> types_in(std::string_view text) {
   static const std::regex opens{R"(^namespace ([\w:]*) ?\{.*)"};
   static const std::regex type{

@@ -27,7 +27,8 @@ recorded_case case_of(bool is_timeline, const columns& cells) {
 
 }  // namespace
 
-understudy::result<std::vector<recorded_case>> read_cases(std::istream& in, const std::string& name) {
+understudy::result<std::vector<recorded_case>> read_cases(std::istream& in,
+                                                          const std::string& name) {
   std::vector<recorded_case> all;
   columns names;
   std::size_t number = 0;
@@ -40,10 +41,11 @@ understudy::result<std::vector<recorded_case>> read_cases(std::istream& in, cons
     if (names.empty()) {
       names = cells;
       if (names != of_timelines && names != of_suites)
-        return understudy::failure{understudy::errc::invalid_input,
-                           place +
-                               ": the columns must be id, type, steps, expect, ours, source, or "
-                               "suite, case, input, expected, checked, source, parted by tabs"};
+        return understudy::failure{
+            understudy::errc::invalid_input,
+            place +
+                ": the columns must be id, type, steps, expect, ours, source, or "
+                "suite, case, input, expected, checked, source, parted by tabs"};
     } else if (cells.size() != names.size()) {
       all.push_back({place, "malformed", [count = cells.size()] {
                        return "a line has 6 columns, parted by tabs; this one has " +
@@ -54,7 +56,8 @@ understudy::result<std::vector<recorded_case>> read_cases(std::istream& in, cons
     }
   }
   if (names.empty())
-    return understudy::failure{understudy::errc::invalid_input, name + ": there are no cases in it"};
+    return understudy::failure{understudy::errc::invalid_input,
+                               name + ": there are no cases in it"};
   return all;
 }
 

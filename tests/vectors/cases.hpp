@@ -25,6 +25,7 @@ struct recorded_case {
 };
 
 /// `name` is what errors call the file.
-understudy::result<std::vector<recorded_case>> read_cases(std::istream& in, const std::string& name);
+understudy::result<std::vector<recorded_case>> read_cases(std::istream& in,
+                                                          const std::string& name);
 
 }  // namespace understudy::test::vectors

@@ -77,8 +77,8 @@ std::string shown(std::int64_t number) {
   return text.empty() ? whole : whole + "." + text;
 }
 
-bool write_number(understudy::record_view& view, const std::string& operation, const std::string& key,
-                  const std::string& amount) {
+bool write_number(understudy::record_view& view, const std::string& operation,
+                  const std::string& key, const std::string& amount) {
   const auto number = decimal_in(amount);
   if (!number) return false;
   understudy::record<recorded::Number> record{view, key};
@@ -107,7 +107,8 @@ std::string show_counter(understudy::record_view& view, const std::string& key) 
 }
 
 /// Member -> score.
-std::map<std::string, std::int64_t> scores_of(understudy::record_view& view, const std::string& key) {
+std::map<std::string, std::int64_t> scores_of(understudy::record_view& view,
+                                              const std::string& key) {
   std::map<std::string, std::int64_t> found;
   understudy::records<recorded::Number> all{view};
   std::uint32_t next = 0;
@@ -293,7 +294,8 @@ understudy::crdt::merge_plans plans_of() {
 }
 
 understudy::crdt::merge_plans all_versions() {
-  return *understudy::crdt::merge_plans::from_service(understudy::service{"timeline"}, understudy::conflict_policy::siblings);
+  return *understudy::crdt::merge_plans::from_service(understudy::service{"timeline"},
+                                                      understudy::conflict_policy::siblings);
 }
 
 }  // namespace
@@ -310,10 +312,13 @@ std::optional<timeline_type> make_timeline_type(const std::string& name) {
   };
   if (name == "existence") {
     const auto rows = std::make_shared<row_type>();
-    return timeline_type{
-        [rows](understudy::record_view& view, const words& step) { return rows->write(view, step); },
-        [rows](understudy::record_view& view, const std::string& key) { return rows->show(view, key); },
-        plans_of<recorded::Row>()};
+    return timeline_type{[rows](understudy::record_view& view, const words& step) {
+                           return rows->write(view, step);
+                         },
+                         [rows](understudy::record_view& view, const std::string& key) {
+                           return rows->show(view, key);
+                         },
+                         plans_of<recorded::Row>()};
   }
   const auto at = types.find(name);
   if (at == types.end()) return std::nullopt;

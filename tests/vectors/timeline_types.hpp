@@ -3,6 +3,7 @@
 /// record one function that writes, and one that tells what is there.
 
 #include <understudy/record.hpp>
+
 #include "runtime/crdt/merge_plan.hpp"
 
 #include <functional>

@@ -1,11 +1,12 @@
 #pragma once
 /// A program made of services and edges: what understudy::main runs.
 
-#include <understudy/singleton.hpp>
 #include <understudy/config.hpp>
+#include <understudy/service.hpp>
+#include <understudy/singleton.hpp>
+
 #include "runtime/node/program.hpp"
 #include "runtime/ports/vip_manager.hpp"
-#include <understudy/service.hpp>
 
 #include <caf/actor.hpp>
 #include <caf/fwd.hpp>

@@ -46,7 +46,9 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
                           std::size_t words_hint = 128, const submit_options& request_options = {});
 
   /// Requests without outcome.
-  std::size_t pending_count() const { return partitions_ == 1 ? partition_states_.at(0).client->pending_count() : pending_count_; }
+  std::size_t pending_count() const {
+    return partitions_ == 1 ? partition_states_.at(0).client->pending_count() : pending_count_;
+  }
 
  private:
   struct partition_state {
@@ -66,16 +68,18 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
     std::string text;
     std::optional<duration> age = duration{0};  ///< the highest; nullopt: one is not known
   };
-  partitioned_client(node_ptr node, caf::actor host, actor_key key, service_client::options settings,
-                     std::uint32_t partitions, outcome_callback f);
+  partitioned_client(node_ptr node, caf::actor host, actor_key key,
+                     service_client::options settings, std::uint32_t partitions,
+                     outcome_callback f);
   partition_state& get_or_create_partition(std::uint32_t partition);
   void reject(request_sequence sequence, message::Reason reason, std::string text);
   request_sequence submit_unpartitioned(std::size_t count, const fill_function& fill,
-                                  std::size_t words_hint, submit_options request_options);
+                                        std::size_t words_hint, submit_options request_options);
   void submit_to_partition(std::uint32_t partition, const std::vector<std::size_t>& positions,
-                 request_sequence first, const fill_function& fill, std::size_t words_hint,
-                 submit_options request_options);
-  void on_partition_outcome(std::uint32_t partition, request_sequence inner_sequence, const outcome& result);
+                           request_sequence first, const fill_function& fill,
+                           std::size_t words_hint, submit_options request_options);
+  void on_partition_outcome(std::uint32_t partition, request_sequence inner_sequence,
+                            const outcome& result);
   void report_outcome(request_sequence sequence, const outcome& result, std::uint32_t partition);
   void collect_reply(scatter_request& scatter, std::uint32_t partition, const outcome& result);
   void finish_scatter(request_sequence sequence, scatter_request scatter);

@@ -1,21 +1,21 @@
 #pragma once
 /// A cluster of a service in one process under virtual time: for tests of one's own service.
 ///
-///   understudy::simulated_cluster cluster{{.nodes = 3, .seed = understudy::test_seed()}, counter_service};
-///   ASSERT_TRUE(cluster.elects_leader());
+///   understudy::simulated_cluster cluster{{.nodes = 3, .seed = understudy::test_seed()},
+///   counter_service}; ASSERT_TRUE(cluster.elects_leader());
 ///   cluster.network().isolate({cluster.leader()});
 ///   auto add = cluster.client_at("b").call<Add, Total>([](Add::Builder add) { ... });
 ///   cluster.advance(5s);
 ///   EXPECT_TRUE(add.done());
 ///
-/// The nodes run what understudy::main runs: the same actors, supervision and configuration; only the
-/// ports under them are simulated. Everything comes from the seed.
-/// Checked after every event: the invariants of every store and role, and what must hold among
-/// the replicas (cluster_checks). What is broken throws simulation_failure, with the seed and the
-/// end of the timeline.
-/// Limits given to functions are virtual time.
+/// The nodes run what understudy::main runs: the same actors, supervision and configuration; only
+/// the ports under them are simulated. Everything comes from the seed. Checked after every event:
+/// the invariants of every store and role, and what must hold among the replicas (cluster_checks).
+/// What is broken throws simulation_failure, with the seed and the end of the timeline. Limits
+/// given to functions are virtual time.
 
 #include <understudy/app.hpp>
+
 #include "actors/testkit/cluster_invariants.hpp"
 #include "actors/testkit/simulated_client.hpp"
 #include "runtime/simulation/simulation.hpp"
@@ -70,7 +70,8 @@ std::vector<std::string> witnesses_of(const cluster_options& options);
 
 /// For make_program(): as live but for smaller logs, since nodes start often here, and all disks
 /// lie in this process's memory. `service`: one that is divided and replicated like this.
-cluster_config simulated_config(const std::string& service = {}, const cluster_options& options = {});
+cluster_config simulated_config(const std::string& service = {},
+                                const cluster_options& options = {});
 
 class simulated_cluster {
  public:
@@ -97,7 +98,8 @@ class simulated_cluster {
   /// The client number `number` on that node. Lives as long as the cluster.
   simulated_client& client_at(std::string_view node, unsigned client_index = 0);
   /// The same of another service of the program, or of a singleton, by its name.
-  simulated_client& client_for(std::string_view name, std::string_view node, unsigned client_index = 0);
+  simulated_client& client_for(std::string_view name, std::string_view node,
+                               unsigned client_index = 0);
 
   // -- time
   duration now() const { return sim_.now(); }
@@ -121,9 +123,10 @@ class simulated_cluster {
   void request_leadership_transfer(std::string_view name, std::uint32_t partition = 0);
   /// Whether one of these nodes becomes (or is) leader.
   [[nodiscard]] bool wait_for_leader_among(const std::vector<std::string>& candidates,
-                                         duration limit = std::chrono::seconds{5});
+                                           duration limit = std::chrono::seconds{5});
   /// Asks so until it leads; needs a healthy cluster.
-  [[nodiscard]] bool transfer_leadership(std::string_view name, duration limit = std::chrono::seconds{10});
+  [[nodiscard]] bool transfer_leadership(std::string_view name,
+                                         duration limit = std::chrono::seconds{10});
   /// The members of the group, as its leader has them; every node when none leads.
   std::vector<std::string> members(std::uint32_t partition = 0) const;
   /// How many of them are voters.

@@ -8,17 +8,18 @@
 ///         [self](Take::Reader, Ticket::Builder ticket) { ticket.setNumber(++self->state.last);
 ///         })});
 ///   }
-///   understudy::app program{.name = "desk", .singletons = {understudy::make_singleton<tickets_state>("tickets",
-///   tickets)}};
+///   understudy::app program{.name = "desk", .singletons =
+///   {understudy::make_singleton<tickets_state>("tickets", tickets)}};
 ///
 /// Who is live is decided by an active-passive group without addresses (actors/active_passive).
 /// Requests go to the proxy on one's own node: service_client with seat = singleton_key(name). A
 /// crash restarts the instance on its node, with backoff. After too many crashes another node gets
 /// it; this one stands by again after a while.
 
+#include <understudy/service.hpp>
+
 #include "actors/singleton/instance.hpp"
 #include "runtime/config/singleton_config.hpp"
-#include <understudy/service.hpp>
 #include "runtime/supervision/supervision_rules.hpp"
 
 #include <caf/actor.hpp>
@@ -61,7 +62,8 @@ struct singleton {
 
 /// A singleton whose instances are made of a state and a function that returns its behavior.
 template <class State>
-singleton make_singleton(std::string name, typename singleton_actor<State>::behavior_function init) {
+singleton make_singleton(std::string name,
+                         typename singleton_actor<State>::behavior_function init) {
   return {std::move(name), [init](caf::actor_system& system, const singleton_context& context) {
             return caf::actor_cast<caf::actor>(system.spawn<singleton_actor<State>>(context, init));
           }};
@@ -69,8 +71,8 @@ singleton make_singleton(std::string name, typename singleton_actor<State>::beha
 
 /// A node's part of it: the proxy, and what makes the instance live here when it is this node's
 /// turn. On user_shutdown it hands over first.
-caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node, const singleton& definition,
-                           const singleton_config& config);
+caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node,
+                           const singleton& definition, const singleton_config& config);
 
 /// The proxy's address, the same on every node.
 actor_key singleton_key(std::string_view name);

@@ -3,8 +3,8 @@
 /// replayed.
 ///
 ///   TEST(Counter, KeepsWhatItAcknowledged) {
-///     understudy::sweep({.nodes = 5, .faults = understudy::intensity::rough}, 20, [](const understudy::cluster_options&
-///     how) {
+///     understudy::sweep({.nodes = 5, .faults = understudy::intensity::rough}, 20, [](const
+///     understudy::cluster_options& how) {
 ///       understudy::simulated_cluster cluster{how, counter_service};
 ///       ...
 ///       cluster.safety_phase();
@@ -90,7 +90,9 @@ inline void sweep(cluster_options options, std::uint64_t seeds,
   for (options.seed = first; options.seed < first + seeds; ++options.seed) {
     const auto failure = run_seed(
         options,
-        [&](const cluster_options& run_options) { return detail::run_capturing_failures(scenario, run_options); },
+        [&](const cluster_options& run_options) {
+          return detail::run_capturing_failures(scenario, run_options);
+        },
         shrink_runs);
     if (!failure) continue;
     ADD_FAILURE() << failure->report(detail::replay_command(*failure));

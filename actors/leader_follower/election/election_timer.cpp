@@ -1,8 +1,8 @@
 #include "actors/leader_follower/election/election_timer.hpp"
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 #include <string>
@@ -46,7 +46,8 @@ void on_timer(follower_actor* self, time_point due) {
     s.election_deadline = now + self->election_timeout();
     return arm_timer(self);
   }
-  if (const auto busy_at = last_sign_of_life(self); busy_at > s.last_contact && now - busy_at < leader_timeout(self)) {
+  if (const auto busy_at = last_sign_of_life(self);
+      busy_at > s.last_contact && now - busy_at < leader_timeout(self)) {
     coverage_mark(coverage_point::leader_busy);
     s.election_deadline = busy_at + self->election_timeout();
   }
@@ -56,10 +57,11 @@ void on_timer(follower_actor* self, time_point due) {
     return arm_timer(self);
   }
   auto reason = self->leader().is_none() ? std::string{"no leader was known"}
-                                   : self->name_of(self->leader()) + " was not heard for " +
-                                         std::to_string((now - s.last_contact) / 1ms) + " ms";
+                                         : self->name_of(self->leader()) + " was not heard for " +
+                                               std::to_string((now - s.last_contact) / 1ms) + " ms";
   if (s.leader_suspected && !s.suspicion_reason.empty()) reason = s.suspicion_reason;
-  if (!self->configuration().is_voter(self->node().id)) coverage_mark(coverage_point::campaigned_while_removed);
+  if (!self->configuration().is_voter(self->node().id))
+    coverage_mark(coverage_point::campaigned_while_removed);
   self->transition_to(role::candidate, std::move(reason));
 }
 
@@ -74,7 +76,8 @@ void arm_timer(follower_actor* self) {
 void start(follower_actor* self) {
   auto& s = self->state;
   s.started_at = s.last_contact = self->now();
-  s.election_deadline = s.last_contact + self->election_timeout() + leader_balancer::initial_campaign_delay(*self);
+  s.election_deadline =
+      s.last_contact + self->election_timeout() + leader_balancer::initial_campaign_delay(*self);
   arm_timer(self);
   post(self->group().monitor, watch_nodes{self->handle()});
 }
@@ -123,12 +126,14 @@ void on_node_status(follower_actor* self, const node_status_changed& change) {
   s.leader_suspected = change.state == node_state::suspected;
   if (!s.leader_suspected) return;
   s.suspicion_reason = self->name_of(self->leader()) + " " + change.reason;
-  const auto jitter_max = static_cast<std::uint64_t>(duration{self->node().timing.heartbeat}.count());
-  const duration jitter{static_cast<duration::rep>(self->node().ports.random->between(0, jitter_max))};
+  const auto jitter_max =
+      static_cast<std::uint64_t>(duration{self->node().timing.heartbeat}.count());
+  const duration jitter{
+      static_cast<duration::rep>(self->node().ports.random->between(0, jitter_max))};
   self->after(jitter + priority_delay(self), [self, leader = self->leader()] {
     auto& current = self->state;
-    if (self->is_ending() || current.stopping || self->leader() != leader || !current.leader_suspected ||
-        !can_campaign(self))
+    if (self->is_ending() || current.stopping || self->leader() != leader ||
+        !current.leader_suspected || !can_campaign(self))
       return;
     self->transition_to(role::candidate, current.suspicion_reason);
   });
@@ -146,4 +151,4 @@ void unquiesce(follower_actor* self) {
   if (!s.timer_armed) arm_timer(self);
 }
 
-}  // namespace understudy::listening
+}  // namespace understudy::election_timer

@@ -33,4 +33,4 @@ bool can_quiesce(follower_actor* self);
 /// Beats are listened for again.
 void unquiesce(follower_actor* self);
 
-}  // namespace understudy::listening
+}  // namespace understudy::election_timer

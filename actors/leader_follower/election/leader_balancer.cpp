@@ -12,11 +12,13 @@ namespace understudy::rules {
 namespace {
 
 /// Appends the order among equals.
-void append_rotated(std::uint32_t partition, std::vector<node_id> same_priority, std::vector<node_id>& out) {
+void append_rotated(std::uint32_t partition, std::vector<node_id> same_priority,
+                    std::vector<node_id>& out) {
   std::ranges::sort(same_priority);
   std::size_t rotation = partition;
   while (!same_priority.empty()) {
-    const auto next = same_priority.begin() + static_cast<std::ptrdiff_t>(rotation % same_priority.size());
+    const auto next =
+        same_priority.begin() + static_cast<std::ptrdiff_t>(rotation % same_priority.size());
     rotation /= same_priority.size();
     out.push_back(*next);
     same_priority.erase(next);
@@ -37,19 +39,21 @@ std::vector<node_id> leader_order(std::uint32_t partition, const std::vector<nod
   for (const auto node : voters) ranks[priority_of(node, priorities)].push_back(node);
   ranks.erase(0);
   std::vector<node_id> order;
-  for (auto& [priority, same_priority] : ranks) append_rotated(partition, std::move(same_priority), order);
+  for (auto& [priority, same_priority] : ranks)
+    append_rotated(partition, std::move(same_priority), order);
   return order;
 }
 
 node_id preferred_leader(std::uint32_t partition, const std::vector<node_id>& voters,
-                         const std::function<bool(node_id)>& is_eligible, const priority_map& priorities) {
+                         const std::function<bool(node_id)>& is_eligible,
+                         const priority_map& priorities) {
   for (const auto node : leader_order(partition, voters, priorities))
     if (is_eligible(node)) return node;
   return {};
 }
 
 bool is_outranked(node_id self, const std::vector<node_id>& voters,
-               const std::function<bool(node_id)>& is_up, const priority_map& priorities) {
+                  const std::function<bool(node_id)>& is_up, const priority_map& priorities) {
   return std::ranges::any_of(voters, [&](node_id node) {
     return priority_of(node, priorities) > priority_of(self, priorities) && is_up(node);
   });
@@ -98,15 +102,18 @@ void tick(leader_actor* self) {
       partition.index, self->configuration().voters(),
       [self](node_id node) { return is_eligible(self, node); }, priorities);
   // One partition need not be spread: among equals whoever leads stays.
-  if (partition.is_sole() && self->group().priority(preferred) == self->group().priority(local_node) &&
+  if (partition.is_sole() &&
+      self->group().priority(preferred) == self->group().priority(local_node) &&
       is_eligible(self, local_node))
     preferred = local_node;
   auto& balancer = s.balance;
-  if (balancer.preferred != preferred) balancer = {preferred, self->now(), backoff_timeouts_min * election_timeout_min(*self)};
+  if (balancer.preferred != preferred)
+    balancer = {preferred, self->now(), backoff_timeouts_min * election_timeout_min(*self)};
   if (preferred.is_none() || preferred == local_node) return;
   if (self->now() - balancer.eligible_since < transfer_delay(self, balancer)) return;
   balancer.eligible_since = self->now();
-  balancer.backoff = std::min(2 * balancer.backoff, backoff_timeouts_max * election_timeout_min(*self));
+  balancer.backoff =
+      std::min(2 * balancer.backoff, backoff_timeouts_max * election_timeout_min(*self));
   (void)leadership_transfer::start_to(self, preferred, false);  // it says itself why not
 }
 
@@ -135,4 +142,4 @@ duration priority_campaign_delay(const role_base& self, const std::function<bool
   return outranked ? election_timeout_min(self) : duration{0};
 }
 
-}  // namespace understudy::lead_balancing
+}  // namespace understudy::leader_balancer

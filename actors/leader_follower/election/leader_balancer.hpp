@@ -44,19 +44,20 @@ std::vector<node_id> leader_order(std::uint32_t partition, const std::vector<nod
 
 /// The first in that order that is fit to lead; 0: none is.
 node_id preferred_leader(std::uint32_t partition, const std::vector<node_id>& voters,
-                         const std::function<bool(node_id)>& is_eligible, const priority_map& priorities = {});
+                         const std::function<bool(node_id)>& is_eligible,
+                         const priority_map& priorities = {});
 
 /// Whether one of them that is up has a higher priority than `own`.
 bool is_outranked(node_id self, const std::vector<node_id>& voters,
-               const std::function<bool(node_id)>& is_up, const priority_map& priorities);
+                  const std::function<bool(node_id)>& is_up, const priority_map& priorities);
 
 }  // namespace rules
 
 /// Who should lead this partition.
 struct balancer_state {
-  node_id preferred;     ///< it has been fit to lead
-  time_point eligible_since;   ///< since then, or since it was asked the last time
-  duration backoff;  ///< until it is asked
+  node_id preferred;          ///< it has been fit to lead
+  time_point eligible_since;  ///< since then, or since it was asked the last time
+  duration backoff;           ///< until it is asked
 };
 
 namespace leader_balancer {
@@ -77,5 +78,5 @@ duration initial_campaign_delay(const role_base& self);
 /// How much later a follower stands, each time, than one of higher priority that is up.
 duration priority_campaign_delay(const role_base& self, const std::function<bool(node_id)>& is_up);
 
-}  // namespace lead_balancing
+}  // namespace leader_balancer
 }  // namespace understudy

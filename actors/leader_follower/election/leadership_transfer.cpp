@@ -3,8 +3,8 @@
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/leader_follower/leader.hpp"
 #include "actors/leader_follower/replication/commit_pipeline.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 
@@ -18,7 +18,8 @@ using namespace std::chrono_literals;
 constexpr int disk_stall_timeouts = 10;
 
 bool can_lead(leader_actor* self, const follower_progress& f) {
-  const bool caught_up = f.match == self->log().last_index() || mutant(bug::transfer_to_lagging_follower);
+  const bool caught_up =
+      f.match == self->log().last_index() || mutant(bug::transfer_to_lagging_follower);
   return caught_up && f.is_voter && !f.witness && !f.disk_full && !f.recovering &&
          self->group().priority(f.node) > 0;
 }
@@ -39,7 +40,8 @@ void pick_successor(leader_actor* self) {
       self->group().partition.index, self->configuration().voters(),
       [&](node_id node) {
         const auto* f = self->state.find(node);
-        return f != nullptr && can_lead(self, *f) && (attempt.target.is_none() || node == attempt.target);
+        return f != nullptr && can_lead(self, *f) &&
+               (attempt.target.is_none() || node == attempt.target);
       },
       self->group().priorities);
   if (next.is_none()) return;
@@ -54,7 +56,8 @@ void retry(leader_actor* self) {
   auto& attempt = *self->state.transfer;
   const duration timeout = self->node().timing.election_timeout_min;
   const auto* f = self->state.find(attempt.successor);
-  if (f != nullptr && self->now() - f->last_contact < timeout / 2) return send_timeout_now(self, attempt);
+  if (f != nullptr && self->now() - f->last_contact < timeout / 2)
+    return send_timeout_now(self, attempt);
   attempt.successor = {};
   pick_successor(self);
 }
@@ -84,22 +87,25 @@ bool detect_disk_stall(leader_actor* self) {
     s.local_disk.durable_index = durable;
     s.local_disk.advanced_at = self->now();
   }
-  return self->now() - s.local_disk.advanced_at > disk_stall_timeouts * self->node().timing.election_timeout_min;
+  return self->now() - s.local_disk.advanced_at >
+         disk_stall_timeouts * self->node().timing.election_timeout_min;
 }
 
 void report_disk_stall(leader_actor* self) {
   coverage_mark(coverage_point::disk_stalled);
-  self->node().ports.log->write(severity::event,
-                                "the disk of " + self->node().name + " has not answered for " +
-                                    std::to_string((self->now() - self->state.local_disk.advanced_at) / 1ms) +
-                                    " ms: another node is to lead");
+  self->node().ports.log->write(
+      severity::event,
+      "the disk of " + self->node().name + " has not answered for " +
+          std::to_string((self->now() - self->state.local_disk.advanced_at) / 1ms) +
+          " ms: another node is to lead");
 }
 
 }  // namespace
 
 void start_to_any(leader_actor* self) {
   auto& s = self->state;
-  if (self->configuration().voter_count() < 2) return self->transition_to(role::follower, "the node stops");
+  if (self->configuration().voter_count() < 2)
+    return self->transition_to(role::follower, "the node stops");
   if (s.transfer && s.transfer->target.is_none()) return;
   start(self, {}, 2 * duration{self->node().timing.election_timeout_min});
 }
@@ -119,13 +125,15 @@ std::string start_to(leader_actor* self, node_id target, bool pinned) {
   if (f->recovering) return name + " has lost its disk and has not caught up yet";
   if (f->disk_full) return "the disk of " + name + " is full";
   const duration timeout = self->node().timing.election_timeout_min;
-  if (self->now() - std::max(f->last_contact, s.started_at) > timeout) return name + " is not heard";
+  if (self->now() - std::max(f->last_contact, s.started_at) > timeout)
+    return name + " is not heard";
   if (!f->sync.in_sync)
     return name + " lacks entries (" +
            std::to_string(self->log().last_index().value - f->match.value) +
            "): try again when it has caught up";
-  self->node().ports.log->write(self->group().partition_event_severity(), self->node().name + " hands over " +
-                                                                self->group().name + " to " + name);
+  self->node().ports.log->write(
+      self->group().partition_event_severity(),
+      self->node().name + " hands over " + self->group().name + " to " + name);
   start(self, target, timeout, pinned);
   return {};
 }
@@ -157,18 +165,18 @@ bool tick(leader_actor* self) {
   return true;
 }
 
-}  // namespace understudy::handing
+}  // namespace understudy::leadership_transfer
 
 namespace understudy {
 
 void send_transfer_reply(role_base* self, std::uint64_t nonce, const std::string& reason,
-                     const sender& to) {
+                         const sender& to) {
   (void)self->send_frame<message::TransferReply>(to.reply_address(), self->epoch(),
-                                                  [&](message::TransferReply::Builder reply) {
-                                                    reply.setNonce(nonce);
-                                                    reply.setStarted(reason.empty());
-                                                    reply.setReason(reason);
-                                                  });
+                                                 [&](message::TransferReply::Builder reply) {
+                                                   reply.setNonce(nonce);
+                                                   reply.setStarted(reason.empty());
+                                                   reply.setReason(reason);
+                                                 });
 }
 
 typed_handler transfer_rejection_handler(role_base* self) {

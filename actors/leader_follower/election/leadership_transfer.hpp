@@ -24,13 +24,13 @@ struct transfer_attempt {
 
 /// What the leader's own disk does.
 struct disk_progress {
-  log_index durable_index;    ///< durable by
-  time_point advanced_at;  ///< then, and nothing since
+  log_index durable_index;  ///< durable by
+  time_point advanced_at;   ///< then, and nothing since
 };
 
 /// `why`: the leadership is not handed over; empty: it is begun.
 void send_transfer_reply(role_base* self, std::uint64_t nonce, const std::string& reason,
-                     const sender& to);
+                         const sender& to);
 /// For every role but the leader.
 typed_handler transfer_rejection_handler(role_base* self);
 
@@ -45,5 +45,5 @@ void resume(leader_actor* self);
 /// To be called at each beat. False: the leader has retired.
 bool tick(leader_actor* self);
 
-}  // namespace handing
+}  // namespace leadership_transfer
 }  // namespace understudy

@@ -53,10 +53,10 @@ class round_send_times {
 
 /// A leader's rounds: each begins with a beat. What a majority has answered to is confirmed.
 struct heartbeat_rounds {
-  std::uint64_t last_sent = 0;     ///< sent
-  std::uint64_t confirmed = 0;  ///< the newest that is
+  std::uint64_t last_sent = 0;          ///< sent
+  std::uint64_t confirmed = 0;          ///< the newest that is
   std::uint64_t first_after_pause = 0;  ///< it was away before this one, and may have been replaced
-  time_point last_sent_at;            ///< when the newest was sent
+  time_point last_sent_at;              ///< when the newest was sent
   round_send_times send_times;
   bool requested = false;      ///< a read waits for one that was not sent yet
   bool lease_revoked = false;  ///< another one was asked to lead

@@ -31,9 +31,11 @@ void handle_rival_candidate(role_base* self, const frame& f, const sender& from)
   if (request.getPreVote())
     return send_vote_reply(
         self, ballot, true,
-        !self->is_leader() && rules::should_grant_pre_vote(self->epoch(), self->log_end(), false, ballot));
+        !self->is_leader() &&
+            rules::should_grant_pre_vote(self->epoch(), self->log_end(), false, ballot));
   if (ballot.epoch > self->epoch())
-    return self->transition_to(role::follower, self->name_of(from.node) + " stands in a newer epoch", f);
+    return self->transition_to(role::follower,
+                               self->name_of(from.node) + " stands in a newer epoch", f);
   send_vote_reply(self, ballot, false, false);
 }
 
@@ -54,9 +56,12 @@ void handle_rival_leader(role_base* self, const frame& f, const sender& from) {
 }  // namespace
 
 std::vector<typed_handler> rival_handlers(role_base* self) {
-  const auto on_rival_leader = [self](const frame& f, const sender& from) { handle_rival_leader(self, f, from); };
+  const auto on_rival_leader = [self](const frame& f, const sender& from) {
+    handle_rival_leader(self, f, from);
+  };
   return {on_frame<message::VoteRequest>(std::bind_front(handle_rival_candidate, self)),
-          on_frame<message::AppendRequest>(on_rival_leader), on_frame<message::SnapshotChunk>(on_rival_leader)};
+          on_frame<message::AppendRequest>(on_rival_leader),
+          on_frame<message::SnapshotChunk>(on_rival_leader)};
 }
 
 }  // namespace understudy

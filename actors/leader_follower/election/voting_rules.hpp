@@ -31,11 +31,12 @@ struct ballot {
 
 /// A real vote: one per epoch, only for a log at least as new as one's own. `own` is the
 /// durable vote; a ballot of a newer epoch is judged as if no vote was cast in it yet.
-bool should_grant_vote(const vote& current_vote, const log_position& last_log, const ballot& request);
+bool should_grant_vote(const vote& current_vote, const log_position& last_log,
+                       const ballot& request);
 
 /// A pre-vote: changes nothing; refused while a leader is heard (9.6).
-bool should_grant_pre_vote(understudy::epoch current_epoch, const log_position& last_log, bool leader_alive,
-                     const ballot& request);
+bool should_grant_pre_vote(understudy::epoch current_epoch, const log_position& last_log,
+                           bool leader_alive, const ballot& request);
 
 /// How many times longer than usual a replica waits before it asks for votes (again): 1, and twice
 /// as many with each epoch in a row in which it saw nobody lead, up to 8. Votes count for a bounded
@@ -60,7 +61,9 @@ class vote_tally {
   }
   std::size_t granted_count() const { return granted_.size(); }
   std::size_t uncertain_count() const { return uncertain_.size(); }
-  bool has_certain_majority() const { return granted_.size() - uncertain_.size() >= majority(voters_.size()); }
+  bool has_certain_majority() const {
+    return granted_.size() - uncertain_.size() >= majority(voters_.size());
+  }
 
  private:
   std::vector<node_id> voters_;

@@ -2,8 +2,8 @@
 
 #include "actors/leader_follower/election/vote_messages.hpp"
 #include "actors/leader_follower/reads/follower_reads.hpp"
-#include "runtime/ensure.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/ensure.hpp"
 
 #include "messages/members.capnp.h"
 
@@ -22,7 +22,8 @@ std::string describe_wait(bootstrap_actor* self) {
   for (const auto& member : self->node().nodes)
     if (member.id != self->node().id && !self->state.peer_states.contains(member.id))
       missing.push_back(member.name);
-  return missing.empty() ? no_data_text(self->group().service.name()) : waiting_for_nodes_text(missing);
+  return missing.empty() ? no_data_text(self->group().service.name())
+                         : waiting_for_nodes_text(missing);
 }
 
 /// All members find the same: the first of them tells people.
@@ -33,14 +34,15 @@ void report_bootstrap(bootstrap_actor* self) {
       starts_empty_text(self->group().service.name()));
 }
 
-void finish_bootstrap(bootstrap_actor* self, recovery_kind kind, std::vector<initial_member> initial_members) {
+void finish_bootstrap(bootstrap_actor* self, recovery_kind kind,
+                      std::vector<initial_member> initial_members) {
   self->state.decided = true;
   auto next = self->store().recovery;
   next.kind = kind;
   next.initial_members = std::move(initial_members);
   persist_recovery_state(self, std::move(next), [self, kind] {
     self->transition_to(role::follower, kind == recovery_kind::member ? "the group is founded"
-                                                               : "the group exists already");
+                                                                      : "the group exists already");
   });
 }
 
@@ -49,7 +51,8 @@ void try_decide(bootstrap_actor* self) {
   if (s.decided || self->is_ending()) return;
   const auto& recovery = self->store().recovery;
   std::vector<initial_member> initial_members;
-  switch (rules::decide_bootstrap(self->node().id, recovery, s.peer_states, self->node().nodes.size())) {
+  switch (rules::decide_bootstrap(self->node().id, recovery, s.peer_states,
+                                  self->node().nodes.size())) {
     case rules::bootstrap_decision::wait: return;
     case rules::bootstrap_decision::recover:
       coverage_mark(coverage_point::disk_lost);
@@ -63,12 +66,14 @@ void try_decide(bootstrap_actor* self) {
       if (self->group().existing) return;
       report_bootstrap(self);
       initial_members.push_back({self->node().id, recovery.disk_id});
-      for (const auto& [node, peer_state] : s.peer_states) initial_members.push_back({node, peer_state.disk_id});
+      for (const auto& [node, peer_state] : s.peer_states)
+        initial_members.push_back({node, peer_state.disk_id});
       return finish_bootstrap(self, recovery_kind::member, std::move(initial_members));
     case rules::bootstrap_decision::join:
       report_bootstrap(self);
-      return finish_bootstrap(self, recovery_kind::member,
-                    rules::find_initial_members(self->node().id, recovery, s.peer_states));
+      return finish_bootstrap(
+          self, recovery_kind::member,
+          rules::find_initial_members(self->node().id, recovery, s.peer_states));
   }
 }
 
@@ -85,16 +90,18 @@ void poll_members(bootstrap_actor* self) {
   if (self->state.decided || self->is_ending()) return;
   std::vector<node_id> others;
   for (const auto& member : self->node().nodes) others.push_back(member.id);
-  self->broadcast<message::RecoveryStateRequest>(others, [self](message::RecoveryStateRequest::Builder request) {
-    request.setDiskId(self->store().recovery.disk_id);
-  });
+  self->broadcast<message::RecoveryStateRequest>(
+      others, [self](message::RecoveryStateRequest::Builder request) {
+        request.setDiskId(self->store().recovery.disk_id);
+      });
   if (auto reason = describe_wait(self); reason != self->state.wait_reason)
     self->announce_leader({}, self->state.wait_reason = std::move(reason));
   if (self->now() - self->state.last_warning_at > warning_interval) warn_still_waiting(self);
   self->after(duration{self->node().timing.leader_heartbeat}, [self] { poll_members(self); });
 }
 
-void handle_recovery_state_reply(bootstrap_actor* self, message::RecoveryStateReply::Reader reply, const sender& from) {
+void handle_recovery_state_reply(bootstrap_actor* self, message::RecoveryStateReply::Reader reply,
+                                 const sender& from) {
   if (reply.getRequesterDiskId() != self->store().recovery.disk_id)
     return;  // sent to a directory that is no more
   if (auto peer_state = read_recovery_state(reply)) {
@@ -114,7 +121,9 @@ caf::behavior bootstrap(bootstrap_actor* self) {
   self->attach_log();
   self->announce_leader({});
   self->state.last_warning_at = self->now();
-  auto redirect_request = [self](const frame& f, const sender& from) { redirect(*self, f, from, {}); };
+  auto redirect_request = [self](const frame& f, const sender& from) {
+    redirect(*self, f, from, {});
+  };
   dispatch_table table{{
       on<message::RecoveryStateReply>(std::bind_front(handle_recovery_state_reply, self)),
       on_frame<message::SubmitBatch>(redirect_request),

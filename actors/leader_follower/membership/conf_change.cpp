@@ -36,23 +36,26 @@ conf_change_context make_context(leader_actor* self, const conf_change_request& 
   const auto target = node_id_of(request.change->name);
   context.knows_address = !request.change->address.empty() || self->node().has_node(target);
   const auto& addresses = self->group().addresses;
-  if (const auto it = addresses.find(target); it != addresses.end()) context.configured_address = it->second;
+  if (const auto it = addresses.find(target); it != addresses.end())
+    context.configured_address = it->second;
   for (const auto& [node, priority] : self->group().priorities)
     if (priority == 0) context.zero_priority_nodes.push_back(node);
   const duration timeout = 2 * self->node().timing.election_timeout_min;
   for (const auto& f : s.followers)
-    context.followers.push_back({f.node, self->now() - f.last_contact <= timeout && f.round >= request.round,
-                          f.recovering, f.sync.lag(f.last_contact, self->now())});
+    context.followers.push_back(
+        {f.node, self->now() - f.last_contact <= timeout && f.round >= request.round, f.recovering,
+         f.sync.lag(f.last_contact, self->now())});
   return context;
 }
 
 void mark_coverage(conf_change_verdict verdict, conf_change_action action) {
-  if (verdict == conf_change_verdict::retry_later) coverage_mark(coverage_point::conf_change_deferred);
+  if (verdict == conf_change_verdict::retry_later)
+    coverage_mark(coverage_point::conf_change_deferred);
   if (verdict == conf_change_verdict::rejected) coverage_mark(coverage_point::conf_change_rejected);
   if (verdict != conf_change_verdict::propose) return;
   coverage_mark(action == conf_change_action::add       ? coverage_point::member_added
-        : action == conf_change_action::promote ? coverage_point::member_promoted
-                                           : coverage_point::member_removed);
+                : action == conf_change_action::promote ? coverage_point::member_promoted
+                                                        : coverage_point::member_removed);
 }
 
 }  // namespace
@@ -62,9 +65,11 @@ conf_change_request read_request(const frame& msg, const sender& from) {
   const auto body = opened.body<message::ConfChangeRequest>();
   conf_change_request parsed{{}, body.getNonce(), from.reply_address(), 0, {}};
   conf_change_spec change{conf_change_action::add, body.getNode(), body.getAddress(),
-                     body.getWitness()};
-  if (body.getAction() == message::ConfChangeAction::PROMOTE) change.action = conf_change_action::promote;
-  if (body.getAction() == message::ConfChangeAction::REMOVE) change.action = conf_change_action::remove;
+                          body.getWitness()};
+  if (body.getAction() == message::ConfChangeAction::PROMOTE)
+    change.action = conf_change_action::promote;
+  if (body.getAction() == message::ConfChangeAction::REMOVE)
+    change.action = conf_change_action::remove;
   if (body.getAction() <= message::ConfChangeAction::REMOVE) parsed.change = std::move(change);
   return parsed;
 }
@@ -73,8 +78,8 @@ conf_change_decision evaluate(leader_actor* self, const conf_change_request& req
   conf_change_decision decision;
   if (!request.change)
     decision = {conf_change_verdict::rejected,
-              "the leader runs an older program that does not know this change: update it first",
-              {}};
+                "the leader runs an older program that does not know this change: update it first",
+                {}};
   else if (self->state.transfer)
     decision = {conf_change_verdict::retry_later, "the leader is handing over to another node", {}};
   else if (self->state.conf_changes.pending && request.round == 0)
@@ -82,12 +87,15 @@ conf_change_decision evaluate(leader_actor* self, const conf_change_request& req
   else if (self->log().is_full())
     decision = {conf_change_verdict::rejected, "no space left on the leader's disk, free some", {}};
   else
-    decision = rules::check_conf_change(self->configuration(), *request.change, make_context(self, request));
-  if (request.change && !needs_confirmation(self, request, decision)) mark_coverage(decision.verdict, request.change->action);
+    decision = rules::check_conf_change(self->configuration(), *request.change,
+                                        make_context(self, request));
+  if (request.change && !needs_confirmation(self, request, decision))
+    mark_coverage(decision.verdict, request.change->action);
   return decision;
 }
 
-frame make_reply(leader_actor* self, const conf_change_request& request, const conf_change_decision& decision) {
+frame make_reply(leader_actor* self, const conf_change_request& request,
+                 const conf_change_decision& decision) {
   return make_frame<message::ConfChangeReply>(
       {0, {self->node().id, self->group().replica}, request.from.actor, self->epoch()},
       [&](message::ConfChangeReply::Builder reply) {
@@ -98,9 +106,11 @@ frame make_reply(leader_actor* self, const conf_change_request& request, const c
       32);
 }
 
-bool needs_confirmation(leader_actor* self, const conf_change_request& request, const conf_change_decision& decision) {
+bool needs_confirmation(leader_actor* self, const conf_change_request& request,
+                        const conf_change_decision& decision) {
   if (decision.verdict != conf_change_verdict::propose || request.round > 0) return false;
-  return group_configuration{{}, decision.new_members}.voter_count() != self->configuration().voter_count();
+  return group_configuration{{}, decision.new_members}.voter_count() !=
+         self->configuration().voter_count();
 }
 
 void await_confirmation(leader_actor* self, conf_change_request request) {
@@ -115,7 +125,8 @@ std::optional<conf_change_request> take_confirmed(leader_actor* self) {
   if (!pending) return std::nullopt;
   const auto target = node_id_of(pending->change->name);
   const auto has_confirmed = [&](const follower_progress& f) {
-    const bool remains_voter = f.node == target ? pending->change->action == conf_change_action::promote : f.is_voter;
+    const bool remains_voter =
+        f.node == target ? pending->change->action == conf_change_action::promote : f.is_voter;
     return !remains_voter || f.round >= pending->round;
   };
   if (!std::ranges::all_of(self->state.followers, has_confirmed) && self->now() < pending->deadline)
@@ -175,4 +186,4 @@ void erase_removed_followers(leader_actor* self, duration timeout) {
   });
 }
 
-}  // namespace understudy::members
+}  // namespace understudy::conf_change

@@ -143,8 +143,9 @@ const group_configuration& configuration_history::at(log_index index) const {
 }
 
 std::size_t configuration_history::count_after(log_index index) const {
-  return static_cast<std::size_t>(std::count_if(
-      history_.begin(), history_.end(), [&](const group_configuration& c) { return c.index() > index; }));
+  return static_cast<std::size_t>(
+      std::count_if(history_.begin(), history_.end(),
+                    [&](const group_configuration& c) { return c.index() > index; }));
 }
 
 void configuration_history::append(group_configuration config) {
@@ -180,13 +181,15 @@ bool configuration_history::can_campaign(node_id node, log_index commit) const {
     return c.is_voter(node) && (!c.is_witness(node) || mutant(bug::witness_campaigns));
   };
   if (can_campaign_in(latest())) return true;
-  if (latest().find(node) != nullptr || latest().index() <= commit || history_.size() < 2) return false;
+  if (latest().find(node) != nullptr || latest().index() <= commit || history_.size() < 2)
+    return false;
   return can_campaign_in(history_[history_.size() - 2]);
 }
 
 bool configuration_history::is_removed(node_id node, log_index commit) const {
   const auto& committed = at(commit);
-  return !committed.index().is_none() && committed.find(node) == nullptr && latest().find(node) == nullptr;
+  return !committed.index().is_none() && committed.find(node) == nullptr &&
+         latest().find(node) == nullptr;
 }
 
 namespace rules {
@@ -198,7 +201,8 @@ std::string millis_text(duration length) {
 }
 
 /// Why this learner does not become a voter yet; empty: it may.
-std::string promotion_blocker(const conf_change_spec& change, const conf_change_context& context, node_id node) {
+std::string promotion_blocker(const conf_change_spec& change, const conf_change_context& context,
+                              node_id node) {
   if (mutant(bug::lagging_learner_promoted)) return {};
   const auto it = std::find_if(context.followers.begin(), context.followers.end(),
                                [&](const auto& other) { return other.node == node; });
@@ -226,42 +230,45 @@ conf_change_decision reject(std::string text) {
 
 /// Whether each majority has one that keeps the records: else it could commit what nobody has.
 bool every_majority_has_records(const group_configuration& proposed) {
-  const auto witnesses = std::ranges::count_if(
-      proposed.members(), [](const group_member& each) { return each.kind == member_kind::witness; });
+  const auto witnesses = std::ranges::count_if(proposed.members(), [](const group_member& each) {
+    return each.kind == member_kind::witness;
+  });
   return static_cast<std::size_t>(witnesses) < majority(proposed.voter_count());
 }
 
 conf_change_decision reject_too_many_witnesses(const group_configuration& proposed) {
   return reject("too many witnesses: of " + to_string(proposed) +
-                 " a majority could be witnesses, which keep no records. First add and promote a "
-                 "node that keeps records, or remove a witness");
+                " a majority could be witnesses, which keep no records. First add and promote a "
+                "node that keeps records, or remove a witness");
 }
 
-conf_change_decision check_add(const group_configuration& current, const conf_change_spec& change, const conf_change_context& context) {
+conf_change_decision check_add(const group_configuration& current, const conf_change_spec& change,
+                               const conf_change_context& context) {
   if (change.name.empty() || change.name.size() > member_text_max ||
       change.address.size() > member_text_max)
-    return reject("the name of a node has 1 to " + std::to_string(member_text_max) +
-                   " characters");
+    return reject("the name of a node has 1 to " + std::to_string(member_text_max) + " characters");
   const auto node = node_id_of(change.name);
   if (const auto* member = current.find(node)) {
-    const auto& known_address = member->address.empty() ? context.configured_address : member->address;
+    const auto& known_address =
+        member->address.empty() ? context.configured_address : member->address;
     if (!change.address.empty() && !known_address.empty() && change.address != known_address)
       return reject(change.name + " is a member with the address " + known_address +
-                     "; to give it another, remove it first");
+                    "; to give it another, remove it first");
     if (change.witness == stores_records(*member))
       return reject(
           change.name + " is a " + std::string{name_of(member->kind)} +
           ": to have it otherwise, remove it, empty its data directory, and add it again");
-    return {
-        conf_change_verdict::already_applied, change.name + " is a " + std::string{name_of(member->kind)}, {}};
+    return {conf_change_verdict::already_applied,
+            change.name + " is a " + std::string{name_of(member->kind)},
+            {}};
   }
   if (current.members().size() >= members_max)
     return reject("the group has " + std::to_string(members_max) +
-                   " members: more are not possible");
+                  " members: more are not possible");
   if (!context.knows_address)
     return reject("the leader does not know where " + change.name +
-                   " is: give its address (--address HOST:PORT), or list it in the configuration "
-                   "file of every node and start them again one by one");
+                  " is: give its address (--address HOST:PORT), or list it in the configuration "
+                  "file of every node and start them again one by one");
   auto members = current.members();
   const auto kind = change.witness ? member_kind::witness_learner : member_kind::learner;
   members.push_back({node, change.name, change.address, kind});
@@ -269,15 +276,17 @@ conf_change_decision check_add(const group_configuration& current, const conf_ch
           std::move(members)};
 }
 
-conf_change_decision check_promote(const group_configuration& current, const conf_change_spec& change,
-                      const conf_change_context& context) {
+conf_change_decision check_promote(const group_configuration& current,
+                                   const conf_change_spec& change,
+                                   const conf_change_context& context) {
   const auto node = node_id_of(change.name);
   const auto* member = current.find(node);
   if (member == nullptr) return reject(change.name + " is no member: add it first");
   const auto kind = stores_records(*member) ? member_kind::voter : member_kind::witness;
   const auto description = change.name + " is a " + std::string{name_of(kind)};
   if (member->kind == kind) return {conf_change_verdict::already_applied, description, {}};
-  if (auto reason = promotion_blocker(change, context, node); !reason.empty()) return reject(std::move(reason));
+  if (auto reason = promotion_blocker(change, context, node); !reason.empty())
+    return reject(std::move(reason));
   auto members = current.members();
   for (auto& each : members)
     if (each.node == node) each.kind = kind;
@@ -285,18 +294,20 @@ conf_change_decision check_promote(const group_configuration& current, const con
   if (!every_majority_has_records(proposed)) return reject_too_many_witnesses(proposed);
   if (!has_live_majority(proposed, context))
     return reject("with " + change.name + " the group would not go on: of " + to_string(proposed) +
-                   " no majority answers. Start the others first");
+                  " no majority answers. Start the others first");
   return {conf_change_verdict::propose, description, std::move(members)};
 }
 
-conf_change_decision check_remove(const group_configuration& current, const conf_change_spec& change,
-                     const conf_change_context& context) {
+conf_change_decision check_remove(const group_configuration& current,
+                                  const conf_change_spec& change,
+                                  const conf_change_context& context) {
   const auto node = node_id_of(change.name);
   const auto* member = current.find(node);
   if (member == nullptr && !context.knows_address)  // a wrong name, or it was removed before
     return reject("there is no member " + change.name +
-                   ", and the leader's configuration file has no such node");
-  if (member == nullptr) return {conf_change_verdict::already_applied, change.name + " is no member", {}};
+                  ", and the leader's configuration file has no such node");
+  if (member == nullptr)
+    return {conf_change_verdict::already_applied, change.name + " is no member", {}};
   auto members = current.members();
   std::erase_if(members, [&](const group_member& each) { return each.node == node; });
   const group_configuration proposed{{}, members};
@@ -304,34 +315,41 @@ conf_change_decision check_remove(const group_configuration& current, const conf
     return each.kind == member_kind::voter;
   };
   const auto can_lead = [&](const group_member& each) {
-    return keeps_records(each) && std::ranges::find(context.zero_priority_nodes, each.node) == context.zero_priority_nodes.end();
+    return keeps_records(each) && std::ranges::find(context.zero_priority_nodes, each.node) ==
+                                      context.zero_priority_nodes.end();
   };
   if (std::ranges::none_of(members, keeps_records))
     return reject(change.name + " is the last voter: add and promote another node first");
   if (can_lead(*member) && std::ranges::none_of(members, can_lead))
     return reject(change.name +
-                   " is the last voter that may lead: the others "
-                   "have priority = 0 or keep no records");
+                  " is the last voter that may lead: the others "
+                  "have priority = 0 or keep no records");
   if (!every_majority_has_records(proposed)) return reject_too_many_witnesses(proposed);
   if (current.is_voter(node) && !has_live_majority(proposed, context) && node != context.leader)
-    return reject("without " + change.name + " the group would not go on: of " + to_string(proposed) +
-                   " no majority answers. Start the others first");
+    return reject("without " + change.name + " the group would not go on: of " +
+                  to_string(proposed) + " no majority answers. Start the others first");
   if (node == context.leader)
-    return {conf_change_verdict::transfer_leadership, change.name + " leads, and hands over first", {}};
+    return {
+        conf_change_verdict::transfer_leadership, change.name + " leads, and hands over first", {}};
   return {conf_change_verdict::propose, change.name + " is no member", std::move(members)};
 }
 
 }  // namespace
 
-conf_change_decision check_conf_change(const group_configuration& current, const conf_change_spec& change,
-                           const conf_change_context& context) {
-  auto decision = change.action == conf_change_action::add       ? check_add(current, change, context)
-                : change.action == conf_change_action::promote ? check_promote(current, change, context)
-                                                         : check_remove(current, change, context);
-  if (decision.verdict != conf_change_verdict::propose && decision.verdict != conf_change_verdict::transfer_leadership)
+conf_change_decision check_conf_change(const group_configuration& current,
+                                       const conf_change_spec& change,
+                                       const conf_change_context& context) {
+  auto decision = change.action == conf_change_action::add ? check_add(current, change, context)
+                  : change.action == conf_change_action::promote
+                      ? check_promote(current, change, context)
+                      : check_remove(current, change, context);
+  if (decision.verdict != conf_change_verdict::propose &&
+      decision.verdict != conf_change_verdict::transfer_leadership)
     return decision;
   if (!context.own_epoch_committed && !mutant(bug::conf_change_before_epoch_commit))
-    return {conf_change_verdict::retry_later, "the leader is new and has not committed anything yet", {}};
+    return {conf_change_verdict::retry_later,
+            "the leader is new and has not committed anything yet",
+            {}};
   if (current.index() > context.commit && !mutant(bug::concurrent_conf_changes))
     return {conf_change_verdict::retry_later, "another change of members is under way", {}};
   return decision;

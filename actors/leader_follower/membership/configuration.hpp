@@ -113,7 +113,7 @@ struct conf_change_spec {
 struct conf_change_context {
   struct follower_status {
     node_id node;
-    bool reachable = false;       ///< within the time in which a leader must hear a majority
+    bool reachable = false;   ///< within the time in which a leader must hear a majority
     bool recovering = false;  ///< its disk is new, and it was not admitted yet
     duration lag{0};          ///< age of the oldest entry that it lacks
   };
@@ -123,14 +123,14 @@ struct conf_change_context {
   duration lag_max{0};  ///< of a learner that is promoted
   std::vector<follower_status> followers;
   std::vector<node_id> zero_priority_nodes;  ///< they have priority 0
-  bool knows_address = false;       ///< of the node that is named, which may be no member
-  std::string configured_address;            ///< its address by the leader's configuration file, if any
+  bool knows_address = false;                ///< of the node that is named, which may be no member
+  std::string configured_address;  ///< its address by the leader's configuration file, if any
 };
 
 enum class conf_change_verdict : std::uint8_t {
-  propose,    ///< `next` is to be appended
-  already_applied,     ///< it is so in the configuration in force, committed or not
-  retry_later,       ///< not now; it may be asked for again
+  propose,              ///< `next` is to be appended
+  already_applied,      ///< it is so in the configuration in force, committed or not
+  retry_later,          ///< not now; it may be asked for again
   transfer_leadership,  ///< the leader itself is to be removed: another one has to do it
   rejected,
 };
@@ -148,8 +148,9 @@ constexpr std::size_t majority(std::size_t voters) {
   return voters / 2 + 1;
 }
 
-conf_change_decision check_conf_change(const group_configuration& current, const conf_change_spec& change,
-                           const conf_change_context& context);
+conf_change_decision check_conf_change(const group_configuration& current,
+                                       const conf_change_spec& change,
+                                       const conf_change_context& context);
 
 }  // namespace rules
 }  // namespace understudy

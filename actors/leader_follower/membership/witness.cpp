@@ -1,8 +1,8 @@
 #include "actors/leader_follower/membership/witness.hpp"
 
 #include "actors/leader_follower/election/vote_messages.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <utility>
 
@@ -51,4 +51,4 @@ bool check_directory_kind(follower_actor* self, bool for_witness) {
   return false;
 }
 
-}  // namespace understudy::witnessing
+}  // namespace understudy::witness

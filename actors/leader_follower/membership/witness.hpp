@@ -13,4 +13,4 @@ namespace understudy::witness {
 /// not empty becomes no replica's: that is reported, and nothing is taken.
 bool check_directory_kind(follower_actor* self, bool for_witness);
 
-}  // namespace understudy::witnessing
+}  // namespace understudy::witness

@@ -1,7 +1,7 @@
 #include "actors/leader_follower/reads/follower_reads.hpp"
 
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -25,7 +25,8 @@ class read_view final : public request_view_base {
   void clear() override { wrote_ = true; }
   std::uint64_t size() override { return base_.size(); }
   bool empty() override { return base_.empty(); }
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) override {
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget,
+                     const record_callback& visit) override {
     return base_.scan(from, budget, visit);
   }
 
@@ -59,14 +60,16 @@ request_reply rejected_read(request_sequence sequence, rejection cause) {
 
 template <class Base>
 request_reply execute_read(role_base* self, const Base& base, message::Request::Reader request,
-                       std::int64_t now_ms) {
+                           std::int64_t now_ms) {
   const request_sequence sequence{request.getSequence()};
   const auto& group = self->group();
   read_view<Base> view{base, now_ms, group.partition};
-  auto outcome = understudy::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
-                           group.limits.request_changes_bytes());
+  auto outcome =
+      understudy::execute(group.service, request, view, *self->node().ports.busy_heartbeat,
+                          group.limits.request_changes_bytes());
   if (outcome.error) return rejected_read(sequence, std::move(*outcome.error));
-  if (!view.is_pure_read()) return rejected_read(sequence, message::Reason::NOT_READ_ONLY, not_a_read_text);
+  if (!view.is_pure_read())
+    return rejected_read(sequence, message::Reason::NOT_READ_ONLY, not_a_read_text);
   return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(outcome.reply)};
 }
 
@@ -79,13 +82,14 @@ std::vector<frame> execute_all(role_base* self, const Base& base,
   const auto bytes_max = 2 * self->group().limits.frame_bytes;
   std::size_t bytes = 0;
   for (auto request : batch.getRequests()) {
-    replies.push_back(bytes < bytes_max ? execute_read(self, base, request, now_ms)
-                                   : rejected_read({request.getSequence()}, message::Reason::OVERLOADED,
-                                             replies_too_large_text));
+    replies.push_back(bytes < bytes_max
+                          ? execute_read(self, base, request, now_ms)
+                          : rejected_read({request.getSequence()}, message::Reason::OVERLOADED,
+                                          replies_too_large_text));
     bytes += replies.back().body.size();
   }
-  return encode_replies({self->node().id, self->group().replica}, from, self->epoch(), header, replies,
-                        self->group().limits.entry_bytes);
+  return encode_replies({self->node().id, self->group().replica}, from, self->epoch(), header,
+                        replies, self->group().limits.entry_bytes);
 }
 
 /// What the state has; none while it is not exact.
@@ -99,7 +103,8 @@ bool is_ready(role_base* self, const pending_reads::pending_read& read) {
   const auto& store = self->store();
   const auto applied = consistent_applied_index(self);
   const auto as_of = store.staleness.as_of();
-  const bool consistent = applied >= store.consistent_index && (store.recovery.counts_for_quorum() || as_of);
+  const bool consistent =
+      applied >= store.consistent_index && (store.recovery.counts_for_quorum() || as_of);
   return consistent && understudy::can_serve_read(read.policy, read.arrived_at, applied, as_of);
 }
 
@@ -121,16 +126,17 @@ void serve_read(role_base* self, const pending_reads::pending_read& read) {
   const auto as_of = self->store().staleness.as_of();
   const auto age = as_of ? std::optional{read.arrived_at - *as_of} : std::nullopt;
   auto batch = opened.body<message::SubmitBatch>();
-  send_frames(self, read.from, follower_reads::execute_reads(self, batch, read.from, age, read_time_ms(self, read)));
+  send_frames(self, read.from,
+              follower_reads::execute_reads(self, batch, read.from, age, read_time_ms(self, read)));
 }
 
 /// What it has waited for in vain.
 std::string timeout_reason(role_base* self, const pending_reads::pending_read& read) {
   const auto applied = consistent_applied_index(self);
   if (applied < read.policy.min_index)
-    return "this node has entries up to " + to_string(applied) + ", and the request is to see entry " +
-           to_string(read.policy.min_index) + " (after): is that the Understudy-Index of an answer of " +
-           self->group().name + "?";
+    return "this node has entries up to " + to_string(applied) +
+           ", and the request is to see entry " + to_string(read.policy.min_index) +
+           " (after): is that the Understudy-Index of an answer of " + self->group().name + "?";
   return "no leader has told this node in time how old its records are; with reads=local it "
          "answers however old they are";
 }
@@ -140,7 +146,7 @@ void expire(role_base* self, pending_reads& reads) {
     if (self->now() < read.deadline) return false;
     coverage_mark(coverage_point::stale_read_expired);
     follower_reads::reject(self, read.batch, read.from, message::Reason::NO_LEADER,
-                    timeout_reason(self, read));
+                           timeout_reason(self, read));
     return true;
   };
   std::erase_if(reads.batches, reject_if_expired);
@@ -149,7 +155,8 @@ void expire(role_base* self, pending_reads& reads) {
 /// One question for all that wait, unless what is known or asked already will do.
 void maybe_request_read_index(role_base* self, pending_reads& reads) {
   const duration timeout = 2 * self->node().timing.leader_heartbeat;
-  if (reads.read_index_nonce != 0 && self->now() - reads.read_index_sent_at > timeout) reads.read_index_nonce = 0;
+  if (reads.read_index_nonce != 0 && self->now() - reads.read_index_sent_at > timeout)
+    reads.read_index_nonce = 0;
   const auto leader = self->leader();
   if (leader.is_none() || leader == self->node().id || reads.read_index_nonce != 0) return;
   const auto newest = self->store().staleness.latest_sample_time();
@@ -160,8 +167,9 @@ void maybe_request_read_index(role_base* self, pending_reads& reads) {
   if (!needed) return;
   reads.read_index_nonce = self->node().ports.random->next() | 1;
   reads.read_index_sent_at = self->now();
-  self->send_to<message::ReadIndex>(
-      leader, [&](message::ReadIndex::Builder request) { request.setNonce(reads.read_index_nonce); });
+  self->send_to<message::ReadIndex>(leader, [&](message::ReadIndex::Builder request) {
+    request.setNonce(reads.read_index_nonce);
+  });
 }
 
 void arm_timer(role_base* self, pending_reads& reads) {
@@ -212,8 +220,9 @@ void reject(role_base* self, const frame& batch, const sender& from, message::Re
   for (auto request : submitted.getRequests())
     replies.push_back(rejected_read({request.getSequence()}, reason, text));
   send_frames(self, from,
-       encode_replies({self->node().id, self->group().replica}, from, self->epoch(),
-                      {{submitted.getSession()}, {}, {}}, replies, self->group().limits.entry_bytes));
+              encode_replies({self->node().id, self->group().replica}, from, self->epoch(),
+                             {{submitted.getSession()}, {}, {}}, replies,
+                             self->group().limits.entry_bytes));
 }
 
 bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const sender& from) {
@@ -222,7 +231,7 @@ bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const se
   if (from.node != self->node().id || batch.getReads() == message::ReadMode::LEADER) return false;
   const auto now = self->now();
   pending_reads::pending_read read{f, from, policy_of(batch), now,
-                              now + std::chrono::milliseconds{batch.getTimeoutMillis()}};
+                                   now + std::chrono::milliseconds{batch.getTimeoutMillis()}};
   if (reads.batches.size() >= batches_max) {
     reject(self, f, from, message::Reason::OVERLOADED,
            "too many reads wait for this replica to catch up, try again");
@@ -247,26 +256,29 @@ void serve_ready(role_base* self, pending_reads& reads) {
   maybe_request_read_index(self, reads);
 }
 
-void handle_read_index_reply(role_base* self, pending_reads& reads, message::ReadIndexReply::Reader reply) {
+void handle_read_index_reply(role_base* self, pending_reads& reads,
+                             message::ReadIndexReply::Reader reply) {
   if (reply.getNonce() != reads.read_index_nonce || reads.read_index_nonce == 0) return;
   reads.read_index_nonce = 0;
   self->store().staleness.add({reads.read_index_sent_at, {reply.getIndex()}, reply.getTimeMillis()},
-                            consistent_applied_index(self));
+                              consistent_applied_index(self));
   serve_ready(self, reads);
 }
 
-std::vector<frame> execute_reads(role_base* self, message::SubmitBatch::Reader batch, const sender& from,
-                          std::optional<duration> age, std::int64_t now_ms) {
+std::vector<frame> execute_reads(role_base* self, message::SubmitBatch::Reader batch,
+                                 const sender& from, std::optional<duration> age,
+                                 std::int64_t now_ms) {
   const auto applied = mutant(bug::stale_index_dropped) ? log_index{} : self->store().applied;
   return execute_all(self, *self->store().state, batch, from, {{batch.getSession()}, applied, age},
                      now_ms);
 }
 
 std::vector<frame> execute_reads(role_base* self, const uncommitted_state& uncommitted,
-                          message::SubmitBatch::Reader batch, const sender& from, log_index index) {
+                                 message::SubmitBatch::Reader batch, const sender& from,
+                                 log_index index) {
   return execute_all(self, uncommitted, batch, from, {{batch.getSession()}, index, duration{0}},
                      self->group_time_ms());
 }
 
-}  // namespace reading
+}  // namespace follower_reads
 }  // namespace understudy

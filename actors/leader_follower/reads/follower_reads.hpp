@@ -51,14 +51,17 @@ void reject(role_base* self, const frame& batch, const sender& from, message::Re
 /// To be called when more is applied or another leader is known.
 void serve_ready(role_base* self, pending_reads& reads);
 /// The leader's answer to the question. The caller has seen to its commit.
-void handle_read_index_reply(role_base* self, pending_reads& reads, message::ReadIndexReply::Reader reply);
+void handle_read_index_reply(role_base* self, pending_reads& reads,
+                             message::ReadIndexReply::Reader reply);
 
 /// The answers of a batch of reads, by what is committed here, at `now_ms` by the group's time.
-std::vector<frame> execute_reads(role_base* self, message::SubmitBatch::Reader batch, const sender& from,
-                          std::optional<duration> age, std::int64_t now_ms);
+std::vector<frame> execute_reads(role_base* self, message::SubmitBatch::Reader batch,
+                                 const sender& from, std::optional<duration> age,
+                                 std::int64_t now_ms);
 /// The same by what a leader has executed, for an answer that waits for `index` to be committed.
 std::vector<frame> execute_reads(role_base* self, const uncommitted_state& uncommitted,
-                          message::SubmitBatch::Reader batch, const sender& from, log_index index);
+                                 message::SubmitBatch::Reader batch, const sender& from,
+                                 log_index index);
 
-}  // namespace reading
+}  // namespace follower_reads
 }  // namespace understudy

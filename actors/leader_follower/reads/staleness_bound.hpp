@@ -49,6 +49,6 @@ std::optional<time_point> required_as_of(const read_policy& policy, time_point a
 
 /// `applied`: what the state has, if it is exact (else none).
 bool can_serve_read(const read_policy& policy, time_point arrived_at, log_index applied,
-                std::optional<time_point> as_of);
+                    std::optional<time_point> as_of);
 
 }  // namespace understudy

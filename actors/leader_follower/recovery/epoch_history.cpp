@@ -21,8 +21,9 @@ void epoch_history::record(understudy::epoch epoch, log_index index) {
 
 std::optional<understudy::epoch> epoch_history::epoch_at(log_index index) const {
   if (ranges_.empty() || index < ranges_.front().first || index > last_index_) return std::nullopt;
-  const auto after = std::upper_bound(ranges_.begin(), ranges_.end(), index,
-                                      [](log_index i, const epoch_range& r) { return i < r.first; });
+  const auto after =
+      std::upper_bound(ranges_.begin(), ranges_.end(), index,
+                       [](log_index i, const epoch_range& r) { return i < r.first; });
   return std::prev(after)->epoch;
 }
 

@@ -58,13 +58,14 @@ void poll_voters(candidate_actor* self) {
     if (polled_before && voter != self->node().id && !detector.responded.contains(voter))
       detector.unreachable.insert(voter);
   detector.responded.clear();
-  self->broadcast<message::RecoveryStateRequest>(self->configuration().voters(),
-                                          [self](message::RecoveryStateRequest::Builder request) {
-                                            request.setDiskId(self->store().recovery.disk_id);
-                                          });
+  self->broadcast<message::RecoveryStateRequest>(
+      self->configuration().voters(), [self](message::RecoveryStateRequest::Builder request) {
+        request.setDiskId(self->store().recovery.disk_id);
+      });
 }
 
-void handle_reply(candidate_actor* self, message::RecoveryStateReply::Reader reply, const sender& from) {
+void handle_reply(candidate_actor* self, message::RecoveryStateReply::Reader reply,
+                  const sender& from) {
   auto& detector = self->state.quorum_loss;
   const auto peer_state = read_recovery_state(reply);
   if (!peer_state || reply.getRequesterDiskId() != self->store().recovery.disk_id ||
@@ -83,10 +84,11 @@ std::string no_leader_reason(const candidate_actor& self) {
   const auto& detector = self.state.quorum_loss;
   const auto voters = self.configuration().voter_count();
   const auto needed = rules::majority(voters);
-  if (!detector.reason.empty() || detector.unreachable.size() + needed <= voters) return detector.reason;
+  if (!detector.reason.empty() || detector.unreachable.size() + needed <= voters)
+    return detector.reason;
   return self.group().name + " has no leader: " + names_of(self, detector.unreachable) +
          (detector.unreachable.size() == 1 ? " does" : " do") + " not answer, and " +
          std::to_string(needed) + " of " + std::to_string(voters) + " nodes are needed";
 }
 
-}  // namespace understudy::surveying
+}  // namespace understudy::quorum_loss_detector

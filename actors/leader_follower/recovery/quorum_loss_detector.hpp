@@ -21,12 +21,12 @@ struct leader_state;
 
 /// What a role knows of it.
 struct quorum_loss_state {
-  bool polled = false;               ///< candidate: at least once
-  std::set<node_id> responded;       ///< candidate: voters, since the last time that it asked
+  bool polled = false;                   ///< candidate: at least once
+  std::set<node_id> responded;           ///< candidate: voters, since the last time that it asked
   std::set<node_id> unreachable;         ///< candidate: those that did not the time before
   std::set<node_id> recovering;          ///< voters that do not count
   std::optional<time_point> lost_since;  ///< they are a majority
-  std::string reason;                  ///< why the group does not go on; empty: it may
+  std::string reason;                    ///< why the group does not go on; empty: it may
 };
 
 namespace quorum_loss_detector {
@@ -37,9 +37,9 @@ void tick(role_actor<leader_state>* self);
 /// With each attempt.
 void poll_voters(role_actor<candidate_state>* self);
 void handle_reply(role_actor<candidate_state>* self, message::RecoveryStateReply::Reader reply,
-          const sender& from);
+                  const sender& from);
 /// Why nobody elects it; empty: it is not known.
 std::string no_leader_reason(const role_actor<candidate_state>& self);
 
-}  // namespace surveying
+}  // namespace quorum_loss_detector
 }  // namespace understudy

@@ -2,9 +2,9 @@
 
 #include "actors/leader_follower/role_actor.hpp"
 #include "runtime/bytes.hpp"
-#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 
 #include <xxhash.h>
 
@@ -23,7 +23,8 @@ constexpr std::uint32_t votes_intact_flag = 1;
 constexpr std::uint32_t witness_flag = 2;
 constexpr std::uint32_t rolled_back_flag = 4;
 constexpr std::uint32_t diverged_flag = 8;
-constexpr std::uint32_t file_identity_mask = ~std::uint32_t{15};  // of made_of(), which shows copies
+constexpr std::uint32_t file_identity_mask =
+    ~std::uint32_t{15};  // of made_of(), which shows copies
 constexpr std::size_t fixed_bytes = 28;
 constexpr std::size_t boot_and_flags_bytes = 12;
 constexpr std::size_t initial_member_bytes = 16;
@@ -41,15 +42,17 @@ std::string encode_recovery_state(const recovery_state& recovery, std::uint32_t 
     put_u64(bytes, f.disk_id);
   }
   put_u64(bytes, recovery.boot_id);
-  put_u32(bytes, (recovery.votes_intact ? votes_intact_flag : 0) | (recovery.witness ? witness_flag : 0) |
-                     (recovery.rolled_back ? rolled_back_flag : 0) | (recovery.diverged ? diverged_flag : 0) |
-                     file_identity);
+  put_u32(bytes, (recovery.votes_intact ? votes_intact_flag : 0) |
+                     (recovery.witness ? witness_flag : 0) |
+                     (recovery.rolled_back ? rolled_back_flag : 0) |
+                     (recovery.diverged ? diverged_flag : 0) | file_identity);
   put_u64(bytes, XXH3_64bits(bytes.data(), bytes.size()));
   return bytes;
 }
 
 /// `made`: of the file that it was read from.
-result<recovery_state> decode_recovery_state(std::string_view bytes, std::uint32_t file_identity, const std::string& path) {
+result<recovery_state> decode_recovery_state(std::string_view bytes, std::uint32_t file_identity,
+                                             const std::string& path) {
   const failure corrupted{errc::corrupted, path + ": is damaged"};
   if (bytes.size() < fixed_bytes + 8 || get_u64(bytes.data()) != recovery_magic) return corrupted;
   const auto version = get_u32(bytes.data() + 8);
@@ -73,7 +76,8 @@ result<recovery_state> decode_recovery_state(std::string_view bytes, std::uint32
   found.witness = (flags & witness_flag) != 0;
   found.rolled_back = (flags & rolled_back_flag) != 0;
   found.diverged = (flags & diverged_flag) != 0;
-  found.is_copy = file_identity != 0 && (flags & file_identity_mask) != 0 && (flags & file_identity_mask) != file_identity;
+  found.is_copy = file_identity != 0 && (flags & file_identity_mask) != 0 &&
+                  (flags & file_identity_mask) != file_identity;
   return found;
 }
 
@@ -82,22 +86,27 @@ result<recovery_state> decode_recovery_state(std::string_view bytes, std::uint32
 result<recovery_state> load_recovery_state(disk& storage, const std::string& path) {
   auto opened = storage.open(path, open_mode::read);
   if (!opened) return opened.error();
-  std::string bytes(fixed_bytes + initial_members_max * initial_member_bytes + boot_and_flags_bytes + 9, '\0');
+  std::string bytes(
+      fixed_bytes + initial_members_max * initial_member_bytes + boot_and_flags_bytes + 9, '\0');
   auto bytes_read = (*opened)->read_at(0, std::as_writable_bytes(std::span{bytes}));
   if (!bytes_read) return bytes_read.error();
-  return decode_recovery_state(std::string_view{bytes}.substr(0, *bytes_read), file_id_of(**opened) & file_identity_mask, path);
+  return decode_recovery_state(std::string_view{bytes}.substr(0, *bytes_read),
+                               file_id_of(**opened) & file_identity_mask, path);
 }
 
-status store_recovery_state(disk& storage, const std::string& path, const recovery_state& recovery) {
-  return replace_file(storage, path,
-                      [&](const file& target) { return encode_recovery_state(recovery, file_id_of(target) & file_identity_mask); });
+status store_recovery_state(disk& storage, const std::string& path,
+                            const recovery_state& recovery) {
+  return replace_file(storage, path, [&](const file& target) {
+    return encode_recovery_state(recovery, file_id_of(target) & file_identity_mask);
+  });
 }
 
 std::optional<recovery_state> read_recovery_state(message::RecoveryStateReply::Reader reply) {
   const auto kind = reply.getKind();
   if (kind < 1 || kind > 3) return std::nullopt;
   recovery_state found{static_cast<recovery_kind>(kind), reply.getDiskId(), {}};
-  for (auto f : reply.getInitialMembers()) found.initial_members.push_back({{f.getNode()}, f.getDiskId()});
+  for (auto f : reply.getInitialMembers())
+    found.initial_members.push_back({{f.getNode()}, f.getDiskId()});
   return found;
 }
 
@@ -105,16 +114,18 @@ typed_handler recovery_state_handler(role_base* self) {
   return on<message::RecoveryStateRequest>([self](auto request, const sender& from) {
     if (self->is_ending()) return;
     const auto& local_state = self->store().recovery;
-    self->send_to<message::RecoveryStateReply>(from.node, [&](message::RecoveryStateReply::Builder reply) {
-      reply.setRequesterDiskId(request.getDiskId());
-      reply.setKind(static_cast<std::uint8_t>(local_state.kind));
-      reply.setDiskId(local_state.disk_id);
-      auto list = reply.initInitialMembers(static_cast<unsigned>(local_state.initial_members.size()));
-      for (unsigned i = 0; i < list.size(); ++i) {
-        list[i].setNode(local_state.initial_members[i].node.value);
-        list[i].setDiskId(local_state.initial_members[i].disk_id);
-      }
-    });
+    self->send_to<message::RecoveryStateReply>(
+        from.node, [&](message::RecoveryStateReply::Builder reply) {
+          reply.setRequesterDiskId(request.getDiskId());
+          reply.setKind(static_cast<std::uint8_t>(local_state.kind));
+          reply.setDiskId(local_state.disk_id);
+          auto list =
+              reply.initInitialMembers(static_cast<unsigned>(local_state.initial_members.size()));
+          for (unsigned i = 0; i < list.size(); ++i) {
+            list[i].setNode(local_state.initial_members[i].node.value);
+            list[i].setDiskId(local_state.initial_members[i].disk_id);
+          }
+        });
   });
 }
 
@@ -139,24 +150,32 @@ void persist_recovery_state(role_base* self, recovery_state next, std::function<
 
 namespace rules {
 
-std::vector<initial_member> find_initial_members(node_id self, const recovery_state& local_state,
-                                   const std::map<node_id, recovery_state>& peer_states) {
+std::vector<initial_member> find_initial_members(
+    node_id self, const recovery_state& local_state,
+    const std::map<node_id, recovery_state>& peer_states) {
   const initial_member local_member{self, local_state.disk_id};
   for (const auto& [node, peer_state] : peer_states) {
     const auto& members = peer_state.initial_members;
-    if (peer_state.can_vote() && std::find(members.begin(), members.end(), local_member) != members.end()) return members;
+    if (peer_state.can_vote() &&
+        std::find(members.begin(), members.end(), local_member) != members.end())
+      return members;
   }
   return {};
 }
 
 bootstrap_decision decide_bootstrap(node_id self, const recovery_state& local_state,
-                        const std::map<node_id, recovery_state>& peer_states, std::size_t member_count) {
-  if (!find_initial_members(self, local_state, peer_states).empty()) return bootstrap_decision::join;
+                                    const std::map<node_id, recovery_state>& peer_states,
+                                    std::size_t member_count) {
+  if (!find_initial_members(self, local_state, peer_states).empty())
+    return bootstrap_decision::join;
   const bool exists = std::any_of(peer_states.begin(), peer_states.end(), [](const auto& each) {
     return each.second.kind != recovery_kind::fresh;
   });
-  if (exists) return mutant(bug::votes_after_disk_loss) ? bootstrap_decision::bootstrap : bootstrap_decision::recover;
-  return peer_states.size() + 1 >= member_count ? bootstrap_decision::bootstrap : bootstrap_decision::wait;
+  if (exists)
+    return mutant(bug::votes_after_disk_loss) ? bootstrap_decision::bootstrap
+                                              : bootstrap_decision::recover;
+  return peer_states.size() + 1 >= member_count ? bootstrap_decision::bootstrap
+                                                : bootstrap_decision::wait;
 }
 
 }  // namespace rules

@@ -51,18 +51,21 @@ struct initial_member {
 
 struct recovery_state {
   recovery_kind kind = recovery_kind::member;
-  std::uint64_t disk_id = 0;         ///< the directory's own number; 0: unknown (tests)
+  std::uint64_t disk_id = 0;                    ///< the directory's own number; 0: unknown (tests)
   std::vector<initial_member> initial_members;  ///< of the group, when this replica founded it
-  bool votes_intact = false;       ///< recovering: only entries may be forgotten
-  bool rolled_back = false;         ///< recovering: it is as it was once, votes may be forgotten too
-  std::uint64_t boot_id = 0;         ///< disk::boot() while what was told may not be synced; 0: it is
-  bool diverged = false;         ///< recovering: what is here is to be set aside, see truncation_journal.hpp
-  bool witness = false;           ///< its entries are without data: it is never more than a witness
-  bool is_copy = false;            ///< as read: the file is a copy, and may be older than the log
+  bool votes_intact = false;                    ///< recovering: only entries may be forgotten
+  bool rolled_back = false;   ///< recovering: it is as it was once, votes may be forgotten too
+  std::uint64_t boot_id = 0;  ///< disk::boot() while what was told may not be synced; 0: it is
+  bool diverged =
+      false;  ///< recovering: what is here is to be set aside, see truncation_journal.hpp
+  bool witness = false;  ///< its entries are without data: it is never more than a witness
+  bool is_copy = false;  ///< as read: the file is a copy, and may be older than the log
 
   /// It has everything that it acknowledged.
   bool counts_for_quorum() const { return kind == recovery_kind::member; }
-  bool is_uncertain() const { return kind == recovery_kind::recovering && (votes_intact || rolled_back); }
+  bool is_uncertain() const {
+    return kind == recovery_kind::recovering && (votes_intact || rolled_back);
+  }
   bool can_vote() const { return counts_for_quorum() || is_uncertain(); }
   /// It has everything that it acknowledged, again.
   void admit() {
@@ -93,18 +96,20 @@ std::optional<recovery_state> read_recovery_state(message::RecoveryStateReply::R
 namespace rules {
 
 enum class bootstrap_decision : unsigned char {
-  wait,   ///< not all members have answered
+  wait,       ///< not all members have answered
   bootstrap,  ///< all are fresh
-  join,   ///< another founded the group with this very directory
+  join,       ///< another founded the group with this very directory
   recover,
 };
 /// `answers` of the other members, the newest of each.
 bootstrap_decision decide_bootstrap(node_id self, const recovery_state& local_state,
-                        const std::map<node_id, recovery_state>& peer_states, std::size_t member_count);
+                                    const std::map<node_id, recovery_state>& peer_states,
+                                    std::size_t member_count);
 
 /// The founders that another one has noted, this very directory among them; empty: none has.
-std::vector<initial_member> find_initial_members(node_id self, const recovery_state& local_state,
-                                   const std::map<node_id, recovery_state>& peer_states);
+std::vector<initial_member> find_initial_members(
+    node_id self, const recovery_state& local_state,
+    const std::map<node_id, recovery_state>& peer_states);
 
 /// How many voters that are not recovering, the leader among them, must confirm a leadership so
 /// that no vote which a lost disk has forgotten can have made a newer leader: they and

@@ -1,10 +1,10 @@
 #include "actors/leader_follower/recovery/rollback_detector.hpp"
 
-#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/follower.hpp"
 #include "actors/leader_follower/leader.hpp"
-#include "runtime/mutants.hpp"
+#include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 
@@ -31,10 +31,12 @@ bool is_rolled_back(const change_log& log, const log_position& durable) {
   return log.epoch_at(durable.index) != durable.epoch;
 }
 
-std::optional<durable_mark> new_mark(const durable_mark* previous, node_id node, std::uint64_t incarnation,
-                                  const log_position& match, log_index next) {
+std::optional<durable_mark> new_mark(const durable_mark* previous, node_id node,
+                                     std::uint64_t incarnation, const log_position& match,
+                                     log_index next) {
   if (incarnation == 0) return std::nullopt;
-  if (previous == nullptr || previous->incarnation != incarnation) return durable_mark{node, incarnation, next, match};
+  if (previous == nullptr || previous->incarnation != incarnation)
+    return durable_mark{node, incarnation, next, match};
   const bool recorded = previous->durable.index >= previous->announced_index;
   if (recorded || match.index < previous->announced_index) return std::nullopt;
   return durable_mark{node, incarnation, previous->announced_index, match};
@@ -70,7 +72,8 @@ std::vector<durable_mark> new_marks(const leader_actor& self) {
 }
 
 /// The entry that this disk has had and lacks; none: it has all.
-log_index find_missing_entry(const role_base& self, capnp::List<message::DurablePosition>::Reader positions) {
+log_index find_missing_entry(const role_base& self,
+                             capnp::List<message::DurablePosition>::Reader positions) {
   for (auto each : positions)
     if (each.getNode() == self.node().id.value &&
         rules::is_rolled_back(*self.store().log, {{each.getEpoch()}, {each.getIndex()}}))
@@ -84,7 +87,8 @@ std::vector<durable_position> positions_from_log(const role_base& self) {
   std::vector<durable_position> positions;
   for (const auto node : self.configuration().voters()) {
     const auto* mark = self.store().marks.find(node);
-    if (mark != nullptr && !mark->durable.index.is_none()) positions.push_back({node, mark->durable});
+    if (mark != nullptr && !mark->durable.index.is_none())
+      positions.push_back({node, mark->durable});
   }
   return positions;
 }
@@ -113,10 +117,12 @@ void tick(leader_actor* self) {
   commit_pipeline::propose(self, content);
 }
 
-bool check_local_disk(follower_actor* self, capnp::List<message::DurablePosition>::Reader positions) {
+bool check_local_disk(follower_actor* self,
+                      capnp::List<message::DurablePosition>::Reader positions) {
   auto& s = self->state;
   if (s.rollback_pending) return false;
-  if (!self->store().recovery.counts_for_quorum() || mutant(bug::rolled_back_disk_trusted)) return true;
+  if (!self->store().recovery.counts_for_quorum() || mutant(bug::rolled_back_disk_trusted))
+    return true;
   const auto missing = find_missing_entry(*self, positions);
   if (missing.is_none()) return true;
   coverage_mark(coverage_point::disk_rolled_back);
@@ -135,4 +141,4 @@ bool check_local_disk(follower_actor* self, capnp::List<message::DurablePosition
   return false;
 }
 
-}  // namespace understudy::marking
+}  // namespace understudy::rollback_detector

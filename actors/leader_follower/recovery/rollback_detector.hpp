@@ -6,8 +6,8 @@
 /// two marks into the log: one names the run; the other, once the replica has the entry of the
 /// first, says so. Whoever has that entry in its log then knows that this disk had got there since
 /// that start. Leaders say so with their beats, candidates when they ask for votes, and a replica
-/// that lacks what it has had is recovering, see recovery_state.hpp. Nobody notices a disk that went back
-/// to a moment after the newest mark that is left. Snapshots keep no marks.
+/// that lacks what it has had is recovering, see recovery_state.hpp. Nobody notices a disk that
+/// went back to a moment after the newest mark that is left. Snapshots keep no marks.
 ///
 /// Invariant: a mark stays true when its entry is cut, so none is ever taken back.
 
@@ -26,7 +26,7 @@ namespace understudy {
 struct durable_mark {
   node_id node;
   std::uint64_t incarnation = 0;
-  log_index announced_index;     ///< the entry that named this run first
+  log_index announced_index;    ///< the entry that named this run first
   rules::log_position durable;  ///< this entry was durable there
 };
 
@@ -48,8 +48,9 @@ bool is_rolled_back(const change_log& log, const log_position& durable);
 
 /// What is to be told of a disk that has the log up to `match`, by the entry `next`; nullopt:
 /// nothing new.
-std::optional<durable_mark> new_mark(const durable_mark* previous, node_id node, std::uint64_t incarnation,
-                                  const log_position& match, log_index next);
+std::optional<durable_mark> new_mark(const durable_mark* previous, node_id node,
+                                     std::uint64_t incarnation, const log_position& match,
+                                     log_index next);
 
 }  // namespace rules
 
@@ -81,7 +82,8 @@ void tick(leader_actor* self);
 
 /// False: this disk lacks what it has had. Then the replica becomes recovering, durably, and takes
 /// nothing until it is.
-bool check_local_disk(follower_actor* self, capnp::List<message::DurablePosition>::Reader positions);
+bool check_local_disk(follower_actor* self,
+                      capnp::List<message::DurablePosition>::Reader positions);
 
-}  // namespace marking
+}  // namespace rollback_detector
 }  // namespace understudy

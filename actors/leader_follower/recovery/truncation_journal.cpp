@@ -3,8 +3,8 @@
 #include "actors/leader_follower/follower.hpp"
 #include "actors/leader_follower/replication/entry.hpp"
 #include "messages/text.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
 #include <algorithm>
@@ -81,9 +81,9 @@ std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
 
 namespace rules {
 
-loss_state loss_state_from_snapshot(const loss_key& key, session_id session, request_sequence sequence,
-                             log_index snapshot_index, const epoch_history& history,
-                             const client_sessions& sessions) {
+loss_state loss_state_from_snapshot(const loss_key& key, session_id session,
+                                    request_sequence sequence, log_index snapshot_index,
+                                    const epoch_history& history, const client_sessions& sessions) {
   const bool covered = key.index <= snapshot_index;
   const auto committed = covered ? history.epoch_at(key.index) : std::nullopt;
   if (committed == key.epoch) return loss_state::SURVIVED;
@@ -130,7 +130,7 @@ class surviving_records {
     }
     const bool is_put = c.kind == change_kind::put;
     overlay_.insert_or_assign(std::move(c.key),
-                            is_put ? std::optional{std::move(c.value)} : std::nullopt);
+                              is_put ? std::optional{std::move(c.value)} : std::nullopt);
   }
   record_bytes get(const std::string& key) const {
     const auto it = overlay_.find(key);
@@ -143,13 +143,14 @@ class surviving_records {
   bool cleared_ = false;
 };
 
-std::vector<loss> unjournaled_losses_after(follower_actor* self, log_index last, const std::string& reason) {
+std::vector<loss> unjournaled_losses_after(follower_actor* self, log_index last,
+                                           const std::string& reason) {
   const auto& store = self->store();
   std::vector<loss> found;
   for (const auto& entry : store.unapplied) {
     if (entry.index <= last) continue;
-    for (auto& lost :
-         losses_of(entry, self->group().service.name(), self->group().partition, self->node(), reason))
+    for (auto& lost : losses_of(entry, self->group().service.name(), self->group().partition,
+                                self->node(), reason))
       if (!store.losses->contains(lost.key)) found.push_back(std::move(lost));
   }
   if (found.empty()) return found;
@@ -186,7 +187,7 @@ void report_losses(follower_actor* self, const std::vector<loss>& journaled) {
 }  // namespace
 
 bool ensure_journaled_after(follower_actor* self, log_index last, const std::string& reason,
-                 std::function<void(bool journaled)> on_done) {
+                            std::function<void(bool journaled)> on_done) {
   auto& s = self->state;
   if (!self->store().losses) return true;
   auto found = unjournaled_losses_after(self, last, reason);
@@ -239,12 +240,13 @@ void journal_from(follower_actor* self, log_index first, const std::string& reas
                        }
                      const auto next = entries->back().index.next();
                      if (found.empty()) return journal_from(self, next, reason);
-                     self->store().losses->add(std::move(found),
-                                               [self, next, reason](result<std::vector<loss>> journaled) {
-                                                 if (self->is_ending()) return;
-                                                 if (journaled) report_losses(self, *journaled);
-                                                 journal_from(self, next, reason);
-                                               });
+                     self->store().losses->add(
+                         std::move(found),
+                         [self, next, reason](result<std::vector<loss>> journaled) {
+                           if (self->is_ending()) return;
+                           if (journaled) report_losses(self, *journaled);
+                           journal_from(self, next, reason);
+                         });
                    });
 }
 
@@ -269,4 +271,4 @@ void handle_divergence(follower_actor* self, log_index first) {
   journal_from(self, from, "committed here; " + leader + " does not have it");
 }
 
-}  // namespace understudy::losing
+}  // namespace understudy::truncation_journal

@@ -12,10 +12,10 @@
 #include "actors/leader_follower/recovery/epoch_history.hpp"
 #include "actors/leader_follower/requests/client_sessions.hpp"
 #include "actors/leader_follower/roles.hpp"
-#include "runtime/storage/log/change_log.hpp"
-#include "runtime/storage/loss_journal/loss.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/partition.hpp"
+#include "runtime/storage/log/change_log.hpp"
+#include "runtime/storage/loss_journal/loss.hpp"
 
 #include <functional>
 #include <string>
@@ -33,9 +33,9 @@ namespace rules {
 /// What a loss is, as far as a snapshot up to `end` can tell: its epochs and sessions. Uncertain:
 /// the request was executed since, and may have changed nothing this time; or it may have been, and
 /// its outcome is forgotten.
-loss_state loss_state_from_snapshot(const loss_key& key, session_id session, request_sequence sequence,
-                             log_index snapshot_index, const epoch_history& history,
-                             const client_sessions& sessions);
+loss_state loss_state_from_snapshot(const loss_key& key, session_id session,
+                                    request_sequence sequence, log_index snapshot_index,
+                                    const epoch_history& history, const client_sessions& sessions);
 
 }  // namespace rules
 
@@ -45,12 +45,12 @@ namespace truncation_journal {
 /// `then(noted)` is called afterwards, unless the role is over by then; noted: false when the disk
 /// is full. While something is being noted already, `then` waits for that.
 bool ensure_journaled_after(follower_actor* self, log_index last, const std::string& reason,
-                 std::function<void(bool journaled)> on_done);
+                            std::function<void(bool journaled)> on_done);
 
 /// The leader lacks what is committed here, from entry `first` on: too many disks were lost or went
 /// back in time. This replica may have the last copy, so nothing is cut: the entries are noted as
 /// lost, its files are kept under other names, and it is rebuilt from the leader.
 void handle_divergence(follower_actor* self, log_index first);
 
-}  // namespace losing
+}  // namespace truncation_journal
 }  // namespace understudy

@@ -4,8 +4,8 @@
 #include "actors/leader_follower/membership/conf_change.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/replication/replicator.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -22,7 +22,8 @@ void step_down_after_removal(leader_actor* self) {
   if (std::exchange(self->state.conf_changes.self_removed, true)) return;
   replicator::broadcast_heartbeat(self);
   self->defer([self] {
-    if (!self->is_ending()) self->transition_to(role::follower, "this node was removed from the group");
+    if (!self->is_ending())
+      self->transition_to(role::follower, "this node was removed from the group");
   });
 }
 
@@ -44,7 +45,8 @@ constexpr duration group_commit_delay_max = 2ms;
 bool defer_for_group_commit(leader_actor* self) {
   auto& s = self->state;
   if (s.backlog.entries.empty() || !s.pending_replies.has_quorum_waiters()) return false;
-  if (s.pending_replies.has_async_waiters() || s.linger.released_index < self->log().last_index()) return false;
+  if (s.pending_replies.has_async_waiters() || s.linger.released_index < self->log().last_index())
+    return false;
   const auto remaining = group_commit_delay_max - (self->now() - s.flush.last_append_at);
   if (remaining <= duration{0}) return false;
   if (!std::exchange(s.flush.timer_armed, true))
@@ -106,7 +108,7 @@ void release_replies(leader_actor* self) {
   if (s.pending_replies.empty()) return;
   const auto commit = self->store().commit;
   const reply_watermarks watermarks{self->log().last_index(), self->log().durable_index(), commit,
-                            in_sync::min_match(self), s.rounds.confirmed};
+                                    in_sync::min_match(self), s.rounds.confirmed};
   s.pending_replies.release(watermarks, [&](const pending_reply& reply) {
     if (reply.index > commit) coverage_mark(coverage_point::replied_before_commit);
     send_reply(self, reply);
@@ -116,9 +118,11 @@ void release_replies(leader_actor* self) {
 void advance_commit(leader_actor* self) {
   auto& s = self->state;
   const auto index = replicator::committable_index(self);
-  if (index && self->store().commit.next() < s.epoch_start_index) coverage_mark(coverage_point::old_epoch_committed);
-  self->store().commit_up_to(index.value_or(log_index{}),
-                             [&](const log_entry& entry) { s.uncommitted->on_applied(entry.index); });
+  if (index && self->store().commit.next() < s.epoch_start_index)
+    coverage_mark(coverage_point::old_epoch_committed);
+  self->store().commit_up_to(index.value_or(log_index{}), [&](const log_entry& entry) {
+    s.uncommitted->on_applied(entry.index);
+  });
   if (index && !s.backlog.entries.empty()) {
     while (!s.backlog.entries.empty() && s.backlog.entries.front().first <= *index) {
       s.backlog.bytes -= s.backlog.entries.front().second;
@@ -185,18 +189,17 @@ batch_limits current_limits(leader_actor* self) {
   const auto has_room = [self](std::uint64_t bytes) {
     return self->log().has_room(self->state.batch->bytes() + bytes);
   };
-  return {
-      .available_bytes = available_bytes(self),
-      .entry_bytes = limits.entry_bytes,
-      .request_bytes = limits.request_changes_bytes(),
-      .reply_bytes = 2 * limits.frame_bytes,
-      .disk_full = self->log().is_full(),
-      .reserve_bytes = has_room(2 * reserve) ? reserve : 0,
-      .has_spare_reserve = has_room(limits.log.segment_bytes / 2),
-      .stopping = self->state.transfer.has_value() && !mutant(bug::serves_during_transfer)};
+  return {.available_bytes = available_bytes(self),
+          .entry_bytes = limits.entry_bytes,
+          .request_bytes = limits.request_changes_bytes(),
+          .reply_bytes = 2 * limits.frame_bytes,
+          .disk_full = self->log().is_full(),
+          .reserve_bytes = has_room(2 * reserve) ? reserve : 0,
+          .has_spare_reserve = has_room(limits.log.segment_bytes / 2),
+          .stopping = self->state.transfer.has_value() && !mutant(bug::serves_during_transfer)};
 }
 
-}  // namespace understudy::committing
+}  // namespace understudy::commit_pipeline
 
 namespace understudy::append_linger {
 
@@ -214,7 +217,8 @@ constexpr std::size_t linger_bytes_max = 64u << 10;
 
 bool is_due(leader_actor* self) {
   const auto& s = self->state;
-  return s.pending_replies.has_quorum_waiters() || s.transfer || s.linger.bytes > linger_bytes_max ||
+  return s.pending_replies.has_quorum_waiters() || s.transfer ||
+         s.linger.bytes > linger_bytes_max ||
          self->now() - s.linger.last_sent_at >= linger_interval;
 }
 
@@ -244,4 +248,4 @@ void flush_if_due(leader_actor* self) {
   arm_timer(self);
 }
 
-}  // namespace understudy::gathering
+}  // namespace understudy::append_linger

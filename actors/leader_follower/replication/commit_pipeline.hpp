@@ -37,12 +37,12 @@ void enqueue_reply(leader_actor* self, pending_reply reply);
 
 batch_limits current_limits(leader_actor* self);
 
-}  // namespace committing
+}  // namespace commit_pipeline
 
 /// When the present turn ends.
 struct flush_state {
-  bool scheduled = false;  ///< with what the actor has to handle now
-  bool timer_armed = false;      ///< one that ends it runs
+  bool scheduled = false;     ///< with what the actor has to handle now
+  bool timer_armed = false;   ///< one that ends it runs
   time_point last_append_at;  ///< when the last turn's entry was
 };
 
@@ -53,10 +53,10 @@ struct commit_backlog {
 
 /// Which entries the followers are not sent yet.
 struct linger_state {
-  log_index released_index;     ///< they are sent what there is up to here
-  std::size_t bytes = 0;  ///< after it
-  time_point last_sent_at;     ///< when everything was sent the last time
-  bool timer_armed = false;     ///< one runs
+  log_index released_index;  ///< they are sent what there is up to here
+  std::size_t bytes = 0;     ///< after it
+  time_point last_sent_at;   ///< when everything was sent the last time
+  bool timer_armed = false;  ///< one runs
 };
 
 /// When followers are sent new entries: at once where a client waits until they have them, else
@@ -68,5 +68,5 @@ void flush(leader_actor* self);
 /// To be called at the end of a turn.
 void flush_if_due(leader_actor* self);
 
-}  // namespace gathering
+}  // namespace append_linger
 }  // namespace understudy

@@ -25,7 +25,8 @@ log_index majority_match(std::vector<log_index> matches);
 
 /// Only entries of the leader's own epoch are committed by counting (3.6.2).
 inline bool can_commit(log_index candidate, log_index commit,
-                       std::optional<understudy::epoch> candidate_epoch, understudy::epoch current) {
+                       std::optional<understudy::epoch> candidate_epoch,
+                       understudy::epoch current) {
   if (mutant(bug::older_epoch_committed)) return candidate > commit;
   return candidate > commit && candidate_epoch == current;
 }
@@ -52,7 +53,8 @@ struct reply_watermarks {
 
 inline bool can_release(const pending_reply& reply, const reply_watermarks& watermarks) {
   if (reply.mode == acknowledgement::async)
-    return reply.index <= (mutant(bug::async_reply_before_durable) ? watermarks.written : watermarks.durable);
+    return reply.index <=
+           (mutant(bug::async_reply_before_durable) ? watermarks.written : watermarks.durable);
   const bool committed = reply.index <= watermarks.commit || mutant(bug::replied_before_commit);
   if (!committed || reply.round > watermarks.round) return false;
   return reply.mode == acknowledgement::quorum || reply.index <= watermarks.in_sync;

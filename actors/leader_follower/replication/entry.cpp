@@ -1,9 +1,10 @@
 #include "actors/leader_follower/replication/entry.hpp"
 
+#include <understudy/record.hpp>
+
 #include "messages/frame.hpp"
 #include "messages/memory.hpp"
 #include "messages/text.hpp"
-#include <understudy/record.hpp>
 
 #include <algorithm>
 #include <cstring>
@@ -90,7 +91,8 @@ std::size_t encoded_words(const entry_content& content) {
   return words + content.sessions.size() * 3 + content.marks.size() * 5;
 }
 
-void encode_async_requests(capnp::List<message::AsyncRequest>::Builder list, const entry_content& content) {
+void encode_async_requests(capnp::List<message::AsyncRequest>::Builder list,
+                           const entry_content& content) {
   for (unsigned i = 0; i < list.size(); ++i) {
     const auto& from = content.async_requests[i];
     auto to = list[i];
@@ -100,8 +102,9 @@ void encode_async_requests(capnp::List<message::AsyncRequest>::Builder list, con
     to.setType(from.type);
     const bool changed = from.changes_begin < content.changes.size();
     const auto full_body = content.body_of(from);
-    const auto shared = changed ? find_shared_range(full_body, content.changes[from.changes_begin].value)
-                              : shared_range{};
+    const auto shared =
+        changed ? find_shared_range(full_body, content.changes[from.changes_begin].value)
+                : shared_range{};
     auto body = to.initBody(static_cast<unsigned>(full_body.size() - shared.size));
     full_body.copy(reinterpret_cast<char*>(body.begin()), shared.request_offset);
     full_body.substr(shared.request_offset + shared.size)
@@ -125,7 +128,7 @@ void encode_members(capnp::List<message::GroupMember>::Builder list,
 }
 
 void encode_durable_marks(capnp::List<message::DurableMark>::Builder list,
-                  const std::vector<durable_mark>& marks) {
+                          const std::vector<durable_mark>& marks) {
   for (unsigned i = 0; i < list.size(); ++i) {
     list[i].setNode(marks[i].node.value);
     list[i].setIncarnation(marks[i].incarnation);
@@ -180,7 +183,8 @@ class entry_builder final : public capnp::MessageBuilder {
     return {static_cast<capnp::word*>(pool_allocate(count * sizeof(capnp::word))), pool_free};
   }
   kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override {
-    const auto count = std::max<std::size_t>(first_segment_ ? 2 * words_hint_ : words_hint_, words_min);
+    const auto count =
+        std::max<std::size_t>(first_segment_ ? 2 * words_hint_ : words_hint_, words_min);
     auto words = allocate_words(count + 1);  // the segment table comes before the first one
     std::memset(words.get(), 0, (count + 1) * sizeof(capnp::word));
     auto* begin = words.get() + 1;
@@ -203,7 +207,8 @@ log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_con
   root.setCreatedMillis(content.created_ms);
   root.setLeader(content.leader.value);
   if (!content.async_requests.empty())
-    encode_async_requests(root.initAsyncRequests(static_cast<unsigned>(content.async_requests.size())), content);
+    encode_async_requests(
+        root.initAsyncRequests(static_cast<unsigned>(content.async_requests.size())), content);
   if (!content.changes.empty())
     encode_changes(root.initChanges(static_cast<unsigned>(content.changes.size())),
                    content.changes);
@@ -226,7 +231,8 @@ log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_con
     encode_members(root.initMembers(static_cast<unsigned>(content.members.size())),
                    content.members);
   if (!content.marks.empty())
-    encode_durable_marks(root.initDurableMarks(static_cast<unsigned>(content.marks.size())), content.marks);
+    encode_durable_marks(root.initDurableMarks(static_cast<unsigned>(content.marks.size())),
+                         content.marks);
   return {index, epoch, message.finish()};
 }
 
@@ -256,7 +262,8 @@ std::optional<std::string> body_of(message::AsyncRequest::Reader request,
   std::string body{text_of(request.getBody())};
   const std::size_t size = request.getSharedSize();
   if (size == 0) return body;
-  if (request.getSharedChangeIndex() >= changes.size() || request.getSharedBodyOffset() > body.size())
+  if (request.getSharedChangeIndex() >= changes.size() ||
+      request.getSharedBodyOffset() > body.size())
     return std::nullopt;
   const auto change = changes[request.getSharedChangeIndex()];
   const std::size_t from = request.getSharedValueOffset();

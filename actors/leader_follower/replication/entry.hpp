@@ -2,11 +2,11 @@
 /// A log entry's content: what one batch of requests changed, and their outcomes. Encoded
 /// once by the leader; the same bytes go over the wire, into every log, and are applied.
 
-#include "actors/leader_follower/recovery/rollback_detector.hpp"
 #include "actors/leader_follower/membership/configuration.hpp"
+#include "actors/leader_follower/recovery/rollback_detector.hpp"
 #include "messages/frame.hpp"
-#include "runtime/storage/log/change_log.hpp"
 #include "runtime/service/request_changes.hpp"
+#include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <capnp/serialize.h>
@@ -50,14 +50,15 @@ struct entry_content {
   std::deque<request_outcome> outcomes;
   std::vector<session_update> sessions;
   std::vector<async_request> async_requests;
-  std::string async_bodies;                 ///< of the early ones: Cap'n Proto stream messages
+  std::string async_bodies;           ///< of the early ones: Cap'n Proto stream messages
   std::vector<group_member> members;  ///< a new configuration, unless empty
   std::vector<durable_mark> marks;
   std::int64_t created_ms = 0;  ///< by the group's time
-  node_id leader;            ///< that makes the entry
+  node_id leader;               ///< that makes the entry
 
   std::string_view body_of(const async_request& request) const {
-    return std::string_view{async_bodies}.substr(request.body_begin, request.body_end - request.body_begin);
+    return std::string_view{async_bodies}.substr(request.body_begin,
+                                                 request.body_end - request.body_begin);
   }
   bool empty() const {
     return changes.empty() && outcomes.empty() && sessions.empty() && members.empty() &&
@@ -113,7 +114,8 @@ struct shared_range {
 /// the longest that there is.
 shared_range find_shared_range(std::string_view request, std::string_view record);
 
-/// So much is not copied into the next message, but referred to. Less is: a message has few segments.
+/// So much is not copied into the next message, but referred to. Less is: a message has few
+/// segments.
 constexpr std::size_t zero_copy_bytes_min = 1u << 20;
 
 /// Takes an entry as it came in the frame of an AppendRequest. One that is most of the frame stays

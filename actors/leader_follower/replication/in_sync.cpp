@@ -1,8 +1,8 @@
 #include "actors/leader_follower/replication/in_sync.hpp"
 
 #include "actors/leader_follower/leader.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 
@@ -12,7 +12,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-void report_change(leader_actor* self, const follower_progress& follower, sync_change change, duration lag) {
+void report_change(leader_actor* self, const follower_progress& follower, sync_change change,
+                   duration lag) {
   const auto& node = self->node();
   const bool left = change == sync_change::left;
   coverage_mark(left ? coverage_point::in_sync_shrunk : coverage_point::in_sync_expanded);
@@ -41,7 +42,8 @@ void report_change(leader_actor* self, const follower_progress& follower, sync_c
 void update_gauge(leader_actor* self) {
   if (!self->node().metrics) return;
   const auto& followers = self->state.followers;
-  const auto in_sync_count = std::count_if(followers.begin(), followers.end(), [](auto& f) { return f.sync.in_sync; });
+  const auto in_sync_count =
+      std::count_if(followers.begin(), followers.end(), [](auto& f) { return f.sync.in_sync; });
   self->node()
       .metrics
       ->make_gauge("understudy_in_sync_followers",
@@ -60,8 +62,9 @@ bool update_set(leader_actor* self) {
   for (auto& f : s.followers) {
     update(self, f);
     const auto last_contact = std::max(f.last_contact, s.started_at);
-    const auto change = f.sync.evaluate(last_contact, self->now(), self->group().acknowledge.in_sync_lag,
-                                   f.is_voter && !f.witness && !f.recovering);
+    const auto change =
+        f.sync.evaluate(last_contact, self->now(), self->group().acknowledge.in_sync_lag,
+                        f.is_voter && !f.witness && !f.recovering);
     if (change == sync_change::none) continue;
     report_change(self, f, change, f.sync.lag(last_contact, self->now()));
     changed = true;

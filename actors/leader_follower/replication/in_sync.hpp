@@ -21,10 +21,11 @@ enum class sync_change : unsigned char { none, left, rejoined };
 struct lag_tracker {
   bool in_sync = true;
   time_point caught_up_at;  ///< it had everything that there was then
-  log_index sampled_index;        ///< the end of the log when it was marked
+  log_index sampled_index;  ///< the end of the log when it was marked
   time_point sampled_at;
 
-  explicit lag_tracker(time_point started_at = {}) : caught_up_at(started_at), sampled_at(started_at) {}
+  explicit lag_tracker(time_point started_at = {})
+      : caught_up_at(started_at), sampled_at(started_at) {}
 
   /// `match`: durable there; `last`: the end of the leader's log.
   void update(log_index match, log_index last, time_point now) {
@@ -44,7 +45,9 @@ struct lag_tracker {
     sampled_at = std::min(now, sampled_at + pause);
   }
 
-  duration lag(time_point last_contact, time_point now) const { return now - std::min(caught_up_at, last_contact); }
+  duration lag(time_point last_contact, time_point now) const {
+    return now - std::min(caught_up_at, last_contact);
+  }
 
   /// `counts`: it did not lose its disk. Comes back at half the bound, so that one which is just
   /// too slow does not come and go.

@@ -2,8 +2,8 @@
 
 #include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/replication/log_matching.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 
@@ -21,7 +21,9 @@ void fill_replica_state(follower_actor* self, message::AppendReply::Builder repl
   reply.setRecovering(!recovery.counts_for_quorum());
   reply.setVotesIntact(recovery.votes_intact);
   reply.setLastVoteIntact(self->store().last_vote_intact);
-  reply.setRequestsAdmission(recovery.votes_intact || (!recovery.counts_for_quorum() && self->now() - self->state.started_at > vote_expiry));
+  reply.setRequestsAdmission(
+      recovery.votes_intact ||
+      (!recovery.counts_for_quorum() && self->now() - self->state.started_at > vote_expiry));
   if (self->group().acknowledge.read_lease)
     reply.setLeaseGrantMicros(
         static_cast<std::uint32_t>(self->lease_grant_duration() / std::chrono::microseconds{1}));
@@ -32,13 +34,14 @@ void fill_replica_state(follower_actor* self, message::AppendReply::Builder repl
 bool prepare_truncation(follower_actor* self, log_index first_new) {
   if (self->state.journaling) return false;
   const auto reason = "leader " + self->name_of(self->leader()) + " of epoch " +
-                   to_string(self->epoch()) + " does not have it";
-  return truncation_journal::ensure_journaled_after(self, first_new.previous(), reason, [self, first_new](bool journaled) {
-    auto& s = self->state;
-    if (self->leader().is_none()) return;
-    const auto from = std::min(first_new, self->log().last_index().next());
-    send_rejection(self, self->leader(), from, s.round, !journaled);
-  });
+                      to_string(self->epoch()) + " does not have it";
+  return truncation_journal::ensure_journaled_after(
+      self, first_new.previous(), reason, [self, first_new](bool journaled) {
+        auto& s = self->state;
+        if (self->leader().is_none()) return;
+        const auto from = std::min(first_new, self->log().last_index().next());
+        send_rejection(self, self->leader(), from, s.round, !journaled);
+      });
 }
 
 void report_conf_change_reverted(follower_actor* self) {
@@ -52,9 +55,11 @@ void report_conf_change_reverted(follower_actor* self) {
 
 }  // namespace
 
-std::optional<append_request> read_request(message::AppendRequest::Reader request, const frame& from) {
-  append_request parsed{{request.getPreviousIndex()}, {request.getPreviousEpoch()}, {request.getCommit()},
-                request.getRound(),           request.getQuiesce(),           {}};
+std::optional<append_request> read_request(message::AppendRequest::Reader request,
+                                           const frame& from) {
+  append_request parsed{{request.getPreviousIndex()}, {request.getPreviousEpoch()},
+                        {request.getCommit()},        request.getRound(),
+                        request.getQuiesce(),         {}};
   auto expected = parsed.previous.next();
   auto last_epoch = parsed.previous_epoch;
   for (auto bytes : request.getEntries()) {
@@ -100,7 +105,8 @@ std::optional<log_index> append_entries(follower_actor* self, const append_reque
 
 log_index durable_match(follower_actor* self) {
   const auto durable = self->log().durable_index();
-  return mutant(bug::unverified_acknowledged) ? durable : std::min(durable, self->state.verified_index);
+  return mutant(bug::unverified_acknowledged) ? durable
+                                              : std::min(durable, self->state.verified_index);
 }
 
 void send_ack(follower_actor* self, node_id to, log_index match, std::uint64_t round) {
@@ -113,7 +119,8 @@ void send_ack(follower_actor* self, node_id to, log_index match, std::uint64_t r
   });
 }
 
-void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint64_t round, bool disk_full) {
+void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint64_t round,
+                    bool disk_full) {
   self->send_to<message::AppendReply>(to, [&](message::AppendReply::Builder body) {
     body.setRejected(true);
     body.setRejectHint(hint.value);
@@ -123,4 +130,4 @@ void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint6
   });
 }
 
-}  // namespace understudy::appending
+}  // namespace understudy::log_appender

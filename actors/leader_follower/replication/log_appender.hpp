@@ -23,7 +23,8 @@ struct append_request {
 
 /// Everything is read before anything is done. `from`: the frame that has the request. nullopt: the
 /// entries are no run of the log.
-std::optional<append_request> read_request(message::AppendRequest::Reader request, const frame& from);
+std::optional<append_request> read_request(message::AppendRequest::Reader request,
+                                           const frame& from);
 /// In the log.
 std::size_t log_bytes_of(const std::vector<log_entry>& entries);
 /// Appends what is new; cuts what conflicts. Returns the last index known to equal the leader's, or
@@ -34,6 +35,7 @@ log_index durable_match(follower_actor* self);
 
 void send_ack(follower_actor* self, node_id to, log_index match, std::uint64_t round);
 /// `hint`: where the leader had better go on.
-void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint64_t round, bool disk_full);
+void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint64_t round,
+                    bool disk_full);
 
-}  // namespace understudy::appending
+}  // namespace understudy::log_appender

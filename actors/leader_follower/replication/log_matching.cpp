@@ -1,28 +1,30 @@
 #include "actors/leader_follower/replication/log_matching.hpp"
 
 #include "actors/leader_follower/replication/commit_rules.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 #include <functional>
 
 namespace understudy::rules {
 
-append_verdict match_previous(const change_log& log, log_index previous, understudy::epoch previous_epoch,
-                              log_index commit) {
+append_verdict match_previous(const change_log& log, log_index previous,
+                              understudy::epoch previous_epoch, log_index commit) {
   if (mutant(bug::gap_accepted) && previous > log.last_index()) return {true, {}};
   if (previous > log.last_index()) coverage_mark(coverage_point::append_after_gap);
   if (previous > log.last_index()) return {false, log.last_index().next()};
   auto local_epoch = log.epoch_at(previous);
-  if (local_epoch && (*local_epoch == previous_epoch || mutant(bug::previous_epoch_unchecked))) return {true, {}};
+  if (local_epoch && (*local_epoch == previous_epoch || mutant(bug::previous_epoch_unchecked)))
+    return {true, {}};
   coverage_mark(coverage_point::append_conflict);
   // Skip back over the whole conflicting epoch at once, but not below what is committed, unless
   // that is what conflicts.
   const bool diverged = local_epoch && previous <= commit;
   const auto floor = diverged ? log_index{} : commit;
   auto conflict_start = previous;
-  while (local_epoch && conflict_start > floor && conflict_start > log.first_index() && log.epoch_at(conflict_start.previous()) == local_epoch)
+  while (local_epoch && conflict_start > floor && conflict_start > log.first_index() &&
+         log.epoch_at(conflict_start.previous()) == local_epoch)
     conflict_start = conflict_start.previous();
   return {false, std::max(std::max(conflict_start, floor.next()), log.first_index()),
           diverged && previous < log.first_index()};

@@ -19,8 +19,8 @@ struct append_verdict {
 };
 /// `commit` can conflict only when too many disks were lost: then the place is looked for where it
 /// begins.
-append_verdict match_previous(const change_log& log, log_index previous, understudy::epoch previous_epoch,
-                              log_index commit);
+append_verdict match_previous(const change_log& log, log_index previous,
+                              understudy::epoch previous_epoch, log_index commit);
 
 /// How many of the entries (the first at index `first`) are there already with the same epoch; the
 /// next one, if any, is new or conflicts. A repeated or late request so changes nothing.

@@ -18,30 +18,30 @@ namespace understudy {
 
 struct follower_progress {
   node_id node;
-  bool is_voter = true;        ///< its answers count
-  bool witness = false;     ///< it is sent entries and snapshots without data
-  bool leaving = false;     ///< removed: it is sent no more than that
-  bool removal_sent = false;        ///< leaving: that its removal is committed is on its way
-  log_index match;          ///< durable there
-  log_index next{1};        ///< what to send next
-  std::uint64_t round = 0;  ///< newest confirmed
+  bool is_voter = true;            ///< its answers count
+  bool witness = false;            ///< it is sent entries and snapshots without data
+  bool leaving = false;            ///< removed: it is sent no more than that
+  bool removal_sent = false;       ///< leaving: that its removal is committed is on its way
+  log_index match;                 ///< durable there
+  log_index next{1};               ///< what to send next
+  std::uint64_t round = 0;         ///< newest confirmed
   time_point last_contact;         ///< its last answer in this epoch
-  time_point acked_round_sent_at;      ///< when the newest round was sent that it has answered
-  time_point lease_granted_until;      ///< it votes for nobody else until then, by the leader's clock
-  time_point tracked_since;         ///< it is followed by this leader
+  time_point acked_round_sent_at;  ///< when the newest round was sent that it has answered
+  time_point lease_granted_until;  ///< it votes for nobody else until then, by the leader's clock
+  time_point tracked_since;        ///< it is followed by this leader
   bool probing = true;
-  bool probe_sent = false;           ///< probing, and one request is on its way
-  bool reading_log = false;           ///< old entries are being read from the disk for it
-  bool paused_for_space = false;              ///< it refused entries because its disk is full
-  bool disk_full = false;          ///< its disk is full, as its last answer says
-  std::uint64_t disk_id = 0;         ///< number of its data directory; 0: not heard yet
-  std::uint64_t incarnation = 0;          ///< of the replica, see rollback_detector.hpp; 0: not heard yet
+  bool probe_sent = false;        ///< probing, and one request is on its way
+  bool reading_log = false;       ///< old entries are being read from the disk for it
+  bool paused_for_space = false;  ///< it refused entries because its disk is full
+  bool disk_full = false;         ///< its disk is full, as its last answer says
+  std::uint64_t disk_id = 0;      ///< number of its data directory; 0: not heard yet
+  std::uint64_t incarnation = 0;  ///< of the replica, see rollback_detector.hpp; 0: not heard yet
   bool recovering = false;        ///< it lost its disk: counts for nothing until it is admitted
-  bool votes_lost = false;          ///< and did so under this leader, with the votes it gave
+  bool votes_lost = false;        ///< and did so under this leader, with the votes it gave
   std::uint64_t admission_round = 0;  ///< recovering: this round must be confirmed by others first
   log_index admission_index;          ///< and this entry be there
-  std::uint64_t quiesce_round = 0;  ///< newest in which it agreed to rest; 0: it does not
-  bool suspected = false;         ///< its node is, by the heartbeat monitor
+  std::uint64_t quiesce_round = 0;    ///< newest in which it agreed to rest; 0: it does not
+  bool suspected = false;             ///< its node is, by the heartbeat monitor
   std::size_t inflight_bytes = 0;
   lag_tracker sync;
 

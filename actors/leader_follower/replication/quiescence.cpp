@@ -2,8 +2,8 @@
 
 #include "actors/leader_follower/leader.hpp"
 #include "actors/leader_follower/replication/in_sync.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 
@@ -31,16 +31,18 @@ bool is_caught_up(leader_actor* self, const follower_progress& f) {
 bool is_idle(leader_actor* self) {
   const auto& s = self->state;
   const auto& store = self->store();
-  const bool nothing_pending = s.batch->empty() && s.pending_replies.empty() && s.snapshot_transfers.empty() && !s.transfer &&
-                     !s.conf_changes.pending && !s.conf_changes.self_removed && !s.rounds.requested;
+  const bool nothing_pending =
+      s.batch->empty() && s.pending_replies.empty() && s.snapshot_transfers.empty() &&
+      !s.transfer && !s.conf_changes.pending && !s.conf_changes.self_removed && !s.rounds.requested;
   const auto& preferred = s.balance.preferred;
-  const bool rebalancing = !preferred.is_none() && preferred != self->node().id && store.pinned_epoch != self->epoch();
+  const bool rebalancing =
+      !preferred.is_none() && preferred != self->node().id && store.pinned_epoch != self->epoch();
   const bool committed = store.commit == self->log().last_index();
   return nothing_pending && !rebalancing && !self->log().is_full() && self->log().is_idle() &&
          (committed || mutant(bug::quiesces_with_uncommitted)) && store.applied == store.commit &&
-         store.commit >= s.epoch_start_index && std::ranges::all_of(s.followers, [self](const follower_progress& f) {
-           return is_caught_up(self, f);
-         });
+         store.commit >= s.epoch_start_index &&
+         std::ranges::all_of(s.followers,
+                             [self](const follower_progress& f) { return is_caught_up(self, f); });
 }
 
 }  // namespace
@@ -85,7 +87,8 @@ void unquiesce(leader_actor* self) {
   for (auto& f : s.followers) {
     if (f.suspected) continue;
     f.last_contact = f.acked_round_sent_at = self->now();
-    if (mutant(bug::lease_renewed_by_quiescence)) f.lease_granted_until = self->now() + self->lease_grant_duration();
+    if (mutant(bug::lease_renewed_by_quiescence))
+      f.lease_granted_until = self->now() + self->lease_grant_duration();
     in_sync::update(self, f);
   }
   start_heartbeats(self);
@@ -109,4 +112,4 @@ dispatch_table unquiescing_handlers(leader_actor* self, std::vector<typed_handle
   return dispatch_table{std::move(handlers)};
 }
 
-}  // namespace understudy::quieting
+}  // namespace understudy::quiescence

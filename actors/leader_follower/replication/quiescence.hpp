@@ -28,9 +28,10 @@ namespace understudy {
 
 /// Of a group in which nothing is under way.
 struct quiescence_state {
-  unsigned idle_heartbeats = 0;        ///< in a row
-  std::uint64_t request_round = 0;  ///< the first round that asks the followers to rest; 0: none does
-  bool quiescent = false;             ///< all have agreed: there are no beats
+  unsigned idle_heartbeats = 0;  ///< in a row
+  std::uint64_t request_round =
+      0;                   ///< the first round that asks the followers to rest; 0: none does
+  bool quiescent = false;  ///< all have agreed: there are no beats
 };
 
 namespace quiescence {
@@ -54,5 +55,5 @@ void on_node_status(leader_actor* self, const node_status_changed& change);
 /// Handlers that wake the leader first, but for those that need not.
 dispatch_table unquiescing_handlers(leader_actor* self, std::vector<typed_handler> handlers);
 
-}  // namespace quieting
+}  // namespace quiescence
 }  // namespace understudy

@@ -5,9 +5,9 @@
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
 #include "messages/text.hpp"
+#include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/coverage.hpp"
 
 #include <algorithm>
 #include <array>
@@ -68,7 +68,7 @@ log_index unelectable_send_limit(leader_actor* self) {
 }
 
 encoded_append encode_append(leader_actor* self, log_index previous, std::vector<log_entry> entries,
-               const follower_progress& follower, bool overtakes = false) {
+                             const follower_progress& follower, bool overtakes = false) {
   if (!entries.empty() && is_unelectable(self, follower)) {
     const auto limit = unelectable_send_limit(self);
     std::erase_if(entries, [limit](const log_entry& entry) { return entry.index > limit; });
@@ -99,7 +99,9 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
         body.setQuiesce(self->state.quiescence.request_round != 0 && entries.empty());
         body.setWitness(follower.witness);
         body.setTimeMillis(self->group_time_ms());
-        if (entries.empty()) return rollback_detector::fill_positions(rollback_detector::positions_from_progress(*self), body);
+        if (entries.empty())
+          return rollback_detector::fill_positions(
+              rollback_detector::positions_from_progress(*self), body);
         set_entries(body, entries);
       },
       copied / sizeof(capnp::word) + words, std::move(owners));
@@ -129,14 +131,16 @@ void read_entries_from_disk(leader_actor* self, follower_progress& peer) {
                      const bool useful = entries && !entries->empty() && follower->next == first &&
                                          self->log().epoch_at(first.previous());
                      if (!useful) return send_missing_entries(self);
-                     send_entries(self, *follower,
-                                  encode_append(self, first.previous(), std::move(*entries), *follower));
+                     send_entries(
+                         self, *follower,
+                         encode_append(self, first.previous(), std::move(*entries), *follower));
                      send_missing_entries(self);
                    });
 }
 
 /// What it lacks up to `last`. `shared`: what others like it were sent, if that will do.
-void send_up_to(leader_actor* self, follower_progress& follower, log_index last, encoded_append& shared) {
+void send_up_to(leader_actor* self, follower_progress& follower, log_index last,
+                encoded_append& shared) {
   const auto& limits = self->group().limits;
   while (follower.next <= last && follower.can_send(limits.window_bytes)) {
     const auto previous = follower.next.previous();
@@ -151,7 +155,8 @@ void send_up_to(leader_actor* self, follower_progress& follower, log_index last,
     send_entries(self, follower, shared);
   }
   const bool has_more = follower.next <= last && !follower.probing;
-  if (has_more && follower.inflight_bytes >= limits.window_bytes) coverage_mark(coverage_point::window_full);
+  if (has_more && follower.inflight_bytes >= limits.window_bytes)
+    coverage_mark(coverage_point::window_full);
 }
 
 }  // namespace
@@ -226,7 +231,8 @@ bool check_disk_id(follower_progress& follower, message::AppendReply::Reader rep
 }
 
 /// An answer may have been on its way for long: what counts is when its question was sent.
-void record_round(leader_actor* self, follower_progress& follower, message::AppendReply::Reader reply) {
+void record_round(leader_actor* self, follower_progress& follower,
+                  message::AppendReply::Reader reply) {
   if (reply.getRound() > self->state.rounds.last_sent)
     return;  // nobody can confirm one that was not sent
   follower.round = std::max(follower.round, reply.getRound());
@@ -242,7 +248,8 @@ void record_round(leader_actor* self, follower_progress& follower, message::Appe
 }
 
 /// Whether enough voters of that configuration, the leader among them, have confirmed the round.
-bool is_round_confirmed_by(leader_actor* self, const group_configuration& members, std::uint64_t round) {
+bool is_round_confirmed_by(leader_actor* self, const group_configuration& members,
+                           std::uint64_t round) {
   std::size_t confirmed = members.is_voter(self->node().id) ? 1 : 0;
   for (const auto& f : self->state.followers)
     if (members.is_voter(f.node) && !f.recovering && f.round >= round) ++confirmed;
@@ -254,10 +261,12 @@ bool is_round_confirmed_by(leader_actor* self, const group_configuration& member
 /// made a newer leader. Two need no such word: a follower that kept its votes, since it follows no
 /// leader of an older epoch than it acknowledged entries in; and all when this leader was elected
 /// by everybody, after too many disks went back in time.
-void maybe_admit(leader_actor* self, follower_progress& follower, message::AppendReply::Reader reply) {
+void maybe_admit(leader_actor* self, follower_progress& follower,
+                 message::AppendReply::Reader reply) {
   if (!follower.recovering || !reply.getRequestsAdmission()) return;
   const auto commit = self->store().commit;
-  const bool elected_unanimously = self->store().lossy_election_epoch == self->epoch() && !follower.votes_lost;
+  const bool elected_unanimously =
+      self->store().lossy_election_epoch == self->epoch() && !follower.votes_lost;
   const bool skips_confirmation = reply.getVotesIntact() || elected_unanimously;
   // Wait for an own commit: only then is it known which members a newer leader may have asked for
   // votes, those of that commit or those of a change since. Replicas that kept their votes skip
@@ -269,11 +278,14 @@ void maybe_admit(leader_actor* self, follower_progress& follower, message::Appen
     return;
   }
   const bool confirmed =
-      skips_confirmation || (is_round_confirmed_by(self, self->configuration(), follower.admission_round) &&
-                        is_round_confirmed_by(self, self->store().configurations.at(commit), follower.admission_round));
+      skips_confirmation ||
+      (is_round_confirmed_by(self, self->configuration(), follower.admission_round) &&
+       is_round_confirmed_by(self, self->store().configurations.at(commit),
+                             follower.admission_round));
   if (!confirmed || follower.match < follower.admission_index) return;
-  self->send_to<message::Admitted>(
-      follower.node, [&](message::Admitted::Builder admitted) { admitted.setDiskId(follower.disk_id); });
+  self->send_to<message::Admitted>(follower.node, [&](message::Admitted::Builder admitted) {
+    admitted.setDiskId(follower.disk_id);
+  });
 }
 
 /// The highest value that a majority of the voters has; who is recovering counts with nothing.
@@ -289,7 +301,8 @@ log_index quorum_value(leader_actor* self, log_index local_value, Value&& value)
 
 }  // namespace
 
-reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reader reply, const sender& from) {
+reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
+                                 const sender& from) {
   auto* follower = self->state.find(from.node);
   if (follower == nullptr) return reply_effect::none;  // no member, whatever its epoch
   if (from.epoch > self->epoch())
@@ -316,7 +329,8 @@ std::optional<log_index> committable_index(leader_actor* self) {
   if (self->store().commit == self->log().last_index()) return std::nullopt;
   const auto local_match =
       mutant(bug::leader_counts_undurable) ? self->log().last_index() : self->log().durable_index();
-  const auto index = quorum_value(self, local_match, [](const follower_progress& f) { return f.match; });
+  const auto index =
+      quorum_value(self, local_match, [](const follower_progress& f) { return f.match; });
   if (!rules::can_commit(index, self->store().commit, self->log().epoch_at(index), self->epoch()))
     return std::nullopt;
   return index;
@@ -334,8 +348,9 @@ bool holds_lease(leader_actor* self) {
   const auto as_index = [](time_point time) {
     return log_index{static_cast<std::uint64_t>(time.time_since_epoch().count())};
   };
-  const auto lease_end = quorum_value(self, as_index(time_point::max()),
-                                 [&](const follower_progress& f) { return as_index(f.lease_granted_until); });
+  const auto lease_end =
+      quorum_value(self, as_index(time_point::max()),
+                   [&](const follower_progress& f) { return as_index(f.lease_granted_until); });
   return as_index(self->now()) < lease_end;
 }
 
@@ -345,13 +360,15 @@ bool has_quorum_contact(leader_actor* self, duration timeout) {
   std::size_t reachable = self->configuration().is_voter(self->node().id) ? 1 : 0;
   for (const auto& f : self->state.followers) {
     const auto busy_at = self->node().ports.busy_heartbeat->last_busy_at(f.node);
-    if (f.is_voter && now - std::max({f.acked_round_sent_at, f.tracked_since, busy_at}) <= timeout) ++reachable;
+    if (f.is_voter && now - std::max({f.acked_round_sent_at, f.tracked_since, busy_at}) <= timeout)
+      ++reachable;
   }
   return reachable >= rules::majority(self->configuration().voter_count());
 }
 
 duration time_since_contact(leader_actor* self, const follower_progress& follower) {
-  return self->now() - std::max(follower.last_contact, self->node().ports.busy_heartbeat->last_busy_at(follower.node));
+  return self->now() - std::max(follower.last_contact,
+                                self->node().ports.busy_heartbeat->last_busy_at(follower.node));
 }
 
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
@@ -367,8 +384,9 @@ void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
     list[i].setInSync(f.sync.in_sync);
     list[i].setRecovering(f.recovering);
     const auto lag = f.sync.lag(std::max(f.last_contact, self->state.started_at), self->now());
-    list[i].setLagMillis(self->state.quiescence.quiescent ? 0 : static_cast<std::uint64_t>(lag / 1ms));
+    list[i].setLagMillis(self->state.quiescence.quiescent ? 0
+                                                          : static_cast<std::uint64_t>(lag / 1ms));
   }
 }
 
-}  // namespace understudy::replication
+}  // namespace understudy::replicator

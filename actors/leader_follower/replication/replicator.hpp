@@ -8,18 +8,19 @@
 
 namespace understudy::replicator {
 
-/// Sends each follower what it lacks of what is released (commit_pipeline.hpp), as far as its window
-/// allows.
+/// Sends each follower what it lacks of what is released (commit_pipeline.hpp), as far as its
+/// window allows.
 void send_missing_entries(leader_actor* self);
 
 /// Sends an append request to every follower even if it has all entries: a sign of life, and the
-/// carrier of a new round. It does not wait behind a large entry. With `probes` one more does: it is
-/// refused if that entry was lost.
+/// carrier of a new round. It does not wait behind a large entry. With `probes` one more does: it
+/// is refused if that entry was lost.
 void broadcast_heartbeat(leader_actor* self, bool probe_inflight = false);
 
 enum class reply_effect { none, newer_epoch, advanced };
 /// Takes a follower's answer into account; `advanced`: commit or confirmed round may have moved.
-reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reader reply, const sender& from);
+reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
+                                 const sender& from);
 
 /// The index that may be committed now, if it is beyond the present commit.
 std::optional<log_index> committable_index(leader_actor* self);
@@ -40,4 +41,4 @@ duration time_since_contact(leader_actor* self, const follower_progress& followe
 /// What the status tells of the followers.
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status);
 
-}  // namespace understudy::replication
+}  // namespace understudy::replicator

@@ -17,7 +17,8 @@ const std::string* client_sessions::find(session_id session, request_sequence se
   return it == sessions_.end() ? nullptr : it->second.replies.find(sequence);
 }
 
-void client_sessions::open_or_advance(session_id session, request_sequence first_open, log_index index) {
+void client_sessions::open_or_advance(session_id session, request_sequence first_open,
+                                      log_index index) {
   // Only its first mark opens a session. A later one may find it expired: opened again, it would
   // have forgotten what it has executed.
   const bool opens = first_open <= request_sequence{1} || mutant(bug::expired_session_revived);
@@ -33,7 +34,7 @@ void client_sessions::open_or_advance(session_id session, request_sequence first
 }
 
 void client_sessions::record(session_id session, request_sequence sequence, std::string reply,
-                           log_index index) {
+                             log_index index) {
   auto found = sessions_.find(session);
   if (found == sessions_.end()) return;
   if (is_idempotency_session(session)) idempotency_bytes_ += reply.size();
@@ -90,7 +91,8 @@ void client_sessions::touch(session_id session, session_state& s, log_index inde
 
 void client_sessions::evict() {
   while (session_lru_.size() > sessions_max_) evict_oldest(session_lru_);
-  while (idempotency_lru_.size() > idempotency_keys_max || (idempotency_bytes_ > idempotency_bytes_max && idempotency_lru_.size() > 1))
+  while (idempotency_lru_.size() > idempotency_keys_max ||
+         (idempotency_bytes_ > idempotency_bytes_max && idempotency_lru_.size() > 1))
     evict_oldest(idempotency_lru_);
 }
 

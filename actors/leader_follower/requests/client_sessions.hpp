@@ -67,7 +67,9 @@ class client_sessions {
   void evict();
 
   using lru_order = std::map<std::pair<log_index, session_id>, char>;
-  lru_order& lru_of(session_id session) { return is_idempotency_session(session) ? idempotency_lru_ : session_lru_; }
+  lru_order& lru_of(session_id session) {
+    return is_idempotency_session(session) ? idempotency_lru_ : session_lru_;
+  }
   void evict_oldest(lru_order& lru);
 
   std::size_t sessions_max_;

@@ -45,7 +45,8 @@ void group_clock::advance_to(std::int64_t ms, time_point now) {
   synced_ = true;
 }
 
-void group_clock::become_leader(std::int64_t newest_ms, const clock& local_clock, const wall_clocks& peer_clocks) {
+void group_clock::become_leader(std::int64_t newest_ms, const clock& local_clock,
+                                const wall_clocks& peer_clocks) {
   tick(local_clock.now());
   observe_entry(newest_ms);
   ms_since_slew_ = 0;
@@ -59,7 +60,8 @@ void group_clock::become_leader(std::int64_t newest_ms, const clock& local_clock
 std::int64_t group_clock::now_ms(const clock& local_clock, const wall_clocks& peer_clocks) {
   tick(local_clock.now());
   // A follower that has not heard from a leader since its start uses the median wall clock.
-  if (!synced_ && !is_leader_) return std::max(ms_, median_of(peer_clocks.readings(local_clock)).low_ms);
+  if (!synced_ && !is_leader_)
+    return std::max(ms_, median_of(peer_clocks.readings(local_clock)).low_ms);
   if (!is_leader_ || ms_since_slew_ < slew_divisor) return ms_;
   const auto median = median_of(peer_clocks.readings(local_clock));
   const auto offset = std::clamp(ms_, median.low_ms, median.high_ms) - ms_;

@@ -31,7 +31,8 @@ class group_clock {
   void advance_to(std::int64_t ms, time_point now);
   /// This replica leads from now on, until another one tells it the time. Its newest entry was made
   /// at `newest_ms`; 0: not known.
-  void become_leader(std::int64_t newest_ms, const clock& local_clock, const wall_clocks& peer_clocks);
+  void become_leader(std::int64_t newest_ms, const clock& local_clock,
+                     const wall_clocks& peer_clocks);
 
   /// Milliseconds since 1970. At a leader never less than before.
   std::int64_t now_ms(const clock& local_clock, const wall_clocks& peer_clocks);

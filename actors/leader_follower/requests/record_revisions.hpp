@@ -20,7 +20,8 @@ namespace understudy {
 class record_revisions {
  public:
   explicit record_revisions(epoch leader_epoch, std::size_t generation_size = 50'000)
-      : generation_size_(generation_size), last_revision_((leader_epoch.value & 0x3fff'ffff) << 32) {}
+      : generation_size_(generation_size),
+        last_revision_((leader_epoch.value & 0x3fff'ffff) << 32) {}
 
   /// Not 0. `exists`: whether there is a record.
   std::uint64_t revision(std::string_view key, bool exists) {

@@ -1,8 +1,8 @@
 #include "actors/leader_follower/requests/request_batch.hpp"
 
 #include "actors/replica/client_messages.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <capnp/any.h>
 #include <xxhash.h>
@@ -28,9 +28,10 @@ request_sequence fingerprint_sequence(message::Request::Reader request) try {
 
 }  // namespace
 
-pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, const sender& from, understudy::epoch epoch,
-                          log_index next_index, batch_limits limits,
-                          const std::function<log_index()>& flush_entry) {
+pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, const sender& from,
+                                     understudy::epoch epoch, log_index next_index,
+                                     batch_limits limits,
+                                     const std::function<log_index()>& flush_entry) {
   const session_id session{submitted.getSession()};
   const request_sequence first_open{submitted.getFirstPending()};
   auto requests = submitted.getRequests();
@@ -64,19 +65,22 @@ pending_reply request_batch::execute(message::SubmitBatch::Reader submitted, con
   const bool observed_state = std::any_of(replies.begin(), replies.end(), [](const reply_type& a) {
     return a.outcome == message::Outcome::DONE || a.reason == message::Reason::FAILED;
   });
-  const auto required_commit = observed_state ? required_commit_of(replies, next_index) : log_index{};
+  const auto required_commit =
+      observed_state ? required_commit_of(replies, next_index) : log_index{};
   const bool writes =
       std::any_of(replies.begin(), replies.end(), [](auto& a) { return a.body_ref != nullptr; });
   // What is only read is there for every follower already, or waits for its own write's answer.
   const auto reply_mode = mode == acknowledgement::all && !writes ? acknowledgement::quorum : mode;
   return {required_commit, 0, from.reply_address(),
-          encode_replies({node_.id, group_.replica}, from, epoch, {session, required_commit, {}}, replies,
-                         group_.limits.entry_bytes),
+          encode_replies({node_.id, group_.replica}, from, epoch, {session, required_commit, {}},
+                         replies, group_.limits.entry_bytes),
           reply_mode};
 }
 
-log_index request_batch::required_commit_of(const std::vector<reply_type>& replies, log_index next_index) const {
-  auto required = std::max(uncommitted_.commit(), log_index{1});  // never nothing: leaders have a first entry
+log_index request_batch::required_commit_of(const std::vector<reply_type>& replies,
+                                            log_index next_index) const {
+  auto required =
+      std::max(uncommitted_.commit(), log_index{1});  // never nothing: leaders have a first entry
   for (const auto& a : replies) {
     const bool executed =
         a.outcome == message::Outcome::DONE || a.reason == message::Reason::FAILED;
@@ -86,17 +90,23 @@ log_index request_batch::required_commit_of(const std::vector<reply_type>& repli
   return required;
 }
 
-request_batch::reply_type request_batch::execute_one(session_id session, message::Request::Reader request, log_index next_index,
-                               const batch_limits& limits, acknowledgement mode) {
+request_batch::reply_type request_batch::execute_one(session_id session,
+                                                     message::Request::Reader request,
+                                                     log_index next_index,
+                                                     const batch_limits& limits,
+                                                     acknowledgement mode) {
   const request_sequence sequence{request.getSequence()};
-  const auto* reply = mutant(bug::retry_executed) ? nullptr : uncommitted_.find_reply(session, sequence);
+  const auto* reply =
+      mutant(bug::retry_executed) ? nullptr : uncommitted_.find_reply(session, sequence);
   if (reply != nullptr)
-    coverage_mark(uncommitted_.has_committed_reply(session, sequence) ? coverage_point::retry_deduplicated
-                                                    : coverage_point::retry_before_commit);
+    coverage_mark(uncommitted_.has_committed_reply(session, sequence)
+                      ? coverage_point::retry_deduplicated
+                      : coverage_point::retry_before_commit);
   if (reply != nullptr)
     return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
-  const auto* rejected =
-      mutant(bug::rejected_duplicate_executed) ? nullptr : uncommitted_.rejected().find(session, sequence);
+  const auto* rejected = mutant(bug::rejected_duplicate_executed)
+                             ? nullptr
+                             : uncommitted_.rejected().find(session, sequence);
   if (rejected != nullptr)
     return {sequence, message::Outcome::REJECTED, rejected->reason, rejected->text, {}};
   if (request.getIdempotencyKey() != 0)
@@ -112,8 +122,8 @@ request_batch::reply_type request_batch::execute_one(session_id session, message
   return run_handler(session, request, next_index, limits, mode);
 }
 
-std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(session_id session,
-                                                  message::Request::Reader request) {
+std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
+    session_id session, message::Request::Reader request) {
   const auto key_session = idempotency_session(request.getIdempotencyKey());
   const auto* reply = uncommitted_.find_reply(key_session, idempotent_reply_sequence);
   if (reply == nullptr) return std::nullopt;
@@ -124,7 +134,8 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(se
 }
 
 /// As the only outcome of its name's session, which begins with it.
-void request_batch::record_idempotent_reply(message::Request::Reader request, const std::string& reply, log_index next_index) {
+void request_batch::record_idempotent_reply(message::Request::Reader request,
+                                            const std::string& reply, log_index next_index) {
   const auto key_session = idempotency_session(request.getIdempotencyKey());
   uncommitted_.add(session_update{key_session, idempotent_reply_sequence}, next_index);
   uncommitted_.add(request_outcome{key_session, idempotent_reply_sequence, reply}, next_index);
@@ -132,24 +143,30 @@ void request_batch::record_idempotent_reply(message::Request::Reader request, co
   bytes_ += reply.size();
 }
 
-request_batch::reply_type request_batch::reject(session_id session, request_sequence sequence, rejection cause) {
+request_batch::reply_type request_batch::reject(session_id session, request_sequence sequence,
+                                                rejection cause) {
   uncommitted_.rejected().add(session, sequence, cause);
   return {sequence, message::Outcome::REJECTED, cause.reason, std::move(cause.text), {}};
 }
 
-request_batch::reply_type request_batch::run_handler(session_id session, message::Request::Reader request, log_index next_index,
-                       const batch_limits& limits, acknowledgement mode) {
+request_batch::reply_type request_batch::run_handler(session_id session,
+                                                     message::Request::Reader request,
+                                                     log_index next_index,
+                                                     const batch_limits& limits,
+                                                     acknowledgement mode) {
   const request_sequence sequence{request.getSequence()};
   request_view view{uncommitted_, now_ms(), group_.partition};
-  auto outcome = understudy::execute(group_.service, request, view, *node_.ports.busy_heartbeat, limits.request_bytes);
+  auto outcome = understudy::execute(group_.service, request, view, *node_.ports.busy_heartbeat,
+                                     limits.request_bytes);
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
   if (limits.read_only && (view.has_changes() || !view.is_read_only()))
     return reject(session, sequence, {message::Reason::NOT_READ_ONLY, not_a_read_text});
   const bool conditional = request.getIfMatch() != 0 && view.has_changes();
   const auto etags = conditional ? view.changed_record_digests() : request_view::digests{};
   if (conditional && etags.before != request.getIfMatch())
-    return reject(session, sequence,
-                  {message::Reason::PRECONDITION_FAILED, "a record that it changes was written since"});
+    return reject(
+        session, sequence,
+        {message::Reason::PRECONDITION_FAILED, "a record that it changes was written since"});
   auto& bytes = outcome.reply;
   std::optional<small_message_builder> body;  // for the loss journal
   if (mode == acknowledgement::async && view.has_changes()) try {
@@ -166,16 +183,15 @@ request_batch::reply_type request_batch::run_handler(session_id session, message
   // What changed nothing this time might if it is executed once more, by a retry that is under way
   // while its client takes this answer. So its outcome is kept too, unless it only reads.
   const bool must_log = request.getCacheReply() && !limits.disk_full;
-  const bool repeatable =
-      !view.has_changes() && !must_log && (view.is_read_only() || mutant(bug::no_op_outcome_not_logged));
+  const bool repeatable = !view.has_changes() && !must_log &&
+                          (view.is_read_only() || mutant(bug::no_op_outcome_not_logged));
   if (repeatable)
-    return {sequence,   message::Outcome::DONE, message::Reason::NONE,
-            {},         std::move(bytes),       nullptr,
-            view.required_commit()};
+    return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(bytes),
+            nullptr,  view.required_commit()};
   // What only takes records away has a reserve, as it is how people get space. Writes without
   // effect, like polls for a lock, must leave enough of it.
-  const bool frees_space =
-      view.only_erases() && total_bytes < limits.reserve_bytes && (view.has_changes() || limits.has_spare_reserve);
+  const bool frees_space = view.only_erases() && total_bytes < limits.reserve_bytes &&
+                           (view.has_changes() || limits.has_spare_reserve);
   if (limits.disk_full && !frees_space)
     return reject(session, sequence,
                   {message::Reason::DISK_FULL,
@@ -184,20 +200,24 @@ request_batch::reply_type request_batch::run_handler(session_id session, message
   const auto changes = add_changes(view.take_changes(), next_index);
   if (body) {
     bytes_ += body_bytes;
-    uncommitted_.add({outcome_count(), changes.first, changes.second, request.getType()}, *body, next_index);
+    uncommitted_.add({outcome_count(), changes.first, changes.second, request.getType()}, *body,
+                     next_index);
   }
   bytes_ += bytes.size();
-  const auto* stored_reply = uncommitted_.add(request_outcome{session, sequence, std::move(bytes)}, next_index);
+  const auto* stored_reply =
+      uncommitted_.add(request_outcome{session, sequence, std::move(bytes)}, next_index);
   ++outcomes_added_;
   if (request.getIdempotencyKey() != 0) record_idempotent_reply(request, *stored_reply, next_index);
-  return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, stored_reply, {}, etags.after};
+  return {sequence,   message::Outcome::DONE, message::Reason::NONE, {}, {}, stored_reply, {},
+          etags.after};
 }
 
 std::size_t request_batch::outcome_count() const {
   return empty() ? 0 : uncommitted_.open_entry()->outcomes.size();
 }
 
-std::pair<std::size_t, std::size_t> request_batch::add_changes(std::vector<change> changes, log_index next_index) {
+std::pair<std::size_t, std::size_t> request_batch::add_changes(std::vector<change> changes,
+                                                               log_index next_index) {
   const auto first_change = empty() ? 0 : uncommitted_.open_entry()->changes.size();
   for (auto& c : changes) {
     bytes_ += c.key.size() + c.value.size() + 32;
@@ -207,25 +227,27 @@ std::pair<std::size_t, std::size_t> request_batch::add_changes(std::vector<chang
 }
 
 pending_reply request_batch::open_session(message::OpenSession::Reader request, const sender& from,
-                               understudy::epoch epoch, log_index next_index) {
+                                          understudy::epoch epoch, log_index next_index) {
   // Unique among committed sessions: no two committed entries share an index. A turn that opens
   // more than fit below the index has their clients ask again.
   if (sessions_opened_ == sessions_per_batch_max) return {};
   const session_id session{(next_index.value << 16) | ++sessions_opened_};
   uncommitted_.add(session_update{session, {1}}, next_index);
-  auto reply_frame = make_session_opened({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
+  auto reply_frame =
+      make_session_opened({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
   // Whatever the mode: a session that were lost would take its requests' identities along.
   return {next_index, 0, from.reply_address(), {std::move(reply_frame)}, acknowledgement::quorum};
 }
 
-periodic_task_result request_batch::run_periodic_task(const service::periodic_task& periodic, log_index next_index,
-                             const batch_limits& limits) {
+periodic_task_result request_batch::run_periodic_task(const service::periodic_task& periodic,
+                                                      log_index next_index,
+                                                      const batch_limits& limits) {
   request_view view{uncommitted_, now_ms(), group_.partition};
   auto outcome = understudy::execute(periodic, view, *node_.ports.busy_heartbeat);
   if (outcome.error) return outcome;
   if (view.bytes() > limits.request_bytes)
-    return {false,
-            rejection{message::Reason::FAILED, too_large_message(view.bytes(), limits.request_bytes)}};
+    return {false, rejection{message::Reason::FAILED,
+                             too_large_message(view.bytes(), limits.request_bytes)}};
   add_changes(view.take_changes(), next_index);
   return outcome;
 }

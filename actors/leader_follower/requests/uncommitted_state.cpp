@@ -9,7 +9,8 @@
 
 namespace understudy {
 
-uncommitted_state::uncommitted_state(replica_store& store) : store_(store), revisions_(store.epoch()) {
+uncommitted_state::uncommitted_state(replica_store& store)
+    : store_(store), revisions_(store.epoch()) {
   if (mutant(bug::leader_ignores_uncommitted)) return;
   for (const auto& pending : store.unapplied) {
     const auto& content = entries_.emplace_back(entry{pending.index, effects_of(pending)}).content;
@@ -34,7 +35,8 @@ std::uint64_t uncommitted_state::size() const {
   for (const auto& shard : writes_)
     for (const auto& [key, w] : shard) {
       const bool existed = base_visible && store_.state->get(key).has_value();
-      count += static_cast<std::uint64_t>(w.value.has_value()) - static_cast<std::uint64_t>(existed);
+      count +=
+          static_cast<std::uint64_t>(w.value.has_value()) - static_cast<std::uint64_t>(existed);
     }
   return count;
 }
@@ -58,7 +60,7 @@ const uncommitted_state::pending_write* uncommitted_state::find_write(std::strin
 
 /// The state decides how far it goes; without it, a part of the slots is a piece.
 std::uint32_t uncommitted_state::scan(std::uint32_t from, scan_budget& budget,
-                                const record_callback& visit) const {
+                                      const record_callback& visit) const {
   constexpr auto shard_slots = state::slot_count / shard_count;
   if (from >= state::slot_count) return 0;
   auto next = (from / shard_slots + 1) * shard_slots % state::slot_count;
@@ -87,7 +89,8 @@ request_sequence uncommitted_state::first_open(session_id session) const {
   return it == sessions_.end() ? committed : std::max(committed, it->second.first_open);
 }
 
-const std::string* uncommitted_state::find_reply(session_id session, request_sequence sequence) const {
+const std::string* uncommitted_state::find_reply(session_id session,
+                                                 request_sequence sequence) const {
   auto it = replies_.find(session);
   const auto* pending = it == replies_.end() ? nullptr : it->second.find(sequence);
   if (pending != nullptr && !mutant(bug::retry_of_uncommitted_executed)) return *pending;
@@ -166,7 +169,8 @@ void uncommitted_state::on_applied(log_index index) {
     const auto& content = entries_.front().content;
     for (const auto& c : content.changes) {
       auto& shard_writes = writes_[shard_of(c.key)];
-      if (auto it = shard_writes.find(c.key); it != shard_writes.end() && it->second.index <= index) shard_writes.erase(it);
+      if (auto it = shard_writes.find(c.key); it != shard_writes.end() && it->second.index <= index)
+        shard_writes.erase(it);
     }
     for (const auto& o : content.outcomes) {
       auto it = replies_.find(o.session);
@@ -229,7 +233,8 @@ bool request_view::empty() {
   return changes_.empty() ? base_.empty() : size() == 0;
 }
 
-std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) {
+std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget,
+                                 const record_callback& visit) {
   read_all_ = true;
   std::uint32_t next = 0;
   if (!changes_.is_cleared())

@@ -6,11 +6,12 @@
 /// these entries, also of the one that is being made. Keys and values that it finds are views of
 /// them.
 
+#include <understudy/record.hpp>
+
 #include "actors/leader_follower/replication/entry.hpp"
 #include "actors/leader_follower/requests/record_revisions.hpp"
 #include "actors/leader_follower/store.hpp"
 #include "actors/replica/sequence_map.hpp"
-#include <understudy/record.hpp>
 
 #include <array>
 #include <deque>
@@ -34,7 +35,9 @@ class uncommitted_state {
   lookup_result lookup(std::string_view key) const;
   record_bytes get(std::string_view key) const { return lookup(key).bytes; }
   /// See record_marks.
-  std::uint64_t revision(std::string_view key, bool exists) const { return revisions_.revision(key, exists); }
+  std::uint64_t revision(std::string_view key, bool exists) const {
+    return revisions_.revision(key, exists);
+  }
   std::uint64_t size() const;  ///< costs a lookup for each key that was written ahead
   bool empty() const;
   std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) const;
@@ -61,7 +64,9 @@ class uncommitted_state {
   /// `body`: what it asked; the entry keeps a copy.
   void add(async_request request, capnp::MessageBuilder& body, log_index index);
   /// Null: there is nothing in it yet.
-  const entry_content* open_entry() const { return has_open_entry_ ? &entries_.back().content : nullptr; }
+  const entry_content* open_entry() const {
+    return has_open_entry_ ? &entries_.back().content : nullptr;
+  }
   /// It is complete. Valid until it is committed.
   const entry_content& seal_entry(std::int64_t created_ms, node_id leader);
 
@@ -96,8 +101,8 @@ class uncommitted_state {
   std::size_t write_count() const;
 
   replica_store& store_;
-  std::deque<entry> entries_;  ///< in the order of the log
-  bool has_open_entry_ = false;       ///< the last one is being made
+  std::deque<entry> entries_;    ///< in the order of the log
+  bool has_open_entry_ = false;  ///< the last one is being made
   // Each key and value is a view of the entry that wrote it last. By parts of the slots: a walk
   // looks through those of its own part only.
   std::array<write_map, shard_count> writes_;
@@ -110,7 +115,8 @@ class uncommitted_state {
 /// One request's view: what it changes is kept apart until it has succeeded.
 class request_view final : public request_view_base {
  public:
-  request_view(const uncommitted_state& base, std::int64_t now_ms, const partition_id& partition = {})
+  request_view(const uncommitted_state& base, std::int64_t now_ms,
+               const partition_id& partition = {})
       : request_view_base(now_ms, partition), base_(base) {}
 
   record_bytes get(std::string_view key) override;
@@ -123,7 +129,8 @@ class request_view final : public request_view_base {
   void clear() override { changes_.clear(); }
   std::uint64_t size() override;
   bool empty() override;
-  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) override;
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget,
+                     const record_callback& visit) override;
   std::uint64_t revision(std::string_view key) override;
 
   std::vector<change> take_changes() { return changes_.release(); }
@@ -137,7 +144,9 @@ class request_view final : public request_view_base {
   digests changed_record_digests();  ///< all 0 when it clears everything
   /// What must be committed before anybody is told what this request has seen; nullopt: everything
   /// that was executed before it.
-  std::optional<log_index> required_commit() const { return read_all_ ? std::nullopt : std::optional{required_commit_}; }
+  std::optional<log_index> required_commit() const {
+    return read_all_ ? std::nullopt : std::optional{required_commit_};
+  }
 
  private:
   const uncommitted_state& base_;

@@ -17,14 +17,18 @@ void add_block(const snapshot_info& info, snapshot_block_kind kind, std::string&
 }  // namespace
 
 std::string encode_snapshot_prefix(const snapshot_info& info, const client_sessions& sessions,
-                                  const epoch_history& epochs, const group_configuration& members) {
+                                   const epoch_history& epochs,
+                                   const group_configuration& members) {
   std::string bytes;
-  encode_snapshot_header(info.id, bytes,
-                       info.contains_records() ? snapshot_records::embedded : snapshot_records::external);
-  add_block(info, snapshot_block_kind::sessions, bytes, [&](std::string& out) { sessions.save(out); });
+  encode_snapshot_header(
+      info.id, bytes,
+      info.contains_records() ? snapshot_records::embedded : snapshot_records::external);
+  add_block(info, snapshot_block_kind::sessions, bytes,
+            [&](std::string& out) { sessions.save(out); });
   add_block(info, snapshot_block_kind::epochs, bytes, [&](std::string& out) { epochs.save(out); });
   if (!mutant(bug::configuration_not_in_snapshot))
-    add_block(info, snapshot_block_kind::members, bytes, [&](std::string& out) { members.save(out); });
+    add_block(info, snapshot_block_kind::members, bytes,
+              [&](std::string& out) { members.save(out); });
   return bytes;
 }
 
@@ -34,11 +38,13 @@ void encode_snapshot_end(const snapshot_info& info, std::string& out, std::uint6
   end_block(info.id, snapshot_block_kind::end, out, block_start, offset);
 }
 
-std::string encode_snapshot_without_records(const snapshot_info& info, const client_sessions& sessions,
+std::string encode_snapshot_without_records(const snapshot_info& info,
+                                            const client_sessions& sessions,
                                             const epoch_history& epochs,
                                             const group_configuration& members) {
   auto bytes = encode_snapshot_prefix(info, sessions, epochs, members);
-  add_block(info, snapshot_block_kind::store, bytes, [&](std::string& out) { encode_store(info.store, out); });
+  add_block(info, snapshot_block_kind::store, bytes,
+            [&](std::string& out) { encode_store(info.store, out); });
   auto empty_info = info;
   empty_info.records = 0;  // in the file; `of` may know how many its store has
   encode_snapshot_end(empty_info, bytes, bytes.size());

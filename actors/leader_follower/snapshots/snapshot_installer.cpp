@@ -21,7 +21,7 @@ std::string snapshot_installer::path(const log_files& files, snapshot_kind kind)
 }
 
 std::optional<status> snapshot_installer::load_next_block(const log_files& files,
-                                                   loaded_snapshot& snapshot) try {
+                                                          loaded_snapshot& snapshot) try {
   if (!reader_) return start_loading(files, snapshot);
   const auto read = reader_->read_block();
   if (!read) return std::nullopt;
@@ -37,9 +37,12 @@ std::optional<status> snapshot_installer::load_next_block(const log_files& files
   return e.error();
 }
 
-std::optional<status> snapshot_installer::start_loading(const log_files& files, loaded_snapshot& snapshot) {
+std::optional<status> snapshot_installer::start_loading(const log_files& files,
+                                                        loaded_snapshot& snapshot) {
   // What an earlier attempt left.
-  if (auto removed = remove_states_except(destination_.records, destination_.current_number); !removed) return removed;
+  if (auto removed = remove_states_except(destination_.records, destination_.current_number);
+      !removed)
+    return removed;
   auto created = destination_.engine->create(destination_.records, destination_.number);
   if (!created) return created.error();
   snapshot.state = std::move(*created);
@@ -48,23 +51,25 @@ std::optional<status> snapshot_installer::start_loading(const log_files& files, 
     snapshot.state->apply(records, {});
   };
   reader_ = std::make_unique<snapshot_reader>(*files.storage, path(files, snapshot_kind::incoming),
-                                                loading_visitor(snapshot, put));
+                                              loading_visitor(snapshot, put));
   return std::nullopt;
 }
 
 /// The records are durable by themselves: what names them takes the place of what was sent.
-status snapshot_installer::write_metadata_snapshot(const log_files& files, persistent_state& records,
-                                               loaded_snapshot& snapshot) const {
+status snapshot_installer::write_metadata_snapshot(const log_files& files,
+                                                   persistent_state& records,
+                                                   loaded_snapshot& snapshot) const {
   if (auto settled = records.flush_and_wait(); !settled) return settled;
   snapshot.info.store = records.name();
-  const auto bytes =
-      encode_snapshot_without_records(snapshot.info, snapshot.sessions, snapshot.epochs, snapshot.members);
+  const auto bytes = encode_snapshot_without_records(snapshot.info, snapshot.sessions,
+                                                     snapshot.epochs, snapshot.members);
   auto& disk = *files.storage;
   const auto partial_path = path(files, snapshot_kind::partial);
   auto opened = disk.open(partial_path, open_mode::create);
   if (!opened) return opened.error();
   if (auto truncated = (*opened)->truncate(0); !truncated) return truncated;
-  if (auto written = (*opened)->write_at(0, std::as_bytes(std::span{bytes})); !written) return written;
+  if (auto written = (*opened)->write_at(0, std::as_bytes(std::span{bytes})); !written)
+    return written;
   if (auto synced = (*opened)->sync(); !synced) return synced;
   snapshot.info.bytes = bytes.size();
   return disk.rename(partial_path, path(files, snapshot_kind::installed));
@@ -75,8 +80,9 @@ status snapshot_installer::finalize(const log_files& files, loaded_snapshot& sna
   auto& disk = *files.storage;
   const auto incoming_path = path(files, snapshot_kind::incoming);
   auto* stored = snapshot.state->persistence();
-  auto renamed = stored != nullptr ? write_metadata_snapshot(files, *stored, snapshot)
-                                 : disk.rename(incoming_path, path(files, snapshot_kind::installed));
+  auto renamed = stored != nullptr
+                     ? write_metadata_snapshot(files, *stored, snapshot)
+                     : disk.rename(incoming_path, path(files, snapshot_kind::installed));
   if (!renamed) return renamed;
   if (auto synced = disk.sync_directory(files.directory); !synced) return synced;
   if (stored != nullptr) (void)disk.remove(incoming_path);  // what stays goes with the next one

@@ -22,7 +22,8 @@ struct state_destination {
 
 class snapshot_installer {
  public:
-  snapshot_installer(const snapshot_id& id, state_destination destination) : id_(id), destination_(std::move(destination)) {}
+  snapshot_installer(const snapshot_id& id, state_destination destination)
+      : id_(id), destination_(std::move(destination)) {}
 
   /// nullopt: there is more to do. done: `found` has all of it, and `files` its name.
   std::optional<status> step(const log_files& files, loaded_snapshot& snapshot);
@@ -32,7 +33,7 @@ class snapshot_installer {
   std::optional<status> load_next_block(const log_files& files, loaded_snapshot& snapshot);
   std::optional<status> start_loading(const log_files& files, loaded_snapshot& snapshot);
   status write_metadata_snapshot(const log_files& files, persistent_state& records,
-                              loaded_snapshot& snapshot) const;
+                                 loaded_snapshot& snapshot) const;
   status finalize(const log_files& files, loaded_snapshot& snapshot) const;
 
   snapshot_id id_;

@@ -1,8 +1,8 @@
 #include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 
-#include "runtime/storage/log/corruption.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>
 
@@ -21,23 +21,32 @@ bool is_skippable(errc code) {
 }  // namespace
 
 snapshot_visitor loading_visitor(loaded_snapshot& target,
-                              std::function<void(std::span<const state_change>)> put, bool load_metadata) {
-  return {[&target, load_metadata](auto payload) { return !load_metadata || target.sessions.load(payload); },
+                                 std::function<void(std::span<const state_change>)> put,
+                                 bool load_metadata) {
+  return {[&target, load_metadata](auto payload) {
+            return !load_metadata || target.sessions.load(payload);
+          },
           std::move(put),
-          [&target, load_metadata](auto payload) { return !load_metadata || target.epochs.load(payload); },
-          [&target, load_metadata](auto payload) { return !load_metadata || target.members.load(payload); }};
+          [&target, load_metadata](auto payload) {
+            return !load_metadata || target.epochs.load(payload);
+          },
+          [&target, load_metadata](auto payload) {
+            return !load_metadata || target.members.load(payload);
+          }};
 }
 
 namespace rules {
 
-snapshot_use classify_snapshot(const snapshot_info& snapshot, log_index first_index, log_index last_index,
-                    std::optional<understudy::epoch> epoch_at_index) {
+snapshot_use classify_snapshot(const snapshot_info& snapshot, log_index first_index,
+                               log_index last_index,
+                               std::optional<understudy::epoch> epoch_at_index) {
   const auto index = snapshot.id.index;
   if (index.next() < first_index)
     return mutant(bug::gap_after_snapshot) ? snapshot_use::extends_log : snapshot_use::none;
   const bool log_matches = epoch_at_index == snapshot.id.epoch;
   if (snapshot.installed) return log_matches ? snapshot_use::extends_log : snapshot_use::resets_log;
-  return log_matches && snapshot.consistent_index <= last_index ? snapshot_use::extends_log : snapshot_use::conflicts_with_log;
+  return log_matches && snapshot.consistent_index <= last_index ? snapshot_use::extends_log
+                                                                : snapshot_use::conflicts_with_log;
 }
 
 }  // namespace rules
@@ -105,7 +114,8 @@ result<bool> snapshot_loader::load(const snapshot_name& name) {
   auto info = read_snapshot(*ports_.disk, path, loading_visitor(found, put, is_first));
   if (!created) return created.error();
   if (!info && info.error().code == errc::corrupted) {
-    if (auto confirmed = confirm_corruption(info.error(), path, is_first); !confirmed) return confirmed.error();
+    if (auto confirmed = confirm_corruption(info.error(), path, is_first); !confirmed)
+      return confirmed.error();
     coverage_mark(coverage_point::snapshot_corrupted);
     ports_.log->write(severity::error, "snapshot_damaged", {{"error", info.error().text}});
     auto moved = quarantine(path);
@@ -113,8 +123,8 @@ result<bool> snapshot_loader::load(const snapshot_name& name) {
   }
   if (!info) return info.error();
   info->installed = name.kind == snapshot_kind::installed;
-  found.use =
-      rules::classify_snapshot(*info, log_.first_index(), log_.last_index(), log_.epoch_at(info->id.index));
+  found.use = rules::classify_snapshot(*info, log_.first_index(), log_.last_index(),
+                                       log_.epoch_at(info->id.index));
   if (found.use == rules::snapshot_use::none) return false;
   if (found.use == rules::snapshot_use::conflicts_with_log)
     return failure{errc::corrupted, path +
@@ -140,7 +150,8 @@ result<bool> snapshot_loader::adopt(loaded_snapshot&& found) {
         return false;
       }
     }
-    if (found.info.contains_records()) found.state->apply({}, {found.info.id.index, found.info.id.epoch});
+    if (found.info.contains_records())
+      found.state->apply({}, {found.info.id.index, found.info.id.epoch});
     usable_.push_back(found.info);
     newest_ = std::move(found);
     return true;
@@ -162,30 +173,33 @@ result<std::unique_ptr<understudy::state>> snapshot_loader::state_of(const snaps
 
 /// Records that lie on the disk by themselves are at or beyond their snapshot, and at an entry that
 /// the log has.
-status snapshot_loader::check_consistency(const snapshot_info& info, const understudy::state& records) const {
+status snapshot_loader::check_consistency(const snapshot_info& info,
+                                          const understudy::state& records) const {
   if (info.contains_records()) return done{};
   const auto applied = records.applied();
   const auto snapshot_entry = entry_id{info.id.index, info.id.epoch};
-  const bool extends_snapshot = applied.index > info.id.index && log_.epoch_at(applied.index) == applied.epoch &&
-                       log_.epoch_at(info.id.index) == info.id.epoch;
+  const bool extends_snapshot = applied.index > info.id.index &&
+                                log_.epoch_at(applied.index) == applied.epoch &&
+                                log_.epoch_at(info.id.index) == info.id.epoch;
   if (applied == snapshot_entry || extends_snapshot) return done{};
-  return failure{errc::corrupted, state_directory(records_, info.store.number) +
-                                      ": the records are those of entry " + to_string(applied.index) +
-                                      " of epoch " + to_string(applied.epoch) +
-                                      ", which do not go with the snapshot of entry " +
-                                      to_string(info.id.index) + " and the change log"};
+  return failure{errc::corrupted,
+                 state_directory(records_, info.store.number) +
+                     ": the records are those of entry " + to_string(applied.index) + " of epoch " +
+                     to_string(applied.epoch) + ", which do not go with the snapshot of entry " +
+                     to_string(info.id.index) + " and the change log"};
 }
 
 /// Damage is believed when it is found twice at the same place: where this snapshot is the only way
 /// to what the log no longer has, one bad read would have the whole replica rebuilt.
 status snapshot_loader::confirm_corruption(const failure& corruption, const std::string& path,
-                                    bool load_metadata) const {
+                                           bool load_metadata) const {
   loaded_snapshot unused;
   auto reread = read_snapshot(*ports_.disk, path,
-                             loading_visitor(
-                                 unused, [](auto) {}, load_metadata));
+                              loading_visitor(
+                                  unused, [](auto) {}, load_metadata));
   if (!reread && reread.error().text == corruption.text) return done{};
-  return inconsistent_reads_error(corruption.text + "; " + (reread ? path + ": is whole" : reread.error().text));
+  return inconsistent_reads_error(corruption.text + "; " +
+                                  (reread ? path + ": is whole" : reread.error().text));
 }
 
 status snapshot_loader::quarantine(const std::string& path) {

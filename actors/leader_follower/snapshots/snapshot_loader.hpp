@@ -9,12 +9,12 @@
 /// Errors: corrupted, invalid_config, newer_format: nothing that is there gives back what the log
 /// no longer has; what the disk reports.
 
-#include "actors/leader_follower/recovery/epoch_history.hpp"
 #include "actors/leader_follower/membership/configuration.hpp"
+#include "actors/leader_follower/recovery/epoch_history.hpp"
 #include "actors/leader_follower/requests/client_sessions.hpp"
+#include "runtime/node/context.hpp"
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/log/log_files.hpp"
-#include "runtime/node/context.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 #include "runtime/storage/state/state_engine.hpp"
 
@@ -35,8 +35,9 @@ enum class snapshot_use : unsigned char {
   conflicts_with_log,  ///< it was taken here, and the log lacks what was durable then
 };
 /// `at_index`: the epoch that the log has at the snapshot's index.
-snapshot_use classify_snapshot(const snapshot_info& snapshot, log_index first_index, log_index last_index,
-                    std::optional<understudy::epoch> epoch_at_index);
+snapshot_use classify_snapshot(const snapshot_info& snapshot, log_index first_index,
+                               log_index last_index,
+                               std::optional<understudy::epoch> epoch_at_index);
 
 }  // namespace rules
 
@@ -52,15 +53,19 @@ struct loaded_snapshot {
 
 /// Takes in all but the records. `loads`: false when the rest is only checked.
 snapshot_visitor loading_visitor(loaded_snapshot& target,
-                              std::function<void(std::span<const state_change>)> put,
-                              bool load_metadata = true);
+                                 std::function<void(std::span<const state_change>)> put,
+                                 bool load_metadata = true);
 
 /// Of the snapshots that lie in the replica's own directory.
 class snapshot_loader {
  public:
   snapshot_loader(const ports& node_ports, const log_files& files, const change_log& log,
                   const state_engine& engine, state_location records)
-      : ports_(node_ports), files_(files), log_(log), engine_(engine), records_(std::move(records)) {}
+      : ports_(node_ports),
+        files_(files),
+        log_(log),
+        engine_(engine),
+        records_(std::move(records)) {}
 
   /// nullopt: there is none, and the log begins with the first entry.
   result<std::optional<loaded_snapshot>> run();
@@ -75,7 +80,8 @@ class snapshot_loader {
   result<bool> adopt(loaded_snapshot&& found);
   result<std::unique_ptr<understudy::state>> state_of(const snapshot_info& info);
   status check_consistency(const snapshot_info& info, const understudy::state& records) const;
-  status confirm_corruption(const failure& corruption, const std::string& path, bool load_metadata) const;
+  status confirm_corruption(const failure& corruption, const std::string& path,
+                            bool load_metadata) const;
   status quarantine(const std::string& path);
 
   const ports& ports_;
@@ -86,7 +92,8 @@ class snapshot_loader {
   std::optional<loaded_snapshot> newest_;
   std::vector<snapshot_info> usable_;
   std::vector<std::string> obsolete_;
-  std::optional<failure> unusable_reason_;  ///< why the newest that has no records could not be used
+  std::optional<failure>
+      unusable_reason_;  ///< why the newest that has no records could not be used
 };
 
 }  // namespace understudy

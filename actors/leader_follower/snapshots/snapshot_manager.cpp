@@ -2,9 +2,9 @@
 
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "actors/leader_follower/store.hpp"
+#include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -16,9 +16,11 @@ constexpr auto retry_after = std::chrono::seconds{1};
 constexpr auto retry_when_full_after = std::chrono::seconds{10};
 constexpr auto flush_poll_interval = std::chrono::milliseconds{20};
 constexpr auto request_ttl = std::chrono::seconds{30};
-constexpr duration retention_check_min = std::chrono::seconds{1};  // between two looks at what is too old
+constexpr duration retention_check_min =
+    std::chrono::seconds{1};  // between two looks at what is too old
 constexpr duration retention_check_max = std::chrono::minutes{10};
-constexpr std::uint64_t force_snapshot_bytes = UINT64_MAX / 2;  // as many bytes of entries call for a snapshot
+constexpr std::uint64_t force_snapshot_bytes =
+    UINT64_MAX / 2;  // as many bytes of entries call for a snapshot
 
 snapshot_name name_of(const snapshot_info& info, snapshot_kind kind) {
   return {info.id.index, info.id.salt, kind};
@@ -50,7 +52,7 @@ struct snapshot_manager::chunk_writer {
   status outcome = done{};
   std::shared_ptr<record_cursor> cursor = {};  ///< null: filled by the owner
   snapshot_info info = {};                     ///< with `from`
-  std::size_t bytes_max = 0;                 ///< with `from`
+  std::size_t bytes_max = 0;                   ///< with `from`
 
   void run() noexcept {
     outcome = files->allocation_gate.enter([this]() -> status {
@@ -86,7 +88,7 @@ struct snapshot_manager::chunk_writer {
 };
 
 snapshot_manager::snapshot_manager(const ports& node_ports, std::shared_ptr<log_files> files,
-                     std::vector<snapshot_info> found)
+                                   std::vector<snapshot_info> found)
     : ports_(node_ports), files_(std::move(files)), retained_(std::move(found)) {}
 
 snapshot_manager::~snapshot_manager() {
@@ -109,7 +111,8 @@ void snapshot_manager::attach(caf::actor owner, replica_store& store, const grou
 
 /// Entries become too old also where nothing happens. A quiet group's roles have no other timer.
 void snapshot_manager::schedule_retention_check() {
-  const auto wait = std::clamp<duration>(limits_.retention.age / 8, retention_check_min, retention_check_max);
+  const auto wait =
+      std::clamp<duration>(limits_.retention.age / 8, retention_check_min, retention_check_max);
   ports_.clock->after(wait, owner_, owner_task([](snapshot_manager& self) {
                         self.compact();
                         self.schedule_retention_check();
@@ -147,7 +150,8 @@ const snapshot_info* snapshot_manager::request_sendable() {
 }
 
 bool snapshot_manager::is_redundant(const snapshot_info& info) const {
-  return stored() != nullptr && info.contains_records() && !pinned_.contains(info.id) && !is_requested();
+  return stored() != nullptr && info.contains_records() && !pinned_.contains(info.id) &&
+         !is_requested();
 }
 
 bool snapshot_manager::is_due() const {
@@ -170,7 +174,8 @@ bool snapshot_manager::is_due() const {
 bool snapshot_manager::would_free_space() const {
   if (!store_->log->is_full() || stored() != nullptr || !pinned_.empty()) return false;
   const auto* last = newest();
-  const auto bytes_per_record = last == nullptr || last->records == 0 ? 0 : last->bytes / last->records;
+  const auto bytes_per_record =
+      last == nullptr || last->records == 0 ? 0 : last->bytes / last->records;
   return bytes_per_record * store_->state->size() < store_->log->sealed_bytes();
 }
 
@@ -178,10 +183,13 @@ void snapshot_manager::advance() {
   if (!owner_) return;
   if (store_->log->is_full()) compact();  // the log keeps more than it has to, while there is space
   const bool needs_sendable = stored() != nullptr && is_requested() && newest_sendable() == nullptr;
-  const bool can_start = store_->applied >= store_->consistent_index && ports_.clock->now() >= not_before_;
+  const bool can_start =
+      store_->applied >= store_->consistent_index && ports_.clock->now() >= not_before_;
   if (phase_ == phase::idle && needs_sendable && can_start) return start_full();
   if (phase_ == phase::idle && is_due()) return start_periodic();
-  if (phase_ == phase::awaiting_log_sync && store_->log->synced_index() >= current_.consistent_index) finalize();
+  if (phase_ == phase::awaiting_log_sync &&
+      store_->log->synced_index() >= current_.consistent_index)
+    finalize();
 }
 
 void snapshot_manager::prepare(store_name records) {
@@ -207,7 +215,8 @@ void snapshot_manager::start_periodic() {
     return write_chunk();
   }
   current_.consistent_index = current_.id.index;
-  writer_->bytes = encode_snapshot_without_records(current_, store_->sessions, store_->history, members);
+  writer_->bytes =
+      encode_snapshot_without_records(current_, store_->sessions, store_->history, members);
   writer_->is_last = true;
   phase_ = phase::flushing_state;
   on_disk->request_flush();
@@ -222,7 +231,7 @@ void snapshot_manager::start_full() {
   writer_->info = current_;
   writer_->bytes_max = limits_.snapshot_chunk_bytes;
   writer_->bytes = encode_snapshot_prefix(current_, store_->sessions, store_->history,
-                                        store_->configurations.at(current_.id.index));
+                                          store_->configurations.at(current_.id.index));
   phase_ = phase::scanning;
   write_chunk();
 }
@@ -232,8 +241,9 @@ void snapshot_manager::await_state_flush() {
   const auto written = stored()->flushed_index();
   if (!written) return abort(written.error());
   if (*written < current_.id.index)
-    return ports_.clock->after(flush_poll_interval, owner_,
-                               owner_task([](snapshot_manager& self) { self.await_state_flush(); }));
+    return ports_.clock->after(flush_poll_interval, owner_, owner_task([](snapshot_manager& self) {
+                                 self.await_state_flush();
+                               }));
   phase_ = phase::scanning;
   write_chunk();
 }
@@ -244,11 +254,12 @@ void snapshot_manager::fill_chunk() {
   bytes.clear();
   const auto block = begin_block(bytes);
   scan_budget budget;
-  next_slot_ = store_->state->scan(next_slot_, budget, [&](std::string_view key, std::string_view value) {
-    encode_record(key, value, bytes);
-    ++writer_->records;
-    if (bytes.size() >= limits_.snapshot_chunk_bytes) budget.exhaust();
-  });
+  next_slot_ =
+      store_->state->scan(next_slot_, budget, [&](std::string_view key, std::string_view value) {
+        encode_record(key, value, bytes);
+        ++writer_->records;
+        if (bytes.size() >= limits_.snapshot_chunk_bytes) budget.exhaust();
+      });
   end_block(current_.id, snapshot_block_kind::records, bytes, block, writer_->offset);
   if (next_slot_ != 0) return;
   writer_->is_last = true;
@@ -275,7 +286,7 @@ void snapshot_manager::on_chunk_written() {
     return advance();
   }
   const auto seconds = static_cast<double>(writer_->bytes.size()) /
-                     static_cast<double>(std::max<std::uint64_t>(limits_.snapshot_rate, 1));
+                       static_cast<double>(std::max<std::uint64_t>(limits_.snapshot_rate, 1));
   const auto pause = std::chrono::duration_cast<duration>(std::chrono::duration<double>{seconds}) -
                      (ports_.clock->now() - chunk_started_at_);
   ports_.clock->after(pause, owner_, owner_task([](snapshot_manager& self) {
@@ -351,8 +362,8 @@ void snapshot_manager::unpin(const snapshot_id& id) {
 }
 
 void snapshot_manager::discard(const snapshot_id& id) {
-  auto it =
-      std::find_if(retained_.begin(), retained_.end(), [&](const snapshot_info& s) { return s.id == id; });
+  auto it = std::find_if(retained_.begin(), retained_.end(),
+                         [&](const snapshot_info& s) { return s.id == id; });
   if (it == retained_.end()) return;
   const auto path = path_of(*files_, *it);
   ports_.log->write(severity::error, "snapshot_damaged", {{"file", path}});
@@ -360,7 +371,8 @@ void snapshot_manager::discard(const snapshot_id& id) {
   ports_.executor->run(
       lane::bulk,
       [files = files_, path] {
-        (void)files->allocation_gate.enter([&] { return files->storage->rename(path, path + ".damaged"); });
+        (void)files->allocation_gate.enter(
+            [&] { return files->storage->rename(path, path + ".damaged"); });
       },
       owner_, task{});
   store_->bytes_since_snapshot = force_snapshot_bytes;

@@ -31,7 +31,8 @@ struct replica_store;
 class snapshot_manager {
  public:
   /// `found`: those that may be used, the newest first.
-  snapshot_manager(const ports& node_ports, std::shared_ptr<log_files> files, std::vector<snapshot_info> found);
+  snapshot_manager(const ports& node_ports, std::shared_ptr<log_files> files,
+                   std::vector<snapshot_info> found);
   ~snapshot_manager();
   snapshot_manager(const snapshot_manager&) = delete;
   snapshot_manager& operator=(const snapshot_manager&) = delete;

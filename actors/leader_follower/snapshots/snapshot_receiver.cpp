@@ -1,12 +1,12 @@
 #include "actors/leader_follower/snapshots/snapshot_receiver.hpp"
 
-#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/follower.hpp"
 #include "actors/leader_follower/open_store.hpp"
+#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/snapshots/snapshot_installer.hpp"
+#include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/coverage.hpp"
 
 namespace understudy::rules {
 
@@ -15,15 +15,18 @@ bool needs_snapshot(const change_log& log, log_index commit, const snapshot_id& 
   return offered.index > commit && log.epoch_at(offered.index) != offered.epoch;
 }
 
-chunk_verdict check_chunk(const std::optional<snapshot_download>& download, const snapshot_chunk& chunk) {
-  const bool same = download && (download->id == chunk.id || mutant(bug::foreign_snapshot_chunk_accepted));
+chunk_verdict check_chunk(const std::optional<snapshot_download>& download,
+                          const snapshot_chunk& chunk) {
+  const bool same =
+      download && (download->id == chunk.id || mutant(bug::foreign_snapshot_chunk_accepted));
   if (download && download->busy) return chunk_verdict::ignore;
   if (!same) {
     if (download) coverage_mark(coverage_point::chunk_of_another_snapshot);
     return chunk_verdict::start_new;
   }
   const bool is_next = chunk.offset == download->written_bytes && !chunk.bytes.empty() &&
-                    chunk.bytes.size() <= download->total_bytes - download->written_bytes && chunk.total_bytes == download->total_bytes;
+                       chunk.bytes.size() <= download->total_bytes - download->written_bytes &&
+                       chunk.total_bytes == download->total_bytes;
   if (!is_next && !chunk.bytes.empty()) coverage_mark(coverage_point::chunk_out_of_order);
   return is_next ? chunk_verdict::accept : chunk_verdict::resend_offset;
 }
@@ -64,7 +67,7 @@ snapshot_chunk read_chunk(message::SnapshotChunk::Reader from) {
 }
 
 void send_reply(follower_actor* self, node_id to, const snapshot_id& id, std::uint64_t offset,
-          bool finished, bool corrupted = false) {
+                bool finished, bool corrupted = false) {
   self->send_to<message::SnapshotReply>(to, [&](message::SnapshotReply::Builder reply) {
     reply.setIndex(id.index.value);
     reply.setSalt(id.salt);
@@ -113,7 +116,8 @@ void run_stepped_job(follower_actor* self, Work work, Then on_done) {
        keep_alive = std::weak_ptr{keep_alive}] {
         bool has_more = false;
         job->outcome = files->allocation_gate.enter([&]() -> status {
-          if (keep_alive.expired()) return failure{errc::wrong_owner, "nobody waits for it any more"};
+          if (keep_alive.expired())
+            return failure{errc::wrong_owner, "nobody waits for it any more"};
           const auto outcome = work(*files, *job);
           has_more = !outcome;
           return outcome.value_or(done{});
@@ -185,7 +189,8 @@ state_destination destination_of(follower_actor* self) {
 
 /// The first of the entries committed here that the group, by the epochs of a snapshot, has
 /// committed others instead of.
-std::optional<log_index> first_diverged_index(const replica_store& store, const epoch_history& group_epochs) {
+std::optional<log_index> first_diverged_index(const replica_store& store,
+                                              const epoch_history& group_epochs) {
   const auto differs = [&](log_index index) {
     const auto local_epoch = store.log->epoch_at(index);
     const auto group_epoch = group_epochs.epoch_at(index);
@@ -208,7 +213,8 @@ void install(follower_actor* self, node_id leader, loaded_snapshot& snapshot) {
   ensure(rules::needs_snapshot(*store.log, store.commit, id), id.index.value);
   coverage_mark(coverage_point::snapshot_installed);
   s.incoming_snapshot.reset();
-  if (snapshot.members.index() > self->configuration().index()) coverage_mark(coverage_point::configuration_from_snapshot);
+  if (snapshot.members.index() > self->configuration().index())
+    coverage_mark(coverage_point::configuration_from_snapshot);
   const auto old_number = store_number_of(*store.state);
   auto old_state = std::make_shared<std::unique_ptr<state>>(std::move(store.state));
   store.install(snapshot);
@@ -236,14 +242,14 @@ bool prepare_install(follower_actor* self, node_id leader) {
   auto& download = *self->state.incoming_snapshot;
   download.busy = true;
   const auto reason = "a snapshot of leader " + self->name_of(leader) + " took its place";
-  const bool journaled = truncation_journal::ensure_journaled_after(self, self->store().commit, reason,
-                                         [self, leader, id = download.id](bool succeeded) {
-                                           auto& current = self->state.incoming_snapshot;
-                                           if (!current || current->id != id) return;
-                                           current->busy = false;
-                                           if (succeeded) return resume(self, leader);
-                                           current.reset();  // the leader asks again how far it is
-                                         });
+  const bool journaled = truncation_journal::ensure_journaled_after(
+      self, self->store().commit, reason, [self, leader, id = download.id](bool succeeded) {
+        auto& current = self->state.incoming_snapshot;
+        if (!current || current->id != id) return;
+        current->busy = false;
+        if (succeeded) return resume(self, leader);
+        current.reset();  // the leader asks again how far it is
+      });
   if (journaled) download.busy = false;
   return journaled;
 }
@@ -283,7 +289,9 @@ void start_download(follower_actor* self, node_id leader, const snapshot_chunk& 
   s.incoming_snapshot = rules::snapshot_download{chunk.id, chunk.total_bytes, 0, false};
   run_disk_job(
       self,
-      [id = chunk.id](const log_files& files, job_result& job) { return prepare_file(files, id, job); },
+      [id = chunk.id](const log_files& files, job_result& job) {
+        return prepare_file(files, id, job);
+      },
       [self, leader](job_result& job) {
         if (job.written_bytes > 0) coverage_mark(coverage_point::snapshot_transfer_resumed);
         self->state.incoming_snapshot->written_bytes = job.written_bytes;
@@ -309,7 +317,8 @@ void handle_chunk(follower_actor* self, message::SnapshotChunk::Reader body, con
   switch (rules::check_chunk(s.incoming_snapshot, chunk)) {
     case chunk_verdict::ignore: return;
     case chunk_verdict::resend_offset:
-      return send_reply(self, from.node, s.incoming_snapshot->id, s.incoming_snapshot->written_bytes, false);
+      return send_reply(self, from.node, s.incoming_snapshot->id,
+                        s.incoming_snapshot->written_bytes, false);
     case chunk_verdict::start_new: return start_download(self, from.node, chunk);
     case chunk_verdict::accept: break;
   }
@@ -319,13 +328,12 @@ void handle_chunk(follower_actor* self, message::SnapshotChunk::Reader body, con
   received.needs_sync = end == chunk.total_bytes || end / sync_bytes > received.offset / sync_bytes;
   run_disk_job(
       self,
-      [id = s.incoming_snapshot->id, received = std::move(received)](const log_files& files, job_result&) {
-        return write_chunk(files, id, received);
-      },
+      [id = s.incoming_snapshot->id, received = std::move(received)](
+          const log_files& files, job_result&) { return write_chunk(files, id, received); },
       [self, leader = from.node, end](job_result&) {
         self->state.incoming_snapshot->written_bytes = end;
         resume(self, leader);
       });
 }
 
-}  // namespace understudy::receiving
+}  // namespace understudy::snapshot_receiver

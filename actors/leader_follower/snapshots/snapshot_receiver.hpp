@@ -33,10 +33,11 @@ bool needs_snapshot(const change_log& log, log_index commit, const snapshot_id& 
 /// A snapshot being received. A part is taken only where the last one ended.
 struct snapshot_download {
   snapshot_id id;
-  std::uint64_t total_bytes = 0;    ///< bytes
-  std::uint64_t written_bytes = 0;  ///< bytes from the beginning; after a crash, what is whole of them
-  bool busy = false;          ///< the disk is at work on it
-  bool installing = false;    ///< it is whole, and takes the place of what is here
+  std::uint64_t total_bytes = 0;  ///< bytes
+  std::uint64_t written_bytes =
+      0;                    ///< bytes from the beginning; after a crash, what is whole of them
+  bool busy = false;        ///< the disk is at work on it
+  bool installing = false;  ///< it is whole, and takes the place of what is here
   std::shared_ptr<const void> keep_alive{};  ///< held while what is loaded may be of use
 };
 
@@ -49,12 +50,13 @@ struct snapshot_chunk {
 };
 
 enum class chunk_verdict : unsigned char {
-  start_new,   ///< another snapshot than the one being received: look what is there of it
-  accept,    ///< write it
+  start_new,      ///< another snapshot than the one being received: look what is there of it
+  accept,         ///< write it
   resend_offset,  ///< early, late or damaged: tell the leader how far this follower is
-  ignore,  ///< the disk is at work; the answer follows
+  ignore,         ///< the disk is at work; the answer follows
 };
-chunk_verdict check_chunk(const std::optional<snapshot_download>& download, const snapshot_chunk& chunk);
+chunk_verdict check_chunk(const std::optional<snapshot_download>& download,
+                          const snapshot_chunk& chunk);
 
 }  // namespace rules
 
@@ -63,5 +65,5 @@ namespace snapshot_receiver {
 /// `from` leads, and the snapshot is of its epoch.
 void handle_chunk(follower_actor* self, message::SnapshotChunk::Reader chunk, const sender& from);
 
-}  // namespace receiving
+}  // namespace snapshot_receiver
 }  // namespace understudy

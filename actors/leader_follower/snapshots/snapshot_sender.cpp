@@ -3,9 +3,9 @@
 #include "actors/leader_follower/leader.hpp"
 #include "actors/leader_follower/replication/replicator.hpp"
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
+#include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/storage/log/segment_files.hpp"
-#include "runtime/coverage.hpp"
 
 #include <algorithm>
 
@@ -23,7 +23,8 @@ outgoing_snapshot* find_transfer(leader_actor* self, node_id to) {
   return nullptr;
 }
 
-void send_chunk(leader_actor* self, outgoing_snapshot& transfer, std::string_view bytes, std::uint64_t checksum) {
+void send_chunk(leader_actor* self, outgoing_snapshot& transfer, std::string_view bytes,
+                std::uint64_t checksum) {
   transfer.last_sent_at = self->now();
   self->send_to<message::SnapshotChunk>(
       transfer.follower,
@@ -45,8 +46,8 @@ struct snapshot_read {
   std::uint64_t checksum = 0;
 };
 
-result<snapshot_read> read_snapshot_chunk(log_files& files, const snapshot_info& info, std::uint64_t offset,
-                       std::size_t bytes_max) {
+result<snapshot_read> read_snapshot_chunk(log_files& files, const snapshot_info& info,
+                                          std::uint64_t offset, std::size_t bytes_max) {
   snapshot_read chunk;
   auto outcome = files.allocation_gate.enter([&]() -> status {
     auto opened = files.storage->open(snapshot_manager::path_of(files, info), open_mode::read);
@@ -64,7 +65,8 @@ result<snapshot_read> read_snapshot_chunk(log_files& files, const snapshot_info&
 
 void finish(leader_actor* self, outgoing_snapshot& transfer) {
   if (transfer.witness_bytes.empty()) self->store().snapshots->unpin(transfer.info.id);
-  std::erase_if(self->state.snapshot_transfers, [&](const outgoing_snapshot& other) { return &other == &transfer; });
+  std::erase_if(self->state.snapshot_transfers,
+                [&](const outgoing_snapshot& other) { return &other == &transfer; });
 }
 
 /// Reads the next part and sends it when the follower is still at the same place.
@@ -72,8 +74,10 @@ void send_next(leader_actor* self, outgoing_snapshot& transfer) {
   const auto& limits = self->group().limits;
   transfer.last_sent_at = self->now();
   if (!transfer.witness_bytes.empty()) {
-    const auto bytes = std::string_view{transfer.witness_bytes}.substr(transfer.offset, limits.snapshot_chunk_bytes);
-    return send_chunk(self, transfer, bytes, chunk_checksum(transfer.info.id, transfer.offset, bytes));
+    const auto bytes = std::string_view{transfer.witness_bytes}.substr(transfer.offset,
+                                                                       limits.snapshot_chunk_bytes);
+    return send_chunk(self, transfer, bytes,
+                      chunk_checksum(transfer.info.id, transfer.offset, bytes));
   }
   self->run_job(
       lane::bulk,
@@ -81,10 +85,13 @@ void send_next(leader_actor* self, outgoing_snapshot& transfer) {
        bytes_max = limits.snapshot_chunk_bytes] {
         return read_snapshot_chunk(*files, info, offset, bytes_max);
       },
-      [self, to = transfer.follower, id = transfer.info.id, offset = transfer.offset](result<snapshot_read> chunk) {
+      [self, to = transfer.follower, id = transfer.info.id,
+       offset = transfer.offset](result<snapshot_read> chunk) {
         if (self->is_ending()) return;
         auto* current = find_transfer(self, to);
-        if (current == nullptr || current->info.id != id || current->offset != offset || current->installed) return;
+        if (current == nullptr || current->info.id != id || current->offset != offset ||
+            current->installed)
+          return;
         if (chunk) return send_chunk(self, *current, chunk->bytes, chunk->checksum);
         self->node().ports.log->write(severity::warning, "snapshot_not_read",
                                       {{"error", chunk.error().text}});
@@ -98,15 +105,18 @@ void send_when_due(leader_actor* self, outgoing_snapshot& transfer) {
   const auto rate =
       static_cast<double>(std::max<std::uint64_t>(self->group().limits.snapshot_rate, 1));
   const auto seconds = static_cast<double>(self->group().limits.snapshot_chunk_bytes) / rate;
-  transfer.next_send_at = std::max(transfer.next_send_at, self->now()) +
-               std::chrono::duration_cast<duration>(std::chrono::duration<double>{seconds});
+  transfer.next_send_at =
+      std::max(transfer.next_send_at, self->now()) +
+      std::chrono::duration_cast<duration>(std::chrono::duration<double>{seconds});
   if (wait <= duration{0}) return send_next(self, transfer);
   transfer.last_sent_at = transfer.next_send_at;
-  self->after(wait, [self, to = transfer.follower, id = transfer.info.id, offset = transfer.offset] {
-    if (self->is_ending()) return;
-    auto* current = find_transfer(self, to);
-    if (current != nullptr && current->info.id == id && current->offset == offset) send_next(self, *current);
-  });
+  self->after(wait,
+              [self, to = transfer.follower, id = transfer.info.id, offset = transfer.offset] {
+                if (self->is_ending()) return;
+                auto* current = find_transfer(self, to);
+                if (current != nullptr && current->info.id == id && current->offset == offset)
+                  send_next(self, *current);
+              });
 }
 
 /// What a witness needs to know of the entries that the log no longer has.
@@ -118,7 +128,8 @@ outgoing_snapshot witness_snapshot(leader_actor* self) {
   outgoing_snapshot transfer;
   transfer.info.id = {index, *epoch, self->node().ports.random->next() | 1};
   transfer.info.consistent_index = index;
-  transfer.witness_bytes = encode_snapshot_prefix(transfer.info, client_sessions{}, store.history, store.configurations.at(index));
+  transfer.witness_bytes = encode_snapshot_prefix(transfer.info, client_sessions{}, store.history,
+                                                  store.configurations.at(index));
   encode_snapshot_end(transfer.info, transfer.witness_bytes, transfer.witness_bytes.size());
   transfer.info.bytes = transfer.witness_bytes.size();
   return transfer;
@@ -142,12 +153,15 @@ void maybe_start(leader_actor* self, follower_progress& peer) {
     if (!transfer->installed) return;
     finish(self, *transfer);  // it has lost it again
   }
-  const bool reachable = self->now() - peer.last_contact <= 2 * self->node().timing.election_timeout_min;
-  const auto running = std::count_if(s.snapshot_transfers.begin(), s.snapshot_transfers.end(), [](const outgoing_snapshot& transfer) {
-    return !transfer.installed && transfer.witness_bytes.empty();
-  });
+  const bool reachable =
+      self->now() - peer.last_contact <= 2 * self->node().timing.election_timeout_min;
+  const auto running = std::count_if(s.snapshot_transfers.begin(), s.snapshot_transfers.end(),
+                                     [](const outgoing_snapshot& transfer) {
+                                       return !transfer.installed && transfer.witness_bytes.empty();
+                                     });
   if (!reachable) return;
-  if (!peer.witness && static_cast<std::size_t>(running) >= self->group().limits.snapshot_transfers_max) {
+  if (!peer.witness &&
+      static_cast<std::size_t>(running) >= self->group().limits.snapshot_transfers_max) {
     coverage_mark(coverage_point::snapshot_transfer_queued);
     return;
   }
@@ -167,7 +181,8 @@ void maybe_start(leader_actor* self, follower_progress& peer) {
 void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, const sender& from) {
   if (from.epoch != self->epoch()) return;
   auto* transfer = find_transfer(self, from.node);
-  if (transfer == nullptr || transfer->info.id.salt != reply.getSalt() || transfer->installed) return;
+  if (transfer == nullptr || transfer->info.id.salt != reply.getSalt() || transfer->installed)
+    return;
   if (reply.getCorrupted()) {
     coverage_mark(coverage_point::snapshot_rejected);
     if (transfer->witness_bytes.empty()) self->store().snapshots->discard(transfer->info.id);
@@ -177,11 +192,13 @@ void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, cons
     transfer->installed = true;
     transfer->catch_up_index = self->log().last_index();
     transfer->last_sent_at = self->now();
-    if (auto* follower = self->state.find(from.node)) follower->on_snapshot_installed(transfer->info.id.index);
+    if (auto* follower = self->state.find(from.node))
+      follower->on_snapshot_installed(transfer->info.id.index);
     return replicator::send_missing_entries(self);
   }
   // The answer to a part sent twice: what follows is on its way already.
-  if (transfer->started && reply.getOffset() == transfer->offset && transfer->last_sent_at > self->now() - resend_interval / 2)
+  if (transfer->started && reply.getOffset() == transfer->offset &&
+      transfer->last_sent_at > self->now() - resend_interval / 2)
     return;
   transfer->started = true;
   transfer->offset = std::min(reply.getOffset(), transfer->info.bytes);
@@ -213,8 +230,9 @@ void cancel(leader_actor* self, node_id to) {
 unsigned percent_sent(const leader_actor& self, node_id to) {
   for (const auto& transfer : self.state.snapshot_transfers)
     if (transfer.follower == to && !transfer.installed)
-      return static_cast<unsigned>(transfer.offset * 100 / std::max<std::uint64_t>(transfer.info.bytes, 1));
+      return static_cast<unsigned>(transfer.offset * 100 /
+                                   std::max<std::uint64_t>(transfer.info.bytes, 1));
   return 0;
 }
 
-}  // namespace understudy::sending
+}  // namespace understudy::snapshot_sender

@@ -27,12 +27,12 @@ struct follower_progress;
 struct outgoing_snapshot {
   node_id follower;
   snapshot_info info;
-  std::string witness_bytes;           ///< the snapshot itself, of a witness; else it lies on the disk
-  std::uint64_t offset = 0;  ///< durable there
-  bool started = false;        ///< it has told how far it is, and what follows is on its way
-  bool installed = false;    ///< and now it catches up from the log
+  std::string witness_bytes;  ///< the snapshot itself, of a witness; else it lies on the disk
+  std::uint64_t offset = 0;   ///< durable there
+  bool started = false;       ///< it has told how far it is, and what follows is on its way
+  bool installed = false;     ///< and now it catches up from the log
   log_index catch_up_index;
-  time_point last_sent_at;     ///< newest thing sent
+  time_point last_sent_at;  ///< newest thing sent
   time_point next_send_at;  ///< by the rate that is allowed
 };
 
@@ -50,5 +50,5 @@ void cancel(leader_actor* self, node_id to);
 /// How much of a snapshot has arrived there, in percent; 0: none is on its way.
 unsigned percent_sent(const leader_actor& self, node_id to);
 
-}  // namespace sending
+}  // namespace snapshot_sender
 }  // namespace understudy

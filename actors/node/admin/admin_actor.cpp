@@ -33,17 +33,20 @@ class admin_actor final : public node_actor {
     register_as(admin_key());
     members_client_ = members_client::make(shared_node(), handle(), admin_key());
     dispatch_table table{
-        {on_frame<message::ServiceStatus>(std::bind_front(&admin_actor::handle_service_status, this)),
+        {on_frame<message::ServiceStatus>(
+             std::bind_front(&admin_actor::handle_service_status, this)),
          on<message::TransferReply>(std::bind_front(&admin_actor::handle_transfer_reply, this)),
          on<message::LeaderChanged>([this](auto changed, const understudy::sender& from) {
            on_leader_changed({changed.getLeader()}, from);
          }),
          members_client_->handler()}};
-    return serve(std::move(table), {[this](const node_view_query& query) { collect_status(query); },
-                                    [this](const leader_transfer_command& command) { start_transfer(command); },
-                                    [this](const members_change_command& members_command) {
-                                      members_client_->submit(members_command.change, members_command.timeout, members_command.callback);
-                                    }});
+    return serve(std::move(table),
+                 {[this](const node_view_query& query) { collect_status(query); },
+                  [this](const leader_transfer_command& command) { start_transfer(command); },
+                  [this](const members_change_command& members_command) {
+                    members_client_->submit(members_command.change, members_command.timeout,
+                                            members_command.callback);
+                  }});
   }
 
   void on_exit() override {
@@ -100,8 +103,8 @@ class admin_actor final : public node_actor {
 
   void publish_view() {
     ++round_;
-    const auto view = std::make_shared<const node_view>(
-        node_view{node_table_->snapshot(), std::exchange(statuses_, {}), now(), now() - started_at_});
+    const auto view = std::make_shared<const node_view>(node_view{
+        node_table_->snapshot(), std::exchange(statuses_, {}), now(), now() - started_at_});
     for (const auto& callback : std::exchange(view_callbacks_, {})) callback(view);
   }
 
@@ -126,22 +129,24 @@ class admin_actor final : public node_actor {
       if (it == pending_transfers_.end()) return;
       const auto& s = it->second;
       finish_transfer(it, change_outcome::kind::unknown,
-             s.command.target.name + " did not take over: " +
-                 (s.leader.is_none() ? "nobody leads " : name_of(s.leader) + " leads ") +
-                 group_name(s.command.service, s.command.partition));
+                      s.command.target.name + " did not take over: " +
+                          (s.leader.is_none() ? "nobody leads " : name_of(s.leader) + " leads ") +
+                          group_name(s.command.service, s.command.partition));
     });
   }
 
   void handle_transfer_reply(message::TransferReply::Reader reply, const understudy::sender& from) {
     const auto it = pending_transfers_.find(reply.getNonce());
     if (from.node != node().id || it == pending_transfers_.end()) return;
-    if (!reply.getStarted()) return finish_transfer(it, change_outcome::kind::rejected, reply.getReason());
+    if (!reply.getStarted())
+      return finish_transfer(it, change_outcome::kind::rejected, reply.getReason());
     auto& s = it->second;
     s.started = true;
     if (s.leader == s.command.target.id)  // it did so before
       finish_transfer(it, change_outcome::kind::done,
-             s.command.target.name + " leads " + group_name(s.command.service, s.command.partition) +
-                 " already, and stays");
+                      s.command.target.name + " leads " +
+                          group_name(s.command.service, s.command.partition) +
+                          " already, and stays");
   }
 
   void on_leader_changed(node_id leader, const understudy::sender& from) {
@@ -153,8 +158,9 @@ class admin_actor final : public node_actor {
       s.leader = leader;
       if (s.started && leader == s.command.target.id)
         finish_transfer(current, change_outcome::kind::done,
-               s.command.target.name + " leads " + group_name(s.command.service, s.command.partition) +
-                   " in epoch " + to_string(from.epoch) + ", after " + node().name);
+                        s.command.target.name + " leads " +
+                            group_name(s.command.service, s.command.partition) + " in epoch " +
+                            to_string(from.epoch) + ", after " + node().name);
     }
   }
 
@@ -178,7 +184,7 @@ class admin_actor final : public node_actor {
   std::uint64_t round_ = 1;
   std::map<std::string, service_view> statuses_;
   std::vector<actor_key> unqueried_replicas_;  ///< to be asked
-  std::size_t outstanding_ = 0;       ///< that have not answered yet
+  std::size_t outstanding_ = 0;                ///< that have not answered yet
   std::vector<decltype(node_view_query::callback)> view_callbacks_;
   std::uint64_t last_transfer_id_ = 0;
   std::map<std::uint64_t, pending_transfer> pending_transfers_;

@@ -8,9 +8,10 @@
 /// Receives change_members, and has a members_client ask for it. Time: a seat that does not answer
 /// within half a second is left out.
 
+#include <understudy/actor.hpp>
+
 #include "actors/client/members_client.hpp"
 #include "runtime/cluster/node_status.hpp"
-#include <understudy/actor.hpp>
 
 #include <caf/actor.hpp>
 
@@ -33,7 +34,7 @@ using service_view = std::map<std::uint32_t, frame>;
 
 /// A node at one moment.
 struct node_view {
-  std::vector<node_status> peers;              ///< the others
+  std::vector<node_status> peers;                ///< the others
   std::map<std::string, service_view> services;  ///< of which a seat answered
   time_point now{};
   duration uptime{};

@@ -2,11 +2,11 @@
 
 #include "actors/active_passive/roles.hpp"
 #include "actors/node/admin/admin_actor.hpp"
+#include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/admin_responses.hpp"
 #include "actors/node/admin/gateway.hpp"
 #include "actors/node/admin/json.hpp"
 #include "actors/node/admin/json_diagnostics.hpp"
-#include "actors/node/admin/admin_client.hpp"
 #include "actors/node/status/group_requests.hpp"
 #include "actors/node/status/partition_status.hpp"
 #include "actors/singleton/keys.hpp"
@@ -41,7 +41,7 @@ std::optional<std::uint64_t> parse_uint64(std::string_view text) {
 /// What is wrong with the names of a query; empty: nothing. A parameter that is misspelt or
 /// repeated would else be left out in silence, and with it what it was to promise.
 std::string validate_query(const http_request& request,
-                        std::initializer_list<std::string_view> allowed) {
+                           std::initializer_list<std::string_view> allowed) {
   const auto& query = request.query;
   for (const auto& [name, value] : query) {
     if (std::ranges::find(allowed, name) == allowed.end()) {
@@ -60,7 +60,8 @@ std::string validate_query(const http_request& request,
 result<submit_options> parse_submit_options(const http_request& request) {
   const auto& query = request.query;
   submit_options options;
-  if (const auto header = request.headers.find("Idempotency-Key"); header != request.headers.end()) {
+  if (const auto header = request.headers.find("Idempotency-Key");
+      header != request.headers.end()) {
     const auto& key = header->second;
     if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: it is empty"};
     options.idempotency_key = std::max<std::uint64_t>(XXH3_64bits(key.data(), key.size()), 1);
@@ -83,11 +84,9 @@ result<submit_options> parse_submit_options(const http_request& request) {
   if (const auto parameter = query.find("after"); parameter != query.end())
     if (!apply_read_token(parameter->second, options.reads))
       return failure{errc::invalid_input, "after: the Understudy-Index of an earlier answer"};
-  if (const auto header = request.headers.find(if_match_header);
-      header != request.headers.end()) {
+  if (const auto header = request.headers.find(if_match_header); header != request.headers.end()) {
     const auto digest = parse_uint64(header->second);
-    if (!digest)
-      return failure{errc::invalid_input, if_match_header + std::string{": a digest"}};
+    if (!digest) return failure{errc::invalid_input, if_match_header + std::string{": a digest"}};
     options.if_match = *digest;
   }
   return options;
@@ -101,8 +100,7 @@ http_headers headers_of(const call_outcome& outcome) {
   if (outcome.age)
     headers.emplace("Understudy-Age-Ms",
                     std::to_string(std::chrono::ceil<milliseconds>(*outcome.age).count()));
-  if (outcome.etag != 0)
-    headers.emplace(etag_header, std::to_string(outcome.etag));
+  if (outcome.etag != 0) headers.emplace(etag_header, std::to_string(outcome.etag));
   return headers;
 }
 
@@ -120,7 +118,8 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
 /// A full disk refuses writes only. Were it a reason not to be ready, balancers would take all
 /// nodes out, and their reads too.
 std::string ready_body(const std::string& full_services) {
-  const auto warning = full_services.empty() ? "" : ",\"warning\":" + to_json("disk full: " + full_services);
+  const auto warning =
+      full_services.empty() ? "" : ",\"warning\":" + to_json("disk full: " + full_services);
   return "{\"status\":\"ready\"" + warning + "}";
 }
 
@@ -162,7 +161,7 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
     return with_node_view(reply, [this, reply](const node_view& view) {
       const auto reason = node_unready_reason(view, reported_);
       reply.send(reason.empty() ? http_response{200, ready_body(services_with_full_disk(view))}
-                             : error_response(503, reason));
+                                : error_response(503, reason));
     });
   if (path == "/metrics")
     return reply.send({200, node_->metrics->text(), "text/plain; version=0.0.4; charset=utf-8"});
@@ -187,21 +186,23 @@ void admin_api::handle_post(const http_request& request, const http_reply& reply
 void admin_api::handle_health(const http_reply& reply) const {
   // At one long piece of work it lives, and a restart would cost more than waiting.
   const bool is_busy =
-      node_->ports.clock->now() - node_->ports.busy_heartbeat->last_busy_at(node_->id) < event_loop_grace;
+      node_->ports.clock->now() - node_->ports.busy_heartbeat->last_busy_at(node_->id) <
+      event_loop_grace;
   reply.set_fallback(event_loop_grace,
-                  is_busy ? http_response{200, "{\"status\":\"at work\"}"}
-                        : error_response(503, "the node's loop did not answer within 1 s"));
+                     is_busy ? http_response{200, "{\"status\":\"at work\"}"}
+                             : error_response(503, "the node's loop did not answer within 1 s"));
   if (auto admin = node_->registry->find(admin_key()))
     understudy::post(admin, task{[reply] { reply.send({200, "{\"status\":\"ok\"}"}); }});
 }
 
 void admin_api::with_node_view(const http_reply& reply,
-                          std::function<void(const node_view&)> callback) const {
+                               std::function<void(const node_view&)> callback) const {
   reply.set_fallback(status_timeout, error_response(503, "the node does not answer"));
   if (auto admin = node_->registry->find(admin_key()))
-    understudy::post(admin, node_view_query{[reply, callback = std::move(callback)](const view_ptr& view) {
-               reply.run_on_worker([view, callback] { callback(*view); });
-             }});
+    understudy::post(admin,
+                     node_view_query{[reply, callback = std::move(callback)](const view_ptr& view) {
+                       reply.run_on_worker([view, callback] { callback(*view); });
+                     }});
 }
 
 const service* admin_api::find_service(std::string_view name) const {
@@ -236,7 +237,7 @@ result<std::optional<std::uint32_t>> admin_api::parse_partition(const std::strin
 }
 
 void admin_api::handle_call(std::string_view target, const http_request& request,
-                     const http_reply& reply) const {
+                            const http_reply& reply) const {
   const auto reject = [&](int status, const std::string& reason) {
     reply.send(error_response(status, reason));
   };
@@ -276,10 +277,12 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
   auto request = std::make_shared<capnp::MallocMessageBuilder>();
   auto parsed = from_json(body, request->initRoot<capnp::DynamicStruct>(type.request));
   if (!parsed) return reply.send(error_response(400, parsed.error().text));
-  const auto missing = find_missing_key_field(body, type, request->getRoot<capnp::AnyPointer>().asReader());
+  const auto missing =
+      find_missing_key_field(body, type, request->getRoot<capnp::AnyPointer>().asReader());
   if (!missing.empty()) return reply.send(error_response(400, missing));
   auto gateway = node_->registry->find(gateway_key(name));
-  if (!gateway) return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
+  if (!gateway)
+    return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
   reply.set_fallback(
       node_->timing.request_timeout + event_loop_grace,
       options.read_only
@@ -287,17 +290,20 @@ void admin_api::execute(const std::string& name, const service::request_type& ty
                               "the node ended or was silent: send it again")
           : unknown_response("the node ended or was silent; it may or may not have happened"));
   auto on_outcome = [reply, schema = type.reply](call_outcome outcome) {
-    reply.run_on_worker(
-        [reply, schema, outcome = std::move(outcome)] { reply.send(response_of(outcome, schema)); });
+    reply.run_on_worker([reply, schema, outcome = std::move(outcome)] {
+      reply.send(response_of(outcome, schema));
+    });
   };
   const auto* settings = find_config(name);
-  const bool has_explicit_reads = settings == nullptr || options.read_only || options.idempotency_key != 0;
-  understudy::post(gateway, execute_request{type.id, std::move(request), std::move(on_outcome), options,
-                                    has_explicit_reads ? read_policy{} : settings->reads});
+  const bool has_explicit_reads =
+      settings == nullptr || options.read_only || options.idempotency_key != 0;
+  understudy::post(gateway,
+                   execute_request{type.id, std::move(request), std::move(on_outcome), options,
+                                   has_explicit_reads ? read_policy{} : settings->reads});
 }
 
 void admin_api::handle_members_change(const std::string& name, const http_request& request,
-                               const http_reply& reply) const {
+                                      const http_reply& reply) const {
   const auto reject = [&](int status, const std::string& reason) {
     reply.send(error_response(status, reason));
   };
@@ -305,7 +311,8 @@ void admin_api::handle_members_change(const std::string& name, const http_reques
     return reject(400, error);
   capnp::MallocMessageBuilder arena;
   auto built = arena.initRoot<message::ConfChangeRequest>();
-  if (auto parsed = from_json(request.body, built); !parsed) return reject(400, parsed.error().text);
+  if (auto parsed = from_json(request.body, built); !parsed)
+    return reject(400, parsed.error().text);
   auto change_body = built.asReader();
   if (change_body.getNode().size() == 0) return reject(400, "node: which one?");
   const std::string address = change_body.getAddress();
@@ -339,7 +346,7 @@ http_response admin_api::handle_singleton_handover(std::string_view target) cons
 }
 
 void admin_api::handle_leader_transfer(const std::string& service, const http_request& request,
-                     const http_reply& reply) const {
+                                       const http_reply& reply) const {
   if (find_service(service) == nullptr)
     return reply.send(error_response(404, "there is no service " + service));
   if (const auto error = validate_query(request, {"partition"}); !error.empty())
@@ -352,25 +359,28 @@ void admin_api::handle_leader_transfer(const std::string& service, const http_re
   if (!selected) return reply.send(error_response(400, selected.error().text));
   const std::string name{transfer.getNode().cStr()};
   with_node_view(reply, [this, service, target = peer{node_id_of(name), name}, selected = *selected,
-                    reply](const node_view& view) { handle_leader_transfer(service, target, selected, view, reply); });
+                         reply](const node_view& view) {
+    handle_leader_transfer(service, target, selected, view, reply);
+  });
 }
 
 void admin_api::handle_leader_transfer(const std::string& service, const peer& target,
-                     std::optional<std::uint32_t> partition, const node_view& view,
-                     const http_reply& reply) const {
+                                       std::optional<std::uint32_t> partition,
+                                       const node_view& view, const http_reply& reply) const {
   // The groups know who belongs to them; the configuration says only where it began.
   if (!node_->has_node(target.id) && !has_member(view, service, target.name))
-    return reply.send(error_response(
-        400, "there is no node " + target.name + ", and no member of " + service + " has that name"));
+    return reply.send(error_response(400, "there is no node " + target.name +
+                                              ", and no member of " + service + " has that name"));
   const auto count = partitions_of(service);
-  if (partition) return transfer_group_leaders(*node_, service, target, {{*partition, count}}, reply);
+  if (partition)
+    return transfer_group_leaders(*node_, service, target, {{*partition, count}}, reply);
   if (count == 1) return transfer_group_leaders(*node_, service, target, {{}}, reply);
   std::vector<partition_id> led;
   if (const auto it = view.services.find(service); it != view.services.end())
     for (const auto i : partitions_led_by(it->second, node_->name)) led.push_back({i, count});
   if (led.empty())
-    return reply.send(
-        failure_response(409, "rejected", "refused", node_->name + " leads no partition of " + service));
+    return reply.send(failure_response(409, "rejected", "refused",
+                                       node_->name + " leads no partition of " + service));
   transfer_group_leaders(*node_, service, target, led, reply);
 }
 

@@ -5,12 +5,13 @@
 /// without the server's working thread: it says whether the loop turns, whatever else is asked
 /// meanwhile. Errors are JSON objects: {"error": "..."}.
 
-#include "actors/node/status/node_status.hpp"
 #include <understudy/config.hpp>
+#include <understudy/options.hpp>
+#include <understudy/service.hpp>
+
+#include "actors/node/status/node_status.hpp"
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
-#include <understudy/service.hpp>
-#include <understudy/options.hpp>
 
 #include <functional>
 #include <memory>
@@ -37,19 +38,23 @@ class admin_api {
   void handle_post(const http_request& request, const http_reply& reply) const;
   void handle_health(const http_reply& reply) const;
   /// `target`: NAME/TYPE
-  void handle_call(std::string_view target, const http_request& request, const http_reply& reply) const;
+  void handle_call(std::string_view target, const http_request& request,
+                   const http_reply& reply) const;
   void execute(const std::string& name, const service::request_type& type, std::string_view body,
                const submit_options& options, const http_reply& reply) const;
   void handle_members_change(const std::string& name, const http_request& request,
-                      const http_reply& reply) const;
+                             const http_reply& reply) const;
   /// `target`: NAME/handover, of a singleton that lives here.
   http_response handle_singleton_handover(std::string_view target) const;
   /// Lets another node lead what is led here of a service.
-  void handle_leader_transfer(const std::string& service, const http_request& request, const http_reply& reply) const;
-  void handle_leader_transfer(const std::string& service, const peer& target, std::optional<std::uint32_t> partition,
-            const node_view& view, const http_reply& reply) const;
+  void handle_leader_transfer(const std::string& service, const http_request& request,
+                              const http_reply& reply) const;
+  void handle_leader_transfer(const std::string& service, const peer& target,
+                              std::optional<std::uint32_t> partition, const node_view& view,
+                              const http_reply& reply) const;
   /// Calls `then` on the working thread with what the node's actors say of it.
-  void with_node_view(const http_reply& reply, std::function<void(const node_view&)> callback) const;
+  void with_node_view(const http_reply& reply,
+                      std::function<void(const node_view&)> callback) const;
   const service* find_service(std::string_view name) const;
   const service_config* find_config(std::string_view service) const;
   /// By a leader. The replicas' own word would not do: they know nothing while the leader changes.

@@ -21,24 +21,27 @@ endpoint admin_endpoint(const node_config& node) {
 
 /// It starts or stops: the request was certainly not executed.
 bool is_not_serving(const http_response& response) {
-  return response.status == 503 && response.body.find("\"reason\":\"stopping\"") != std::string::npos;
+  return response.status == 503 &&
+         response.body.find("\"reason\":\"stopping\"") != std::string::npos;
 }
 
 }  // namespace
 
 std::optional<http_response> reject_if_misdirected(const node_context& node,
-                                             const http_request& request) {
+                                                   const http_request& request) {
   const auto target = request.headers.find(target_node_header);
   if (target == request.headers.end() || target->second == node.cluster + "/" + node.name)
     return std::nullopt;
-  return error_response(http_misdirected_request, "this is node " + node.name + " of cluster " + node.cluster);
+  return error_response(http_misdirected_request,
+                        "this is node " + node.name + " of cluster " + node.cluster);
 }
 
 std::vector<const node_config*> admin_nodes(const cluster_config& config,
-                                              const std::string& only_node) {
+                                            const std::string& only_node) {
   std::vector<const node_config*> nodes;
   for (const auto& node : config.nodes)
-    if (node.admin.port != 0 && (only_node.empty() || only_node == node.name)) nodes.push_back(&node);
+    if (node.admin.port != 0 && (only_node.empty() || only_node == node.name))
+      nodes.push_back(&node);
   return nodes;
 }
 
@@ -57,8 +60,9 @@ result<http_response> call_node(const cluster_config& config, const node_config&
 }
 
 result<http_response> call_first_reachable(const cluster_config& config,
-                                 const std::vector<const node_config*>& nodes,
-                                 const http_request& request, std::chrono::milliseconds timeout) {
+                                           const std::vector<const node_config*>& nodes,
+                                           const http_request& request,
+                                           std::chrono::milliseconds timeout) {
   result<http_response> response = failure{errc::unreachable, "no node has an admin address"};
   for (const auto* node : nodes) {
     response = call_node(config, *node, request, timeout);

@@ -9,7 +9,8 @@ namespace {
 std::string name_of(message::Reason reason) {
   auto enumerants = capnp::Schema::from<message::Reason>().getEnumerants();
   auto index = static_cast<unsigned>(reason);
-  return index < enumerants.size() ? enumerants[index].getProto().getName().cStr() : std::to_string(index);
+  return index < enumerants.size() ? enumerants[index].getProto().getName().cStr()
+                                   : std::to_string(index);
 }
 
 int http_status_of(message::Reason reason) {
@@ -29,7 +30,7 @@ http_response error_response(int status, std::string_view text) {
 }
 
 http_response failure_response(int status, const char* outcome, const std::string& reason,
-                       std::string_view text) {
+                               std::string_view text) {
   return {status, "{\"outcome\":" + to_json(outcome) + ",\"reason\":" + to_json(reason) +
                       ",\"text\":" + to_json(text) + "}"};
 }

@@ -51,15 +51,19 @@ class gateway final : public node_actor {
 
   void execute(const execute_request& call) {
     const auto body = call.body->getRoot<capnp::AnyPointer>().asReader();
-    if (auto series = partitions_.make_paginator ? partitions_.make_paginator(call.type, body) : nullptr) {
-      const auto paginated = std::make_shared<paginated_call>(paginated_call{call, std::move(series)});
-      paginated->request.options.idempotency_key = 0;  // its requests are different ones, and only read
+    if (auto series =
+            partitions_.make_paginator ? partitions_.make_paginator(call.type, body) : nullptr) {
+      const auto paginated =
+          std::make_shared<paginated_call>(paginated_call{call, std::move(series)});
+      paginated->request.options.idempotency_key =
+          0;  // its requests are different ones, and only read
       paginated->request.options = read_options_for(paginated->request, call.default_reads.mode);
       return send_next_pages(paginated);
     }
     if (call.default_reads.mode == reads::linearizable) return submit_unchanged(call);
     // A write must not wait for all owners just to be told that it is none of the reads.
-    try_as_read(call, call.default_reads.mode == reads::all ? reads::local : call.default_reads.mode);
+    try_as_read(call,
+                call.default_reads.mode == reads::all ? reads::local : call.default_reads.mode);
   }
 
   static submit_options read_options_for(const execute_request& call, reads level) {
@@ -73,13 +77,14 @@ class gateway final : public node_actor {
   /// Only its handler knows whether a request writes. A handler that throws may have been shown old
   /// records, so that is no answer to a write.
   void try_as_read(const execute_request& call, reads level) {
-    submit(call.type, *call.body, read_options_for(call, level), [this, call, level](call_outcome o) {
-      if (o.reason == message::Reason::NOT_READ_ONLY || o.reason == message::Reason::FAILED)
-        return submit_unchanged(call);
-      if (o.kind == outcome_kind::done && level != call.default_reads.mode)
-        return try_as_read(call, call.default_reads.mode);
-      call.callback(std::move(o));
-    });
+    submit(call.type, *call.body, read_options_for(call, level),
+           [this, call, level](call_outcome o) {
+             if (o.reason == message::Reason::NOT_READ_ONLY || o.reason == message::Reason::FAILED)
+               return submit_unchanged(call);
+             if (o.kind == outcome_kind::done && level != call.default_reads.mode)
+               return try_as_read(call, call.default_reads.mode);
+             call.callback(std::move(o));
+           });
   }
 
   void submit_unchanged(const execute_request& call) {
@@ -107,8 +112,14 @@ class gateway final : public node_actor {
   }
 
   void on_outcome(request_sequence sequence, const outcome& o) {
-    call_outcome owned{o.kind, o.reason, o.text, std::string{o.reply}, o.index, o.age,
-                       std::string{o.session_token}, o.etag};
+    call_outcome owned{o.kind,
+                       o.reason,
+                       o.text,
+                       std::string{o.reply},
+                       o.index,
+                       o.age,
+                       std::string{o.session_token},
+                       o.etag};
     auto it = handlers_.find(sequence);
     if (it == handlers_.end()) {  // reported from within submit(): its number is not known yet
       inline_outcome_ = std::move(owned);
@@ -123,7 +134,8 @@ class gateway final : public node_actor {
   void send_next_pages(const std::shared_ptr<paginated_call>& call) {
     for (;;) {
       capnp::MallocMessageBuilder next;
-      if (!call->request.callback || !call->series->next_request(next.getRoot<capnp::AnyPointer>())) break;
+      if (!call->request.callback || !call->series->next_request(next.getRoot<capnp::AnyPointer>()))
+        break;
       ++call->in_flight;
       submit(call->request.type, next, call->request.options,
              [this, call](call_outcome o) { on_page_outcome(call, std::move(o)); });

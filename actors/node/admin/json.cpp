@@ -43,7 +43,8 @@ class integer_handler final : public JsonCodec::Handler<Integer> {
     KJ_REQUIRE(input.isNumber(), "must be an integer");
     auto number = input.getNumber();
     KJ_REQUIRE(std::trunc(number) == number, "must be an integer", number);
-    KJ_REQUIRE(std::abs(number) <= exact_integer_max, "write integers beyond 2^53 as strings", number);
+    KJ_REQUIRE(std::abs(number) <= exact_integer_max, "write integers beyond 2^53 as strings",
+               number);
     KJ_REQUIRE(number >= 0 || std::numeric_limits<Integer>::is_signed, "must not be negative",
                number);
     return static_cast<Integer>(number);
@@ -211,8 +212,7 @@ std::string to_json(std::string_view text) {
   return {quoted.begin(), quoted.size()};
 }
 
-status from_json(std::string_view text, capnp::DynamicStruct::Builder out,
-                 unknown_fields unknown) {
+status from_json(std::string_view text, capnp::DynamicStruct::Builder out, unknown_fields unknown) {
   if (kj::encodeUtf16({text.data(), text.size()}).hadErrors)
     return failure{errc::invalid_config, "the text is not UTF-8"};
   try {

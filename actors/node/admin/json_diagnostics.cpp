@@ -133,28 +133,32 @@ std::string excerpt(JsonValue::Reader value) {
 
 std::string find_schema_error(JsonValue::Reader value, capnp::Type type, const std::string& path);
 
-std::string find_schema_error(JsonValue::Reader value, capnp::StructSchema schema, const std::string& path) {
+std::string find_schema_error(JsonValue::Reader value, capnp::StructSchema schema,
+                              const std::string& path) {
   for (auto member : value.getObject()) {
     const std::string name = member.getName().cStr();
     std::optional<capnp::StructSchema::Field> match;
     for (auto field : schema.getFields())
       if (name_of(field) == name) match = field;
-    if (!match) return display_name(schema) + " has no field " + name + ": it " + describe_fields(schema);
-    const auto nested_error =
-        find_schema_error(member.getValue(), match->getType(), path.empty() ? name : path + "." + name);
+    if (!match)
+      return display_name(schema) + " has no field " + name + ": it " + describe_fields(schema);
+    const auto nested_error = find_schema_error(member.getValue(), match->getType(),
+                                                path.empty() ? name : path + "." + name);
     if (!nested_error.empty()) return nested_error;
   }
   return {};
 }
 
 std::string find_schema_error(JsonValue::Reader value, capnp::Type type, const std::string& path) {
-  if (!matches_type(value, type)) return path + ": must be " + describe_type(type) + ", is " + excerpt(value);
+  if (!matches_type(value, type))
+    return path + ": must be " + describe_type(type) + ", is " + excerpt(value);
   if (type.isStruct()) return find_schema_error(value, type.asStruct(), path);
   if (!type.isList()) return {};
   unsigned i = 0;
   for (auto each : value.getArray()) {
     const auto element_path = path + "[" + std::to_string(i++) + "]";
-    if (auto nested_error = find_schema_error(each, type.asList().getElementType(), element_path); !nested_error.empty())
+    if (auto nested_error = find_schema_error(each, type.asList().getElementType(), element_path);
+        !nested_error.empty())
       return nested_error;
   }
   return {};
@@ -205,7 +209,7 @@ std::string diagnose_json(std::string_view json, capnp::StructSchema schema) {
 }
 
 std::string find_missing_key_field(std::string_view json, const service::request_type& type,
-                        capnp::AnyPointer::Reader request) {
+                                   capnp::AnyPointer::Reader request) {
   if (!type.keys_of) return {};
   const auto keys = type.keys_of(request).keys;
   return with_parsed_json(json, [&](JsonValue::Reader value) -> std::string {
@@ -216,8 +220,8 @@ std::string find_missing_key_field(std::string_view json, const service::request
       other.setRoot(request);
       if (!set_probe_value(other.getRoot<capnp::DynamicStruct>(type.request), field)) continue;
       if (type.keys_of(other.getRoot<capnp::AnyPointer>().asReader()).keys == keys) continue;
-      return name + " is missing: it says what the request is about. " + display_name(type.request) + " " +
-             describe_fields(type.request);
+      return name + " is missing: it says what the request is about. " +
+             display_name(type.request) + " " + describe_fields(type.request);
     }
     return {};
   });

@@ -19,6 +19,6 @@ std::string diagnose_json(std::string_view json, capnp::StructSchema schema);
 /// Of a request that was read from `json`: the member that is left out and says which record the
 /// request is about. Empty: none is.
 std::string find_missing_key_field(std::string_view json, const service::request_type& type,
-                        capnp::AnyPointer::Reader request);
+                                   capnp::AnyPointer::Reader request);
 
 }  // namespace understudy

@@ -24,7 +24,9 @@ class json_scanner {
   }
 
  private:
-  void skip_whitespace() { position_ = std::min(text_.find_first_not_of(" \t\r\n", position_), text_.size()); }
+  void skip_whitespace() {
+    position_ = std::min(text_.find_first_not_of(" \t\r\n", position_), text_.size());
+  }
   char peek() const { return position_ < text_.size() ? text_[position_] : '\0'; }
   bool consume(char c) {
     skip_whitespace();
@@ -53,7 +55,8 @@ class json_scanner {
     return "there is " + std::string{text_.substr(position_, end - position_)};
   }
   bool fail_expecting(std::string_view expectation) {
-    error_ = describe_position(position_) + ": " + describe_token() + " instead of " + std::string{expectation};
+    error_ = describe_position(position_) + ": " + describe_token() + " instead of " +
+             std::string{expectation};
     return false;
   }
 
@@ -77,7 +80,8 @@ class json_scanner {
       if (!consume(':')) return fail_expecting("the : behind a name");
       if (!parse_value(depth + 1)) return false;
     } while (consume(','));
-    return consume('}') || fail_expecting(", or the } of the object that began at " + describe_position(start));
+    return consume('}') ||
+           fail_expecting(", or the } of the object that began at " + describe_position(start));
   }
   bool parse_array(unsigned depth) {
     const auto start = position_++;
@@ -85,7 +89,8 @@ class json_scanner {
     do
       if (!parse_value(depth + 1)) return false;
     while (consume(','));
-    return consume(']') || fail_expecting(", or the ] of the array that began at " + describe_position(start));
+    return consume(']') ||
+           fail_expecting(", or the ] of the array that began at " + describe_position(start));
   }
   bool parse_string() {
     const auto start = position_++;

@@ -23,9 +23,9 @@ void clock_skew_monitor::check(const peer& target) {
   auto [it, added] = clocks_.try_emplace(target.id);
   auto& state = it->second;
   if (added)
-    state.offset_gauge = node_.metrics->make_gauge("understudy_clock_ahead_seconds",
-                                        "How far its wall clock is ahead of the other nodes'",
-                                        {{"member", target.name}});
+    state.offset_gauge = node_.metrics->make_gauge(
+        "understudy_clock_ahead_seconds", "How far its wall clock is ahead of the other nodes'",
+        {{"member", target.name}});
   state.offset_gauge.set(static_cast<double>(offset) / second_ms);
   const auto distance = std::abs(offset);
   const bool is_skewed = distance > (state.is_skewed ? clock_skew_max_ms / 2 : clock_skew_max_ms);
@@ -34,11 +34,12 @@ void clock_skew_monitor::check(const peer& target) {
   if (now - *state.changing_since < confirmation_delay) return;
   state.is_skewed = is_skewed;
   state.changing_since.reset();
-  const auto description = is_skewed ? "is " + seconds_text(distance) + (offset > 0 ? " ahead of" : " behind") +
-                              " the other nodes' clocks"
-                        : std::string{"is right again"};
-  node_.ports.log->write(
-      severity::event, "the clock of " + target.name + " " + description + " (seen from " + node_.name + ")");
+  const auto description = is_skewed ? "is " + seconds_text(distance) +
+                                           (offset > 0 ? " ahead of" : " behind") +
+                                           " the other nodes' clocks"
+                                     : std::string{"is right again"};
+  node_.ports.log->write(severity::event, "the clock of " + target.name + " " + description +
+                                              " (seen from " + node_.name + ")");
 }
 
 }  // namespace understudy

@@ -65,7 +65,8 @@ void checker::probe(std::size_t index) {
   auto& entry = targets_[index];
   const duration interval = entry.target.check.interval;
   entry.next_probe_at += interval;
-  if (entry.next_probe_at < now()) entry.next_probe_at = now() + interval;  // this node was not scheduled
+  if (entry.next_probe_at < now())
+    entry.next_probe_at = now() + interval;  // this node was not scheduled
   after(entry.next_probe_at - now(), [this, index] { probe(index); });
   if (std::exchange(entry.probing, true)) return;  // its result is late and will count
   prober_->run(entry.target.check.probe, entry.target.check.timeout, handle(),

@@ -1,9 +1,10 @@
 #include "actors/node/health/heartbeat_monitor.hpp"
 
-#include "actors/node/health/clock_skew_monitor.hpp"
-#include "runtime/cluster/node_discovered.hpp"
-#include "actors/node/health/phi_accrual.hpp"
 #include <understudy/actor.hpp>
+
+#include "actors/node/health/clock_skew_monitor.hpp"
+#include "actors/node/health/phi_accrual.hpp"
+#include "runtime/cluster/node_discovered.hpp"
 
 #include <algorithm>
 
@@ -21,16 +22,17 @@ constexpr double early_phi = 3;
 constexpr milliseconds early_silence_min{100};
 
 struct monitored_node {
-  monitored_node(peer other, phi_accrual::options options) : identity(std::move(other)), detector(options) {}
+  monitored_node(peer other, phi_accrual::options options)
+      : identity(std::move(other)), detector(options) {}
 
   peer identity;
   phi_accrual detector;
   node_state state = node_state::unknown;
   std::uint64_t version = 0;
   std::string reason;
-  std::uint64_t incarnation = 0;  ///< 0: never heard
-  std::uint64_t ended_incarnation = 0;         ///< the incarnation that ended
-  time_point ignore_ended_until;          ///< so long its beats are taken for late ones
+  std::uint64_t incarnation = 0;        ///< 0: never heard
+  std::uint64_t ended_incarnation = 0;  ///< the incarnation that ended
+  time_point ignore_ended_until;        ///< so long its beats are taken for late ones
   std::optional<time_point> last_contact;
   bool suspected_early = false;  ///< alive, but suspected by those who watch early
   metrics::gauge alive_gauge;
@@ -43,7 +45,8 @@ struct status_watcher {
 
 class heartbeat_monitor final : public node_actor {
  public:
-  heartbeat_monitor(caf::actor_config& config, node_ptr context, std::shared_ptr<node_status_table> table);
+  heartbeat_monitor(caf::actor_config& config, node_ptr context,
+                    std::shared_ptr<node_status_table> table);
 
  protected:
   caf::behavior make_behavior() override;
@@ -58,10 +61,11 @@ class heartbeat_monitor final : public node_actor {
   void on_heartbeat(monitored_node& target, std::uint64_t incarnation);
   void on_leave(node_id from, std::uint64_t incarnation);
   void end_incarnation(monitored_node& target, time_point time);
-  void set_state(monitored_node& target, node_state state, std::string reason, bool process_ended = false);
+  void set_state(monitored_node& target, node_state state, std::string reason,
+                 bool process_ended = false);
   void on_link_down(const link_down& down);
   void notify_early(const monitored_node& target, node_state state, const char* reason,
-                  bool process_ended = false);
+                    bool process_ended = false);
   void publish(const monitored_node& target);
   void add_watcher(const watch_nodes& watch);
   void send_leave();
@@ -89,7 +93,7 @@ heartbeat_monitor::heartbeat_monitor(caf::actor_config& config, node_ptr context
   detector_options_ = {timing.heartbeat, timing.heartbeat * 3 / 2};
   for (const auto& other : node().nodes) add(other);
   local_pauses_ = node().metrics->make_counter("understudy_heartbeat_doubts_total",
-                                         "Times this node was itself not scheduled");
+                                               "Times this node was itself not scheduled");
   register_as(monitor_key());
 }
 
@@ -114,12 +118,13 @@ caf::behavior heartbeat_monitor::make_behavior() {
   tick_due_ = grace_until_ = on_schedule_since_ = now();
   tick();
   dispatch_table table{{
-      on<message::Heartbeat>([this](message::Heartbeat::Reader heartbeat, const understudy::sender& from) {
-        auto* other = find(from.node);
-        if (other == nullptr) return;
-        on_heartbeat(*other, heartbeat.getIncarnation());
-        node().clocks->record(from.node, heartbeat.getWallMillis(), now());
-      }),
+      on<message::Heartbeat>(
+          [this](message::Heartbeat::Reader heartbeat, const understudy::sender& from) {
+            auto* other = find(from.node);
+            if (other == nullptr) return;
+            on_heartbeat(*other, heartbeat.getIncarnation());
+            node().clocks->record(from.node, heartbeat.getWallMillis(), now());
+          }),
       on<message::Leave>([this](message::Leave::Reader leave, const understudy::sender& from) {
         on_leave(from.node, leave.getIncarnation());
       }),
@@ -153,12 +158,12 @@ void heartbeat_monitor::check_clocks(time_point time) {
 }
 
 void heartbeat_monitor::send_heartbeats() {
-  auto heartbeat = make_frame<message::Heartbeat>({0, {node().id, key()}, key(), {}},
-                                             [this](message::Heartbeat::Builder builder) {
-                                               builder.setSequence(++sequence_);
-                                               builder.setIncarnation(node().incarnation);
-                                               builder.setWallMillis(node().ports.clock->wall_ms());
-                                             });
+  auto heartbeat = make_frame<message::Heartbeat>(
+      {0, {node().id, key()}, key(), {}}, [this](message::Heartbeat::Builder builder) {
+        builder.setSequence(++sequence_);
+        builder.setIncarnation(node().incarnation);
+        builder.setWallMillis(node().ports.clock->wall_ms());
+      });
   for (const auto& target : nodes_) (void)node().send(target.identity.id, heartbeat);
 }
 
@@ -173,7 +178,8 @@ void heartbeat_monitor::discount_local_pause(time_point time) {
 
 void heartbeat_monitor::check_liveness(monitored_node& target, time_point time) {
   // Before the next beat is due nothing can be unusual.
-  if (target.state != node_state::alive || target.detector.silence(time) < node().timing.heartbeat) return;
+  if (target.state != node_state::alive || target.detector.silence(time) < node().timing.heartbeat)
+    return;
   // Who is at work cannot beat: that is no silence.
   const auto last_busy = node().ports.busy_heartbeat->last_busy_at(target.identity.id);
   if (time - last_busy < target.detector.silence(time)) target.detector.skip_interval(last_busy);
@@ -182,7 +188,8 @@ void heartbeat_monitor::check_liveness(monitored_node& target, time_point time) 
   if (silence < node().timing.heartbeat_timeout && phi < node().timing.phi_threshold) {
     // Where machines are busy, others are scheduled as late as this node.
     const bool unusual = silence >= early_silence_min && phi >= early_phi;
-    if (unusual && on_schedule_since_ <= time - silence && !std::exchange(target.suspected_early, true))
+    if (unusual && on_schedule_since_ <= time - silence &&
+        !std::exchange(target.suspected_early, true))
       notify_early(target, node_state::unknown, "misses its heartbeats");
     return;
   }
@@ -232,17 +239,18 @@ void heartbeat_monitor::end_incarnation(monitored_node& target, time_point time)
 }
 
 void heartbeat_monitor::set_state(monitored_node& target, node_state state, std::string reason,
-                               bool process_ended) {
+                                  bool process_ended) {
   target.state = state;
   target.suspected_early = false;
   target.reason = std::move(reason);
   target.version = ++last_version_;
   target.alive_gauge.set(state == node_state::alive ? 1 : 0);
   publish(target);
-  node().ports.log->write(severity::event,
-                          target.identity.name + " " + target.reason + " (seen from " + node().name + ")");
+  node().ports.log->write(severity::event, target.identity.name + " " + target.reason +
+                                               " (seen from " + node().name + ")");
   for (const auto& each : watchers_)
-    post(each.actor, node_status_changed{target.identity.id, target.state, target.version, target.reason, process_ended});
+    post(each.actor, node_status_changed{target.identity.id, target.state, target.version,
+                                         target.reason, process_ended});
 }
 
 /// The kernel closes a dead process's connections first. Its port may refuse others only after a
@@ -256,16 +264,21 @@ void heartbeat_monitor::on_link_down(const link_down& down) {
     notify_early(*target, node_state::unknown, "has closed its connection", true);
 }
 
-void heartbeat_monitor::notify_early(const monitored_node& target, node_state state, const char* reason,
-                                   bool process_ended) {
-  node().ports.log->write(severity::info, "member_told_early",
-                          {{"member", target.identity.name}, {"state", to_string(state)}, {"why", reason}});
+void heartbeat_monitor::notify_early(const monitored_node& target, node_state state,
+                                     const char* reason, bool process_ended) {
+  node().ports.log->write(
+      severity::info, "member_told_early",
+      {{"member", target.identity.name}, {"state", to_string(state)}, {"why", reason}});
   for (const auto& each : watchers_)
-    if (each.early) post(each.actor, node_status_changed{target.identity.id, state, target.version, reason, process_ended});
+    if (each.early)
+      post(each.actor,
+           node_status_changed{target.identity.id, state, target.version, reason, process_ended});
 }
 
 void heartbeat_monitor::publish(const monitored_node& target) {
-  if (table_) table_->put({target.identity.id, target.identity.name, target.state, target.version, target.reason, target.last_contact});
+  if (table_)
+    table_->put({target.identity.id, target.identity.name, target.state, target.version,
+                 target.reason, target.last_contact});
 }
 
 void heartbeat_monitor::add_watcher(const watch_nodes& watch) {
@@ -275,7 +288,9 @@ void heartbeat_monitor::add_watcher(const watch_nodes& watch) {
     watchers_.push_back({watcher, watch.early});
     monitor(watcher);
   }
-  for (const auto& target : nodes_) post(watcher, node_status_changed{target.identity.id, target.state, target.version, target.reason});
+  for (const auto& target : nodes_)
+    post(watcher,
+         node_status_changed{target.identity.id, target.state, target.version, target.reason});
 }
 
 void heartbeat_monitor::send_leave() {

@@ -9,9 +9,9 @@
 /// It doubts itself first: when its own tick comes late it was not scheduled, so the silence
 /// that it sees may be its own. It then suspects nobody until it has listened for
 /// heartbeat_silence_max. Nor does it suspect a node that is at one long piece of work, which that
-/// node's pulse tells (runtime/ports/busy_heartbeat.hpp). Evidence that does not depend on its own clock (a
-/// goodbye, a refused connection) counts always. On user_shutdown it says Goodbye to the others and
-/// ends. Time: the node's monotonic clock.
+/// node's pulse tells (runtime/ports/busy_heartbeat.hpp). Evidence that does not depend on its own
+/// clock (a goodbye, a refused connection) counts always. On user_shutdown it says Goodbye to the
+/// others and ends. Time: the node's monotonic clock.
 
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/node/context.hpp"

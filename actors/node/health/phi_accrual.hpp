@@ -17,7 +17,7 @@ namespace understudy {
 class phi_accrual {
  public:
   struct options {
-    duration expected_interval;       ///< the interval, as long as few were seen
+    duration expected_interval;  ///< the interval, as long as few were seen
     duration deviation_min;
     std::size_t window = 100;  ///< newest intervals that count
   };

@@ -1,7 +1,7 @@
 #include "actors/node/status/cluster_view.hpp"
 
-#include "actors/node/admin/json.hpp"
 #include "actors/node/admin/admin_client.hpp"
+#include "actors/node/admin/json.hpp"
 #include "actors/node/status/partition_status.hpp"
 
 #include <algorithm>
@@ -16,10 +16,10 @@ using cluster_status = message::ClusterStatus;
 constexpr std::chrono::milliseconds node_query_timeout{2500};
 
 status query_node(const cluster_config& config, const node_config& node,
-           cluster_status::Node::Builder out) {
+                  cluster_status::Node::Builder out) {
   if (node.admin.port == 0) return failure{errc::not_found, "it has no admin address"};
   auto response = call_node(config, node, {"GET", "/api/v1/status", "", {{"partitions", "true"}}},
-                          node_query_timeout);
+                            node_query_timeout);
   if (!response) return response.error();
   if (response->status != 200) return failure{errc::unreachable, "it answers " + response->body};
   if (auto read = from_json(response->body, out.initStatus(), unknown_fields::skip); !read)
@@ -35,7 +35,7 @@ status query_node(const cluster_config& config, const node_config& node,
 
 /// A replica that answers for the group: that leads it, or follows one that was not asked itself.
 bool is_authoritative(cluster_status::Reader cluster, cluster_status::Node::Reader node,
-             message::ServiceStatus::Reader group) {
+                      message::ServiceStatus::Reader group) {
   if (group.getRole() == "active" || is_led_by(group, node.getNode())) return true;
   return group.getLeader().size() > 0 && !was_queried(cluster, group.getLeader());
 }
@@ -102,19 +102,22 @@ std::optional<message::ServiceStatus::Reader> leader_of(cluster_status::Reader c
   std::optional<message::ServiceStatus::Reader> newest;
   for (auto node : cluster.getNodes())
     for (auto group : groups_of(node))
-      if (std::string_view{group.getName().cStr()} == service && group.getPartition() == partition &&
-          is_authoritative(cluster, node, group) && (!newest || newest->getEpoch() < group.getEpoch()))
+      if (std::string_view{group.getName().cStr()} == service &&
+          group.getPartition() == partition && is_authoritative(cluster, node, group) &&
+          (!newest || newest->getEpoch() < group.getEpoch()))
         newest = group;
   return newest;
 }
 
 const pattern_labels& vocabulary_of(const cluster_config& config, std::string_view service) {
   const auto* settings = config.find_service(service);
-  return traits_of(settings == nullptr ? replication_pattern::leader_follower : settings->replication).labels;
+  return traits_of(settings == nullptr ? replication_pattern::leader_follower
+                                       : settings->replication)
+      .labels;
 }
 
 std::string validate_node_name(const cluster_config& config, cluster_status::Reader cluster,
-                        const std::string& service, const std::string& node) {
+                               const std::string& service, const std::string& node) {
   if (config.find_node(node) != nullptr || has_member(cluster, service, node)) return {};
   return config.file + ": there is no node " + node +
          ", and no node that was reached knows it as a member of " + service;

@@ -46,6 +46,6 @@ const pattern_labels& vocabulary_of(const cluster_config& config, std::string_vi
 /// Why a command about a member is a mistake: neither the configuration file nor anybody who was
 /// reached knows the node. Empty: one does.
 std::string validate_node_name(const cluster_config& config, message::ClusterStatus::Reader cluster,
-                        const std::string& service, const std::string& node);
+                               const std::string& service, const std::string& node);
 
 }  // namespace understudy

@@ -25,19 +25,23 @@ http_response change_response(change_outcome::kind kind, const std::string& text
   return {200, "{\"outcome\":\"done\",\"text\":" + to_json(text) + "}"};
 }
 
-http_response summarize_outcomes(const std::string& service, const std::vector<partition_id>& groups,
-                        const std::vector<change_outcome>& outcomes) {
+http_response summarize_outcomes(const std::string& service,
+                                 const std::vector<partition_id>& groups,
+                                 const std::vector<change_outcome>& outcomes) {
   if (outcomes.size() == 1) return change_response(outcomes.front().status, outcomes.front().text);
   const auto worst = std::ranges::max_element(outcomes, {}, &change_outcome::status);
-  const auto done = std::ranges::count(outcomes, change_outcome::kind::done, &change_outcome::status);
-  const auto progress = std::to_string(done) + " of " + std::to_string(outcomes.size()) + " partitions";
+  const auto done =
+      std::ranges::count(outcomes, change_outcome::kind::done, &change_outcome::status);
+  const auto progress =
+      std::to_string(done) + " of " + std::to_string(outcomes.size()) + " partitions";
   if (worst->status == change_outcome::kind::done)
-    return change_response(worst->status, "done in " + progress + " of " + service + ": " + worst->text);
+    return change_response(worst->status,
+                           "done in " + progress + " of " + service + ": " + worst->text);
   const auto& worst_group = groups[static_cast<std::size_t>(worst - outcomes.begin())];
   // Refused is what was certainly done in none.
   const auto kind = done > 0 ? change_outcome::kind::unknown : worst->status;
-  return change_response(kind, group_name(service, worst_group) + ": " + worst->text + "; done in " + progress +
-                          ": ask for the same again");
+  return change_response(kind, group_name(service, worst_group) + ": " + worst->text +
+                                   "; done in " + progress + ": ask for the same again");
 }
 
 /// What the groups have said. Everyone who may still add something holds it: when the last lets go,
@@ -61,11 +65,13 @@ struct outcome_collector {
 /// `ask(group, into)` has an actor call `into` with the outcome.
 template <class Send>
 void request_all(const node_context& node, const std::string& service,
-             const std::vector<partition_id>& groups, const http_reply& reply, Send send) {
-  reply.set_fallback(node.timing.request_timeout + event_loop_grace, unknown_response(no_reply_outcome().text));
+                 const std::vector<partition_id>& groups, const http_reply& reply, Send send) {
+  reply.set_fallback(node.timing.request_timeout + event_loop_grace,
+                     unknown_response(no_reply_outcome().text));
   const auto collector = std::make_shared<outcome_collector>(service, groups, reply);
   for (std::size_t i = 0; i < groups.size(); ++i)
-    send(groups[i], [collector, i](const change_outcome& outcome) { collector->outcomes[i] = outcome; });
+    send(groups[i],
+         [collector, i](const change_outcome& outcome) { collector->outcomes[i] = outcome; });
 }
 
 http_response stopping_response() {
@@ -75,22 +81,25 @@ http_response stopping_response() {
 }  // namespace
 
 void change_group_members(const node_context& node, const members_client::change_request& change,
-                       const std::vector<partition_id>& groups, const http_reply& reply) {
+                          const std::vector<partition_id>& groups, const http_reply& reply) {
   const auto admin = node.registry->find(admin_key());
   if (!admin) return reply.send(stopping_response());
   request_all(node, change.service, groups, reply, [&](const partition_id& group, auto callback) {
     auto group_change = change;
     group_change.partition = group;
-    post(admin, members_change_command{group_change, node.timing.request_timeout, std::move(callback)});
+    post(admin,
+         members_change_command{group_change, node.timing.request_timeout, std::move(callback)});
   });
 }
 
-void transfer_group_leaders(const node_context& node, const std::string& service, const peer& target,
-                       const std::vector<partition_id>& groups, const http_reply& reply) {
+void transfer_group_leaders(const node_context& node, const std::string& service,
+                            const peer& target, const std::vector<partition_id>& groups,
+                            const http_reply& reply) {
   const auto admin = node.registry->find(admin_key());
   if (!admin) return reply.send(stopping_response());
   request_all(node, service, groups, reply, [&](const partition_id& group, auto callback) {
-    post(admin, leader_transfer_command{service, group, target, node.timing.request_timeout, std::move(callback)});
+    post(admin, leader_transfer_command{service, group, target, node.timing.request_timeout,
+                                        std::move(callback)});
   });
 }
 

@@ -17,10 +17,11 @@ namespace understudy {
 
 /// `what`: of which partition is set here.
 void change_group_members(const node_context& node, const members_client::change_request& change,
-                       const std::vector<partition_id>& groups, const http_reply& reply);
+                          const std::vector<partition_id>& groups, const http_reply& reply);
 
 /// Groups that are led here.
-void transfer_group_leaders(const node_context& node, const std::string& service, const peer& target,
-                       const std::vector<partition_id>& groups, const http_reply& reply);
+void transfer_group_leaders(const node_context& node, const std::string& service,
+                            const peer& target, const std::vector<partition_id>& groups,
+                            const http_reply& reply);
 
 }  // namespace understudy

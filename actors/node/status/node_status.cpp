@@ -33,7 +33,8 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, co
 }
 
 void fill_services(message::NodeStatus::Builder out, const node_view& view,
-                   const std::vector<reported_service>& services, const std::string& node, bool per_partition) {
+                   const std::vector<reported_service>& services, const std::string& node,
+                   bool per_partition) {
   auto list = out.initServices(static_cast<unsigned>(services.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
     const auto& service = services[i];
@@ -56,14 +57,16 @@ void fill_services(message::NodeStatus::Builder out, const node_view& view,
 
 // Why this node's replicas of a service cannot answer now; empty when they can.
 std::string service_unready_reason(const node_view& view, const std::string& service,
-                            std::uint32_t partitions) {
+                                   std::uint32_t partitions) {
   const auto it = view.services.find(service);
   for (std::uint32_t i = 0; i < partitions; ++i) {
     const auto name = group_name(service, {i, partitions});
     if (it == view.services.end() || !it->second.contains(i))
       return name + ": its seat does not answer";
     opened_frame opened{it->second.at(i)};
-    if (auto reason = replica_unready_reason(name, opened.body<message::ServiceStatus>()); !reason.empty()) return reason;
+    if (auto reason = replica_unready_reason(name, opened.body<message::ServiceStatus>());
+        !reason.empty())
+      return reason;
   }
   return {};
 }
@@ -71,14 +74,15 @@ std::string service_unready_reason(const node_view& view, const std::string& ser
 }  // namespace
 
 std::string node_status_json(const node_context& node, const node_view& view,
-                      const std::vector<reported_service>& services, bool per_partition,
-                      const status_extension& extension) {
+                             const std::vector<reported_service>& services, bool per_partition,
+                             const status_extension& extension) {
   capnp::MallocMessageBuilder arena;
   auto status = arena.initRoot<message::NodeStatus>();
   status.setNode(node.name);
   status.setCluster(node.cluster);
   status.setVersion(std::string{version()});
-  if (const auto id = node.identity->id(); !id.is_none()) status.setClusterId(format_cluster_id(id));
+  if (const auto id = node.identity->id(); !id.is_none())
+    status.setClusterId(format_cluster_id(id));
   status.setUptimeMillis(
       static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(view.uptime).count()));
   auto peers = node.nodes;
@@ -94,9 +98,11 @@ std::string node_status_json(const node_context& node, const node_view& view,
   return to_json(status.asReader());
 }
 
-std::string node_unready_reason(const node_view& view, const std::vector<reported_service>& services) {
+std::string node_unready_reason(const node_view& view,
+                                const std::vector<reported_service>& services) {
   for (const auto& service : services)
-    if (auto reason = service_unready_reason(view, service.name, service.partitions); !reason.empty())
+    if (auto reason = service_unready_reason(view, service.name, service.partitions);
+        !reason.empty())
       return reason;
   return {};
 }

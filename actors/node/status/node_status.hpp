@@ -18,11 +18,12 @@ using status_extension = std::function<void(const node_context&, message::NodeSt
 
 /// As JSON. `each`: what every partition's replica says, too.
 std::string node_status_json(const node_context& node, const node_view& view,
-                      const std::vector<reported_service>& services, bool per_partition,
-                      const status_extension& extension);
+                             const std::vector<reported_service>& services, bool per_partition,
+                             const status_extension& extension);
 
 /// Why a replica of this node cannot answer now; empty when all can.
-std::string node_unready_reason(const node_view& view, const std::vector<reported_service>& services);
+std::string node_unready_reason(const node_view& view,
+                                const std::vector<reported_service>& services);
 
 /// The services that take no writes here for want of disk space, by name; empty: all do.
 std::string services_with_full_disk(const node_view& view);

@@ -29,7 +29,8 @@ struct follower_summary {
   }
 };
 
-void add_to_summary(service_status::Builder summary, service_status::Reader status, const std::string& node) {
+void add_to_summary(service_status::Builder summary, service_status::Reader status,
+                    const std::string& node) {
   summary.setEpoch(std::max(summary.getEpoch(), status.getEpoch()));
   summary.setCommitIndex(summary.getCommitIndex() + status.getCommitIndex());
   summary.setAppliedIndex(summary.getAppliedIndex() + status.getAppliedIndex());
@@ -37,13 +38,15 @@ void add_to_summary(service_status::Builder summary, service_status::Reader stat
   summary.setRecords(summary.getRecords() + status.getRecords());
   summary.setLogBytes(summary.getLogBytes() + status.getLogBytes());
   summary.setLostWrites(summary.getLostWrites() + status.getLostWrites());
-  summary.setLostWritesUnacknowledged(summary.getLostWritesUnacknowledged() + status.getLostWritesUnacknowledged());
+  summary.setLostWritesUnacknowledged(summary.getLostWritesUnacknowledged() +
+                                      status.getLostWritesUnacknowledged());
   summary.setLostWritesDropped(summary.getLostWritesDropped() + status.getLostWritesDropped());
   summary.setMembersCommitted(summary.getMembersCommitted() && status.getMembersCommitted());
   summary.setDiskFull(summary.getDiskFull() || status.getDiskFull());
   summary.setPeerDisksFull(summary.getPeerDisksFull() || status.getPeerDisksFull());
   if (is_led_by(status, node)) summary.setLeaderPartitions(summary.getLeaderPartitions() + 1);
-  if (status.getLeader().size() > 0) summary.setLeaderlessPartitions(summary.getLeaderlessPartitions() - 1);
+  if (status.getLeader().size() > 0)
+    summary.setLeaderlessPartitions(summary.getLeaderlessPartitions() - 1);
   if (!summary.hasReason() && status.getReason().size() > 0) summary.setReason(status.getReason());
 }
 
@@ -85,14 +88,15 @@ void fill_partitioned(service_status::Builder out, const reported_service& servi
   out.setMembersCommitted(true);
   std::map<std::string, follower_summary> followers;
   auto list = per_partition ? out.initPerPartition(static_cast<unsigned>(view.size()))
-                  : capnp::List<service_status>::Builder{};
+                            : capnp::List<service_status>::Builder{};
   unsigned index = 0;
   for (const auto& [partition, status_frame] : view) {
     opened_frame opened{status_frame};
     auto status = opened.body<service_status>();
     if (index == 0) copy_common_fields(out, status);
     add_to_summary(out, status, node);
-    for (auto follower : status.getReplicas()) followers[follower.getNode()].add_to_summary(follower);
+    for (auto follower : status.getReplicas())
+      followers[follower.getNode()].add_to_summary(follower);
     if (per_partition) {
       list.setWithCaveats(index, status);
       fill_defaults(list[index]);
@@ -114,9 +118,10 @@ std::string replica_unready_reason(const std::string& name, service_status::Read
   const std::string reason = status.getReason();
   const bool has_leader = status.getLeader().size() > 0;
   if (role == "active" || role == "passive") return {};  // it answers, or stands by, by itself
-  if (role == "removed" || role == "refusing" || (!has_leader && !reason.empty())) return name + ": " + reason;
-  constexpr std::array<std::string_view, 7> serving_roles{"leader", "follower", "witness",  "executing",
-                                                    "owner",  "no owner", "candidate"};
+  if (role == "removed" || role == "refusing" || (!has_leader && !reason.empty()))
+    return name + ": " + reason;
+  constexpr std::array<std::string_view, 7> serving_roles{
+      "leader", "follower", "witness", "executing", "owner", "no owner", "candidate"};
   const bool is_candidate = role == "candidate";  // while somebody else is known to lead
   if (std::ranges::find(serving_roles, role) == serving_roles.end() || (has_leader && is_candidate))
     return name + ": this replica is " + role;

@@ -1,11 +1,12 @@
-#include "apps/cli/commands/commands.hpp"
 #include "actors/node/admin/admin_client.hpp"
+#include "apps/cli/commands/commands.hpp"
 
 #include <cstdio>
 
 namespace understudy {
 
-int call_service(const app& application, const cluster_config& config, const call_options& options) {
+int call_service(const app& application, const cluster_config& config,
+                 const call_options& options) {
   auto service = options.service;
   if (service.empty()) {
     const auto services = callable_services(application);
@@ -15,8 +16,8 @@ int call_service(const app& application, const cluster_config& config, const cal
   const auto nodes = admin_nodes(config, options.node);
   if (nodes.empty())
     return usage_error(options.node.empty() ? config.file + ": no node has an admin address"
-                                           : config.file + ": there is no node " + options.node +
-                                                 " with an admin address");
+                                            : config.file + ": there is no node " + options.node +
+                                                  " with an admin address");
   http_request request{"POST", "/api/v1/services/" + service + "/" + options.type, options.json};
   if (!options.acknowledge.empty()) request.query.emplace("acknowledge", options.acknowledge);
   if (!options.reads.empty()) request.query.emplace("reads", options.reads);

@@ -3,6 +3,7 @@
 /// 0 it went well; 1 it failed at run time; 2 the command or the configuration is wrong.
 
 #include <understudy/app.hpp>
+
 #include "runtime/ports/log_sink.hpp"
 
 #include <cstdint>
@@ -56,9 +57,9 @@ struct losses_options {
   std::vector<std::string> data_directories;  ///< nodes' data directories
   bool json = false;
   bool replay = false;
-  bool include_copies = false;     ///< replay also what other nodes noted of a leader that executed it
-  bool include_uncertain = false;  ///< replay also what may have been executed again
-  bool overwrite = false;  ///< replay also what changes records that were written since
+  bool include_copies = false;  ///< replay also what other nodes noted of a leader that executed it
+  bool include_uncertain = false;    ///< replay also what may have been executed again
+  bool overwrite = false;            ///< replay also what changes records that were written since
   std::vector<std::string> entries;  ///< replay only these, "EPOCH/ENTRY" as listed; empty: all
 };
 
@@ -78,7 +79,8 @@ struct lead_options {
 };
 
 /// Runs nodes in this process until a signal, or until one of them gives up.
-int run_nodes(const app_factory& make_app, const cluster_config& config, const run_options& options);
+int run_nodes(const app_factory& make_app, const cluster_config& config,
+              const run_options& options);
 
 /// Runs a process per node, restarts those that die, until a signal.
 int run_cluster(const cluster_config& config, const logging_options& log);

@@ -1,7 +1,7 @@
-#include "actors/node/admin/json.hpp"
-#include "apps/cli/commands/commands.hpp"
 #include "actors/node/admin/admin_client.hpp"
+#include "actors/node/admin/json.hpp"
 #include "actors/node/status/cluster_view.hpp"
+#include "apps/cli/commands/commands.hpp"
 #include "runtime/config/command_line.hpp"
 
 #include <capnp/message.h>
@@ -22,9 +22,9 @@ std::uint32_t partitions_of(const cluster_config& config, const std::string& ser
 /// Who leads what is to be led by the wanted node: by node, how many groups. Or why that is not
 /// known.
 result<std::map<std::string, std::size_t>> current_leaders(message::ClusterStatus::Reader cluster,
-                                                       const cluster_config& config,
-                                                       const lead_options& options,
-                                                       std::uint64_t& epoch) {
+                                                           const cluster_config& config,
+                                                           const lead_options& options,
+                                                           std::uint64_t& epoch) {
   std::map<std::string, std::size_t> leaders;
   const auto count = partitions_of(config, options.service);
   for (std::uint32_t i = 0; i < count; ++i) {
@@ -41,7 +41,7 @@ result<std::map<std::string, std::size_t>> current_leaders(message::ClusterStatu
 
 /// Asks a node to hand over what it leads. What it says; or why it did not.
 result<std::string> request_transfer(const cluster_config& config, const lead_options& options,
-                              const std::string& from) {
+                                     const std::string& from) {
   const auto* leader = config.find_node(from);
   if (leader == nullptr)
     return failure{errc::not_found, from + " leads, which " + config.file +
@@ -69,7 +69,8 @@ int transfer_leadership(const cluster_config& config, lead_options options) {
   }
   if (config.find_service(options.service) == nullptr)
     return usage_error(unknown_service_message(config, options.service));
-  if (const auto& vocabulary = vocabulary_of(config, options.service); !vocabulary.lead_unsupported.empty())
+  if (const auto& vocabulary = vocabulary_of(config, options.service);
+      !vocabulary.lead_unsupported.empty())
     return report_failure(options.service + " " + std::string{vocabulary.lead_unsupported});
   const auto count = partitions_of(config, options.service);
   if (options.partition && *options.partition >= count)
@@ -77,7 +78,8 @@ int transfer_leadership(const cluster_config& config, lead_options options) {
   capnp::MallocMessageBuilder arena;
   auto cluster = arena.initRoot<message::ClusterStatus>();
   collect_cluster_status(config, cluster);
-  if (const auto reason = validate_node_name(config, cluster.asReader(), options.service, options.node);
+  if (const auto reason =
+          validate_node_name(config, cluster.asReader(), options.service, options.node);
       !reason.empty())
     return usage_error(reason);
   std::uint64_t epoch = 0;
@@ -86,8 +88,8 @@ int transfer_leadership(const cluster_config& config, lead_options options) {
   // Of several partitions, it is told that those that it leads already stay its own, if it can be.
   if (count == 1 || config.find_node(options.node) == nullptr) leaders->erase(options.node);
   if (leaders->empty()) {
-    std::printf("%s leads %s already, in epoch %llu\n", options.node.c_str(), options.service.c_str(),
-                static_cast<unsigned long long>(epoch));
+    std::printf("%s leads %s already, in epoch %llu\n", options.node.c_str(),
+                options.service.c_str(), static_cast<unsigned long long>(epoch));
     return exit_ok;
   }
   bool all_succeeded = true;

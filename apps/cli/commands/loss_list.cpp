@@ -17,7 +17,7 @@ namespace understudy {
 namespace {
 
 status load_journal(loss_list& list, const service& definition, live_disk& disk,
-                   const std::string& directory) {
+                    const std::string& directory) {
   std::map<loss_key, listed_loss> found;
   auto read = read_loss_files(
       disk, directory,
@@ -41,7 +41,8 @@ status load_journal(loss_list& list, const service& definition, live_disk& disk,
   for (auto& [key, entry] : found) list.losses.push_back(std::move(entry));
   auto conflicts = read_conflict_list(disk, directory);
   if (!conflicts) return conflicts.error();
-  if (!conflicts->empty()) list.write_conflicts.push_back({definition.name(), std::move(*conflicts)});
+  if (!conflicts->empty())
+    list.write_conflicts.push_back({definition.name(), std::move(*conflicts)});
   return done{};
 }
 

@@ -3,6 +3,7 @@
 /// of it.
 
 #include <understudy/app.hpp>
+
 #include "runtime/storage/loss_journal/conflict_list.hpp"
 #include "runtime/storage/loss_journal/loss_files.hpp"
 

@@ -53,7 +53,9 @@ void print_json(const loss_list& list) {
 void print_conflicts(const loss_list::service_conflicts& entry) {
   if (entry.list.unresolved_count > 0)
     fmt::print("{} contested in {}: whose writes are lost is decided once all nodes are there\n",
-               entry.list.unresolved_count == 1 ? "1 record" : fmt::format("{} records", entry.list.unresolved_count),
+               entry.list.unresolved_count == 1
+                   ? "1 record"
+                   : fmt::format("{} records", entry.list.unresolved_count),
                entry.service);
   constexpr std::size_t records_max = 10;
   std::string records;
@@ -77,7 +79,8 @@ void print_table(const loss_list& list) {
                to_string(lost.kind), to_string(entry.state), lost.key.epoch.value,
                lost.key.index.value, lost.origin_node, lost.node, entry.is_copy() ? " (copy)" : "",
                request_name(entry), format_keys(lost), lost.reason);
-    if (is_lost(entry.state)) ++(lost.kind == loss_kind::ACKNOWLEDGED ? acknowledged : unacknowledged);
+    if (is_lost(entry.state))
+      ++(lost.kind == loss_kind::ACKNOWLEDGED ? acknowledged : unacknowledged);
     if (entry.state == loss_state::UNCERTAIN && lost.kind == loss_kind::ACKNOWLEDGED) ++uncertain;
   }
   fmt::print("{} acknowledged and lost, {} unacknowledged and lost, {} dropped by the bound\n",
@@ -99,7 +102,7 @@ int list_losses(const app& application, const losses_options& options) {
   for (const auto& data : options.data_directories)
     if (auto added = load_losses(list, application, data); !added)
       return report_failure(added.error().text,
-                    added.error().code == errc::not_found ? exit_usage : exit_failed);
+                            added.error().code == errc::not_found ? exit_usage : exit_failed);
   if (options.json)
     print_json(list);
   else

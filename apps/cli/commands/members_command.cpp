@@ -1,8 +1,8 @@
-#include "actors/node/admin/json.hpp"
-#include "apps/cli/commands/commands.hpp"
 #include "actors/node/admin/admin_client.hpp"
-#include "apps/cli/commands/table.hpp"
+#include "actors/node/admin/json.hpp"
 #include "actors/node/status/cluster_view.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/table.hpp"
 #include "runtime/config/command_line.hpp"
 
 #include <capnp/message.h>
@@ -33,7 +33,8 @@ using service_reader = message::ServiceStatus::Reader;
 
 /// What any node says of a group that knows its members.
 std::optional<service_reader> any_group_status(message::ClusterStatus::Reader cluster,
-                                         const std::string& service, std::uint32_t partition) {
+                                               const std::string& service,
+                                               std::uint32_t partition) {
   for (auto node : cluster.getNodes())
     for (auto status : groups_of(node))
       if (status.getName() == service && status.getPartition() == partition &&
@@ -47,7 +48,8 @@ using member_reader = message::ServiceStatus::Member::Reader;
 /// To lead. A witness never does, whatever its file says; and some patterns choose nobody.
 std::string priority_of(const pattern_labels& vocabulary, member_reader member) {
   const std::string_view kind = member.getKind().cStr();
-  const bool never_leads = kind.find("witness") != kind.npos || !vocabulary.lead_unsupported.empty();
+  const bool never_leads =
+      kind.find("witness") != kind.npos || !vocabulary.lead_unsupported.empty();
   return never_leads ? "-" : std::to_string(member.getPriority());
 }
 
@@ -59,7 +61,7 @@ std::string address_of(const cluster_config& config, member_reader member) {
 }
 
 std::vector<std::string> member_row(const cluster_config& config, service_reader status,
-                                member_reader member, bool has_leader) {
+                                    member_reader member, bool has_leader) {
   const std::string name = member.getName();
   const auto& vocabulary = vocabulary_of(config, status.getName().cStr());
   std::string state = has_leader ? "?" : "";
@@ -71,7 +73,9 @@ std::vector<std::string> member_row(const cluster_config& config, service_reader
   for (auto replica : status.getReplicas()) {
     if (replica.getNode() != member.getName()) continue;
     const bool unreachable = !vocabulary.lead_unsupported.empty() && !replica.getInSync();
-    state = replica.getRecovering() ? "catches up" : unreachable ? "is not heard" : vocabulary.follower_verb;
+    state = replica.getRecovering() ? "catches up"
+            : unreachable           ? "is not heard"
+                                    : vocabulary.follower_verb;
     if (replica.getSnapshotPercent() > 0)
       state = "is sent a snapshot, " + std::to_string(replica.getSnapshotPercent()) + " %";
     lag = std::to_string(replica.getLagEntries()) + " entries, " +
@@ -83,7 +87,7 @@ std::vector<std::string> member_row(const cluster_config& config, service_reader
 
 /// Prints the members of one group; false: nobody says that it leads.
 bool print_group(const cluster_config& config, message::ClusterStatus::Reader cluster,
-                const std::string& service, const partition_id& partition) {
+                 const std::string& service, const partition_id& partition) {
   auto status = leader_of(cluster, service, partition.index);
   const bool has_leader = status.has_value();
   const auto name = group_name(service, partition);
@@ -93,7 +97,8 @@ bool print_group(const cluster_config& config, message::ClusterStatus::Reader cl
     return false;
   }
   text_table rows{{"MEMBER", "KIND", "PRIORITY", "STATE", "LAG", "ADDRESS"}};
-  for (auto member : status->getMembers()) rows.push_back(member_row(config, *status, member, has_leader));
+  for (auto member : status->getMembers())
+    rows.push_back(member_row(config, *status, member, has_leader));
   if (!partition.is_sole()) std::printf("%s\n", name.c_str());
   print(rows);
   if (!status->getMembersCommitted()) std::puts("a change is under way");
@@ -127,7 +132,7 @@ std::string format_kinds(const member_summary& member, std::size_t partitions) {
 
 /// False: some partition has no leader.
 bool print_summary(const cluster_config& config, message::ClusterStatus::Reader cluster,
-              const std::string& service, std::uint32_t partitions) {
+                   const std::string& service, std::uint32_t partitions) {
   const auto& vocabulary = vocabulary_of(config, service);
   const std::string verb{vocabulary.leader_verb};
   std::map<std::string, member_summary> members;
@@ -156,7 +161,8 @@ bool print_summary(const cluster_config& config, message::ClusterStatus::Reader 
     rows.push_back(
         {name, format_kinds(summary, partitions), summary.priority,
          verb + " " + std::to_string(summary.leader_count) + " of " + std::to_string(partitions),
-         std::to_string(summary.lag_entries) + " entries, " + std::to_string(summary.lag_ms) + " ms",
+         std::to_string(summary.lag_entries) + " entries, " + std::to_string(summary.lag_ms) +
+             " ms",
          summary.address});
   print(rows);
   if (unqueried > 0)
@@ -175,15 +181,15 @@ int list_members(const cluster_config& config, const std::string& service,
   auto cluster = arena.initRoot<message::ClusterStatus>();
   collect_cluster_status(config, cluster);
   const bool single_group = partition || partitions == 1;
-  const bool led =
-      single_group ? print_group(config, cluster.asReader(), service, {partition.value_or(0), partitions})
-          : print_summary(config, cluster.asReader(), service, partitions);
+  const bool led = single_group ? print_group(config, cluster.asReader(), service,
+                                              {partition.value_or(0), partitions})
+                                : print_summary(config, cluster.asReader(), service, partitions);
   return led ? exit_ok : exit_failed;
 }
 
 /// What must not be asked of them: nodes of another cluster of the same name.
 void exclude_foreign_nodes(std::vector<const node_config*>& nodes,
-                         message::ClusterStatus::Reader cluster) {
+                           message::ClusterStatus::Reader cluster) {
   for (auto status : cluster.getNodes())
     if (status.getForeign())
       std::erase_if(nodes,
@@ -236,8 +242,8 @@ int run_members_command(const cluster_config& config, const members_options& opt
   for (const auto* node : nodes) {
     response = call_node(config, *node, request, call_timeout(config));
     if (response && response->status < 500) break;
-    maybe_applied =
-        maybe_applied || (response ? response->status == 504 : response.error().code != errc::unreachable);
+    maybe_applied = maybe_applied || (response ? response->status == 504
+                                               : response.error().code != errc::unreachable);
   }
   if (!response)
     return report_failure(

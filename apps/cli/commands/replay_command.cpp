@@ -1,7 +1,7 @@
+#include "actors/node/admin/admin_client.hpp"
 #include "actors/node/admin/admin_responses.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/loss_list.hpp"
-#include "actors/node/admin/admin_client.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_disk.hpp"
 
@@ -66,7 +66,8 @@ bool should_replay(const listed_loss& entry, const losses_options& options) {
 bool is_uncertain(const listed_loss& entry, const losses_options& options) {
   auto with_uncertain = options;
   with_uncertain.include_uncertain = true;
-  return entry.state == loss_state::UNCERTAIN && !options.include_uncertain && should_replay(entry, with_uncertain);
+  return entry.state == loss_state::UNCERTAIN && !options.include_uncertain &&
+         should_replay(entry, with_uncertain);
 }
 
 /// What the records are that a lost request changes, if nobody has written them since: as they were
@@ -121,8 +122,9 @@ replay_outcome outcome_of(const http_response& response) {
   }
   const bool changed = response.body.find("\"reason\":\"changed\"") != std::string::npos;
   const bool not_executed = changed || response.status == 503 || response.status == 400 ||
-                             response.status == 404 || response.status == 422;
-  return {not_executed ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING, response.body, 0, changed};
+                            response.status == 404 || response.status == 422;
+  return {not_executed ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING, response.body, 0,
+          changed};
 }
 
 /// `records_were`: what it may change; 0: whatever is there.
@@ -140,14 +142,15 @@ replay_outcome submit(const listed_loss& entry, std::uint64_t if_match,
   if (if_match != 0) request.headers[if_match_header] = std::to_string(if_match);
   auto response = call_first_reachable(config, admin_nodes(config), request, call_timeout(config));
   if (response) return outcome_of(*response);
-  return {response.error().code == errc::unreachable ? loss_state::REPLAY_REJECTED : loss_state::REPLAYING,
+  return {response.error().code == errc::unreachable ? loss_state::REPLAY_REJECTED
+                                                     : loss_state::REPLAYING,
           response.error().text};
 }
 
 void print_result(const listed_loss& entry, const std::string& state, const std::string& reason) {
   fmt::print("epoch {} entry {} of {}: {} ({})\n", entry.record.key.epoch.value,
-             entry.record.key.index.value, group_name(entry.record.service, entry.record.partition), state,
-             reason);
+             entry.record.key.index.value, group_name(entry.record.service, entry.record.partition),
+             state, reason);
 }
 
 /// It is noted before it is submitted, so that whatever happens then nothing is submitted twice.
@@ -156,14 +159,17 @@ status replay(const listed_loss& entry, replay_journal& journal, replay_state& p
   const auto if_match = overwrite ? 0 : progress.expected.get(entry.record);
   replay_outcome outcome{loss_state::REPLAY_REJECTED, {}, 0, true};
   if (overwrite || if_match != 0) {
-    if (auto appended = journal.append(entry.record.key, loss_state::REPLAYING); !appended) return appended;
+    if (auto appended = journal.append(entry.record.key, loss_state::REPLAYING); !appended)
+      return appended;
     outcome = submit(entry, if_match, progress.config);
     if (outcome.state != loss_state::REPLAYING)
-      if (auto appended = journal.append(entry.record.key, outcome.state); !appended) return appended;
+      if (auto appended = journal.append(entry.record.key, outcome.state); !appended)
+        return appended;
   }
   if (outcome.changed) {
     ++progress.changed;
-    print_result(entry, "left out", "written since, as far as is known: keys " + format_keys(entry.record));
+    print_result(entry, "left out",
+                 "written since, as far as is known: keys " + format_keys(entry.record));
     return done{};
   }
   const bool replayed = outcome.state == loss_state::REPLAYED;
@@ -204,7 +210,7 @@ int replay_losses(const app& application, const cluster_config& config,
     auto result = replay_directory(data, progress);
     if (!result)
       return report_failure(result.error().text,
-                    result.error().code == errc::not_found ? exit_usage : exit_failed);
+                            result.error().code == errc::not_found ? exit_usage : exit_failed);
   }
   fmt::print("{} replayed, {} not\n", progress.replayed, progress.failed);
   for (const auto& each : options.entries)

@@ -1,12 +1,12 @@
-#include "actors/node/vip_setup.hpp"
 #include "actors/node/admin/admin_actor.hpp"
 #include "actors/node/admin/admin_api.hpp"
+#include "actors/node/vip_setup.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/shutdown_coordinator.hpp"
 #include "runtime/config/command_line.hpp"
-#include "runtime/net/http/http_server.hpp"
 #include "runtime/live/live_node.hpp"
 #include "runtime/live/output/line_output.hpp"
+#include "runtime/net/http/http_server.hpp"
 #include "runtime/net/socket.hpp"
 
 #include <deque>
@@ -71,11 +71,12 @@ status node_runner::prepare(const node_config& node) {
   auto live = make_live_node(system_, config_, node, options);
   if (!live) return live.error();
   n.live = std::move(*live);
-  if (auto valid = validate_data_directory(config_, *n.live->node()->ports.disk); !valid) return valid.error();
+  if (auto valid = validate_data_directory(config_, *n.live->node()->ports.disk); !valid)
+    return valid.error();
   for (const auto& service : config_.services) {
     if (!service.addresses) continue;
     auto vip = open_vip_manager(*n.live->node(), {node.interface, service.addresses->addresses,
-                                                      service.addresses->kernel_lifetime_s});
+                                                  service.addresses->kernel_lifetime_s});
     if (!vip) return vip.error();
     n.vip_managers[service.name] = *vip;
   }
@@ -84,12 +85,13 @@ status node_runner::prepare(const node_config& node) {
 }
 
 void node_runner::start(running_node& n) {
-  const auto make_vip_manager = [managers = n.vip_managers](const node_ptr&, const std::string& service) {
+  const auto make_vip_manager = [managers = n.vip_managers](const node_ptr&,
+                                                            const std::string& service) {
     return managers.at(service);
   };
   const auto application = make_app_();
-  shutdown_.add(n.live->node(),
-            make_program(application, config_, make_vip_manager)(system_.actors(), n.live->node()));
+  shutdown_.add(n.live->node(), make_program(application, config_, make_vip_manager)(
+                                    system_.actors(), n.live->node()));
   if (!n.admin) return;
   auto api = std::make_shared<admin_api>(n.live->node(), reported_services(application, config_),
                                          config_.services, application.add_status);
@@ -129,7 +131,8 @@ bool node_runner::all_up() {
 
 }  // namespace
 
-int run_nodes(const app_factory& make_app, const cluster_config& config, const run_options& options) {
+int run_nodes(const app_factory& make_app, const cluster_config& config,
+              const run_options& options) {
   if (!options.node.empty() && config.find_node(options.node) == nullptr)
     return usage_error(unknown_node_message(config, options.node));
   if (options.node.empty())

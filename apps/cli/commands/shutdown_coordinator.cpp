@@ -69,7 +69,8 @@ int shutdown_coordinator::wait(const std::function<bool()>& is_starting) {
 
 void shutdown_coordinator::on_signal(const received_signal& received) {
   if (!received.requests_shutdown) {
-    for (const auto& watched : nodes_) watched->log(severity::event, ignored_signal_text(received.number));
+    for (const auto& watched : nodes_)
+      watched->log(severity::event, ignored_signal_text(received.number));
     return;
   }
   if (stopping_ && launched_) return;
@@ -100,7 +101,8 @@ bool shutdown_coordinator::all_exited() {
     const auto reason = watched->exit_reason();
     exited = exited && reason.has_value();
     if (!reason || stopping_) continue;
-    watched->log(severity::event, "node " + watched->node->name + " gave up: " + caf::to_string(*reason));
+    watched->log(severity::event,
+                 "node " + watched->node->name + " gave up: " + caf::to_string(*reason));
     failed_ = true;
     stop_all(caf::exit_reason::user_shutdown);
   }

@@ -1,8 +1,8 @@
 #include "actors/node/admin/json.hpp"
-#include "apps/cli/commands/commands.hpp"
-#include "apps/cli/commands/table.hpp"
 #include "actors/node/status/cluster_view.hpp"
 #include "actors/node/status/partition_status.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/table.hpp"
 #include "runtime/node/wall_clocks.hpp"
 
 #include <capnp/message.h>
@@ -65,17 +65,18 @@ void add_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::
 
 /// A node's replicas of all partitions together. Their lag is the longest.
 void add_summary_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::Reader node,
-             message::ServiceStatus::Reader summary, std::string_view verb) {
+                     message::ServiceStatus::Reader summary, std::string_view verb) {
   std::uint64_t lag = 0;
   for (auto status : summary.getPerPartition())
     if (auto leader = leader_of(cluster, summary.getName().cStr(), status.getPartition()))
       for (auto replica : leader->getReplicas())
         if (replica.getNode() == node.getNode()) lag = std::max(lag, replica.getLagEntries());
-  rows.push_back({node.getNode(), "up", summary.getName(),
-                  fmt::format("{} {} of {}", verb, summary.getLeaderPartitions(), summary.getPartitions()),
-                  epoch_of(summary), "-", std::to_string(summary.getCommitIndex()),
-                  std::to_string(summary.getAppliedIndex()), std::to_string(summary.getRecords()),
-                  std::to_string(lag)});
+  rows.push_back(
+      {node.getNode(), "up", summary.getName(),
+       fmt::format("{} {} of {}", verb, summary.getLeaderPartitions(), summary.getPartitions()),
+       epoch_of(summary), "-", std::to_string(summary.getCommitIndex()),
+       std::to_string(summary.getAppliedIndex()), std::to_string(summary.getRecords()),
+       std::to_string(lag)});
 }
 
 void add_rows(table& rows, const cluster_config& config, cluster_status::Reader cluster,
@@ -89,7 +90,8 @@ void add_rows(table& rows, const cluster_config& config, cluster_status::Reader 
     if (service.getPartitions() <= 1)
       add_row(rows, cluster, node, service);
     else if (!partitions)
-      add_summary_row(rows, cluster, node, service, vocabulary_of(config, service.getName().cStr()).leader_verb);
+      add_summary_row(rows, cluster, node, service,
+                      vocabulary_of(config, service.getName().cStr()).leader_verb);
     else
       for (auto status : service.getPerPartition()) add_row(rows, cluster, node, status);
   }
@@ -124,7 +126,8 @@ void print_unavailable_reasons(const cluster_config& config, cluster_status::Rea
       else if (!leader_of(cluster, name, status.getPartition()))
         follower_reasons.insert(name + ": " + status.getReason().cStr());
     }
-  for (const auto& each : leader_reasons.empty() ? follower_reasons : leader_reasons) fmt::print("{}\n", each);
+  for (const auto& each : leader_reasons.empty() ? follower_reasons : leader_reasons)
+    fmt::print("{}\n", each);
 }
 
 /// It refuses what another node's disk could take.
@@ -175,7 +178,8 @@ void print_clock_offsets(cluster_status::Reader cluster) {
       const auto offset_ms = status.getClockOffsetMillis();
       if (status.getName() != node.getNode() || std::abs(offset_ms) <= clock_skew_max_ms) continue;
       fmt::print("the clock of {} is {:.1f} s {} the other nodes' clocks\n", node.getNode().cStr(),
-                 static_cast<double>(std::abs(offset_ms)) / 1000, offset_ms > 0 ? "ahead of" : "behind");
+                 static_cast<double>(std::abs(offset_ms)) / 1000,
+                 offset_ms > 0 ? "ahead of" : "behind");
     }
 }
 

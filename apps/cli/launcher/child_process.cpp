@@ -25,7 +25,7 @@ constexpr std::size_t read_chunk_bytes = 16384;
 
 // Between fork and exec: system calls only.
 [[noreturn]] void exec_child(const char* path, char* const* arguments, pid_t parent, int output,
-                         int ready) {
+                             int ready) {
   setpgid(0, 0);
   prctl(PR_SET_PDEATHSIG, SIGTERM);
   if (getppid() != parent) _exit(127);

@@ -23,8 +23,9 @@ unique_fd checked_fd(int number, const char* syscall) {
 }
 
 /// Without those that tell of a fault of the program, and those that a write causes.
-constexpr int terminating_signals[]{SIGHUP,  SIGINT,    SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,  SIGALRM,
-                                SIGPROF, SIGVTALRM, SIGIO,   SIGPWR,  SIGXCPU, SIGSTKFLT};
+constexpr int terminating_signals[]{SIGHUP,  SIGINT,  SIGQUIT,  SIGTERM,   SIGUSR1,
+                                    SIGUSR2, SIGALRM, SIGPROF,  SIGVTALRM, SIGIO,
+                                    SIGPWR,  SIGXCPU, SIGSTKFLT};
 
 bool has_terminal() {
   return static_cast<bool>(unique_fd{open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY)});
@@ -52,7 +53,8 @@ void unique_fd::reset() {
   fd_ = -1;
 }
 
-signal_queue::signal_queue(std::initializer_list<int> extra_signals) : had_terminal_(has_terminal()) {
+signal_queue::signal_queue(std::initializer_list<int> extra_signals)
+    : had_terminal_(has_terminal()) {
   // SIGXFSZ: a file reached its limit (ulimit -f).
   for (int write_signal : {SIGPIPE, SIGXFSZ}) signal(write_signal, SIG_IGN);
   sigset_t set;

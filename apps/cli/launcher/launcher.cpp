@@ -54,8 +54,9 @@ launcher::launcher(const cluster_config& config, const logging_options& log) : s
 
 void launcher::print_banner(const cluster_config& config) {
   auto count = children_.size();
-  terminal_.print_line(fmt::format("cluster {}: {} node{} on this machine; Ctrl-C stops {}", config.name,
-                             count, count == 1 ? "" : "s", count == 1 ? "it" : "them all"));
+  terminal_.print_line(fmt::format("cluster {}: {} node{} on this machine; Ctrl-C stops {}",
+                                   config.name, count, count == 1 ? "" : "s",
+                                   count == 1 ? "it" : "them all"));
   for (const auto& node : config.nodes) {
     auto line = fmt::format("  {}  ", node.name);
     for (const auto& [key, address] : node.frontends)
@@ -107,7 +108,8 @@ void launcher::on_child_exit(child& c, int status) {
   c.state = phase::exited;
   if (stopping_) return stop_next();
   if (!was_ready && WIFEXITED(status)) {
-    terminal_.print_line(fmt::format("{} cannot start ({}); stopping", c.node, describe_exit(status)));
+    terminal_.print_line(
+        fmt::format("{} cannot start ({}); stopping", c.node, describe_exit(status)));
     return stop(WEXITSTATUS(status) == exit_usage ? exit_usage : exit_failed);
   }
   schedule_restart(c, status);
@@ -116,14 +118,15 @@ void launcher::on_child_exit(child& c, int status) {
 void launcher::schedule_restart(child& c, int status) {
   auto delay = backoff(c.failures++);
   terminal_.print_line(fmt::format("{} ended with {}; it is started again in {} ms", c.node,
-                             describe_exit(status), delay.count()));
+                                   describe_exit(status), delay.count()));
   c.state = phase::backing_off;
   c.alarm.arm(delay);
 }
 
 void launcher::on_signal(const received_signal& received) {
   if (received.number == SIGCHLD) return reap_children();
-  if (!received.requests_shutdown) return terminal_.print_line(signal_text(received.number) + " is ignored");
+  if (!received.requests_shutdown)
+    return terminal_.print_line(signal_text(received.number) + " is ignored");
   if (!stopping_) {
     terminal_.print_line("stopping");
     second_signal_timer_.arm(second_signal_delay);
@@ -171,7 +174,8 @@ void launcher::drain(child& c) {
     forward_lines(c);
   }
   forward_lines(c);
-  if (auto rest = c.lines.take_remainder(); !rest.empty()) terminal_.print_line(c.node + " | " + rest);
+  if (auto rest = c.lines.take_remainder(); !rest.empty())
+    terminal_.print_line(c.node + " | " + rest);
   if (c.process.ready_fd() >= 0 && c.process.read_ready()) on_ready(c);
 }
 

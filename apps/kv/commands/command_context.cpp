@@ -40,7 +40,7 @@ void command_context::invalid_expiry() {
 }
 
 std::optional<std::int64_t> checked_add_time(std::int64_t base, std::int64_t amount,
-                                     std::int64_t unit_ms) {
+                                             std::int64_t unit_ms) {
   std::int64_t milliseconds = 0;
   std::int64_t sum = 0;
   if (__builtin_mul_overflow(amount, unit_ms, &milliseconds)) return std::nullopt;

@@ -5,8 +5,9 @@
 /// Readers and views of a record are valid until that record is written; what a command
 /// answers from a record is copied into the answer before.
 
-#include "apps/kv/commands/commands.hpp"
 #include <understudy/record.hpp>
+
+#include "apps/kv/commands/commands.hpp"
 
 #include <cstring>
 #include <optional>
@@ -60,7 +61,9 @@ struct command_context {
 
   unsigned argument_count() const { return arguments.size(); }
   std::string_view argument(unsigned i) const { return as_text(arguments[i]); }
-  bool is_option(unsigned i, std::string_view upper) const { return equals_ignore_case(argument(i), upper); }
+  bool is_option(unsigned i, std::string_view upper) const {
+    return equals_ignore_case(argument(i), upper);
+  }
 
   /// The record at a key, null when absent or expired.
   understudy::record<Value>* find(std::string_view key);
@@ -90,6 +93,6 @@ inline std::int64_t expiry_of(understudy::record<Value>& record) {
 
 /// `base` + `amount` in the unit given by `milliseconds_each`; nullopt: overflow.
 std::optional<std::int64_t> checked_add_time(std::int64_t base, std::int64_t amount,
-                                     std::int64_t unit_ms);
+                                             std::int64_t unit_ms);
 
 }  // namespace kv

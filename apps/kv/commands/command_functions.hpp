@@ -5,7 +5,8 @@
 
 namespace kv {
 /// None of these keys was changed since WATCH gave its mark.
-bool watched_keys_unchanged(understudy::records<Value>& records, capnp::List<WatchedKey>::Reader watched);
+bool watched_keys_unchanged(understudy::records<Value>& records,
+                            capnp::List<WatchedKey>::Reader watched);
 }  // namespace kv
 
 namespace kv::run {

@@ -30,7 +30,8 @@ constexpr command command_table[] = {
     {"setnx", 3, run::setnx, write_denyoom_fast, 1, 1, 1, "1.0.0", "Writes where no value is"},
     {"setex", 4, run::setex, write_denyoom, 1, 1, 1, "2.0.0", "Writes for some seconds"},
     {"psetex", 4, run::psetex, write_denyoom, 1, 1, 1, "2.6.0", "Writes for some milliseconds"},
-    {"getset", 3, run::getset, write_denyoom_fast, 1, 1, 1, "1.0.0", "Writes, returns the old value"},
+    {"getset", 3, run::getset, write_denyoom_fast, 1, 1, 1, "1.0.0",
+     "Writes, returns the old value"},
     {"getdel", 2, run::getdel, write_fast, 1, 1, 1, "6.2.0", "Reads and deletes"},
     {"getex", -2, run::getex, write_fast, 1, 1, 1, "6.2.0", "Reads and changes the expiry"},
     {"mget", -2, run::mget, read_fast, 1, -1, 1, "1.0.0", "Reads several values"},
@@ -136,7 +137,8 @@ void run_command(understudy::records<Value>& records, const command& spec, argum
   spec.run(c);
 }
 
-void execute_command(understudy::records<Value>& records, Command::Reader request, Reply::Builder reply) {
+void execute_command(understudy::records<Value>& records, Command::Reader request,
+                     Reply::Builder reply) {
   const auto args = request.getArguments();
   const auto* spec = resolve_command(args, reply);
   if (spec == nullptr || (spec->flags & command::readonly) != 0) records.read_only();
@@ -145,7 +147,8 @@ void execute_command(understudy::records<Value>& records, Command::Reader reques
 
 // A command that fails does not undo those before it, as with Redis; one that nobody understands
 // is found before any is executed.
-void execute_transaction(understudy::records<Value>& records, Transaction::Reader request, Reply::Builder reply) {
+void execute_transaction(understudy::records<Value>& records, Transaction::Reader request,
+                         Reply::Builder reply) {
   std::vector<const command*> specs;
   bool read_only = true;
   const auto commands = request.getCommands();
@@ -223,8 +226,10 @@ std::string unknown_command_text(std::span<const std::string_view> arguments) {
 understudy::service make_service() {
   understudy::service service{"kv"};
   service.partition_by(hash_tag);
-  service.on<Command, Reply>([](understudy::records<Value>& records, Command::Reader request,
-                                 Reply::Builder reply) { execute_command(records, request, reply); });
+  service.on<Command, Reply>(
+      [](understudy::records<Value>& records, Command::Reader request, Reply::Builder reply) {
+        execute_command(records, request, reply);
+      });
   service.declare_keys<Command>(
       [](Command::Reader request) { return key_set_of(argument_views(request.getArguments())); });
   service.paginate<Command>([](Command::Reader request, std::uint32_t partitions) {
@@ -237,14 +242,15 @@ understudy::service make_service() {
   service.declare_keys<Transaction>([](Transaction::Reader request) {
     understudy::key_set touched_keys;
     for (auto each : request.getWatched()) touched_keys.keys.emplace_back(as_text(each.getKey()));
-    for (auto each : request.getCommands()) touched_keys.merge(key_set_of(argument_views(each.getArguments())));
+    for (auto each : request.getCommands())
+      touched_keys.merge(key_set_of(argument_views(each.getArguments())));
     return touched_keys;
   });
   using expiry_by_partition = std::map<std::uint32_t, expiry_sweep>;  // by partition
-  service.every(std::chrono::milliseconds{100},
-                [each = std::make_shared<expiry_by_partition>()](understudy::records<Value>& records) {
-                  return (*each)[records.partition().index].run(records);
-                });
+  service.every(std::chrono::milliseconds{100}, [each = std::make_shared<expiry_by_partition>()](
+                                                    understudy::records<Value>& records) {
+    return (*each)[records.partition().index].run(records);
+  });
   return service;
 }
 

@@ -20,7 +20,7 @@ struct command_context;
 struct limits {
   static constexpr std::size_t command_bytes = 32u << 20;  ///< one command, or a transaction
   static constexpr std::size_t value_bytes = 16u << 20;    ///< one value, however it grew
-  static constexpr std::size_t reply_bytes = 32u << 20;   ///< all of one reply
+  static constexpr std::size_t reply_bytes = 32u << 20;    ///< all of one reply
 };
 
 struct command {
@@ -40,9 +40,9 @@ struct command {
     counted_keys = 128,
   };
 
-  std::string_view name;  ///< lower case
-  int arity;              ///< with the name; negative: at least that many
-  void (*run)(command_context&);     ///< null for a local command
+  std::string_view name;          ///< lower case
+  int arity;                      ///< with the name; negative: at least that many
+  void (*run)(command_context&);  ///< null for a local command
   unsigned flags;
   int first_key, last_key, key_step;  ///< as COMMAND INFO counts them
   std::string_view since;             ///< the Redis version that brought it

@@ -6,14 +6,15 @@ namespace kv::run {
 namespace {
 
 struct expire_conditions {
-  bool only_without_expiry = false;     // NX: only without an expiry
+  bool only_without_expiry = false;  // NX: only without an expiry
   bool only_with_expiry = false;     // XX: only with one
-  bool only_later = false;    // GT; a key without an expiry counts as never expiring
-  bool only_earlier = false;  // LT
+  bool only_later = false;           // GT; a key without an expiry counts as never expiring
+  bool only_earlier = false;         // LT
 
   bool allows(std::int64_t current, std::int64_t requested) const {
     const bool has_expiry = current != no_expiry;
-    return !(only_without_expiry && has_expiry) && !(only_with_expiry && !has_expiry) && !(only_later && (!has_expiry || requested <= current)) &&
+    return !(only_without_expiry && has_expiry) && !(only_with_expiry && !has_expiry) &&
+           !(only_later && (!has_expiry || requested <= current)) &&
            !(only_earlier && has_expiry && requested >= current);
   }
 };
@@ -35,7 +36,8 @@ std::optional<expire_conditions> parse_conditions(command_context& c) {
       return std::nullopt;
     }
   }
-  if (result.only_without_expiry && (result.only_with_expiry || result.only_later || result.only_earlier)) {
+  if (result.only_without_expiry &&
+      (result.only_with_expiry || result.only_later || result.only_earlier)) {
     c.error("ERR NX and XX, GT or LT options at the same time are not compatible");
     return std::nullopt;
   }

@@ -105,7 +105,8 @@ void scan(command_context& c) {
   const auto partition = c.records.partition();
   const auto first_slot = std::uint64_t{partition.index} * understudy::state::slot_count;
   const auto from = std::max(*cursor, first_slot) - first_slot;
-  const bool past_end = from >= understudy::state::slot_count;  // all partitions: it has come to the first
+  const bool past_end =
+      from >= understudy::state::slot_count;  // all partitions: it has come to the first
   std::uint32_t next = 0;
   understudy::scan_budget budget;
   if (!past_end && !c.records.empty())
@@ -113,7 +114,8 @@ void scan(command_context& c) {
                           [&](std::string_view key, Value::Reader value) {
                             if (!is_live(c, value)) return;
                             if (options->matches(key)) found.add(key);
-                            if (++visited >= options->count || !found.fits_in_reply()) budget.exhaust();
+                            if (++visited >= options->count || !found.fits_in_reply())
+                              budget.exhaust();
                           });
   auto reply = c.reply.initArray(2);
   const bool last = partition.index + 1 == partition.count || past_end;
@@ -146,7 +148,8 @@ void randomkey(command_context& c) {
 
 void flush(command_context& c) {
   const bool is_valid =
-      c.argument_count() == 1 || (c.argument_count() == 2 && (c.is_option(1, "SYNC") || c.is_option(1, "ASYNC")));
+      c.argument_count() == 1 ||
+      (c.argument_count() == 2 && (c.is_option(1, "SYNC") || c.is_option(1, "ASYNC")));
   if (!is_valid) return c.error(text::syntax);
   c.records.clear();
   c.ok();

@@ -24,7 +24,8 @@ bool parse_expiry_option(const command_context& c, unsigned& i, set_options& opt
   for (auto unit : units) {
     if (!c.is_option(i, unit)) continue;
     const bool conflicts = !options.unit.empty() && options.unit != unit;
-    if (conflicts || options.keep_expiry || options.persist || i + 1 == c.argument_count()) return false;
+    if (conflicts || options.keep_expiry || options.persist || i + 1 == c.argument_count())
+      return false;
     options.unit = unit;
     options.amount = c.argument(++i);
     return true;
@@ -56,7 +57,8 @@ std::optional<set_options> parse_options(command_context& c, unsigned from, Pars
 }
 
 // When the value expires; nullopt: answered with an error.
-std::optional<std::int64_t> parse_expiry(command_context& c, std::string_view unit, std::string_view amount) {
+std::optional<std::int64_t> parse_expiry(command_context& c, std::string_view unit,
+                                         std::string_view amount) {
   if (unit.empty()) return no_expiry;
   const auto number = parse_integer(amount);
   if (!number) {
@@ -65,8 +67,9 @@ std::optional<std::int64_t> parse_expiry(command_context& c, std::string_view un
   }
   const bool seconds = unit == "EX" || unit == "EXAT";
   const bool relative = unit == "EX" || unit == "PX";
-  auto expires_at =
-      *number > 0 ? checked_add_time(relative ? c.now_ms : 0, *number, seconds ? 1000 : 1) : std::nullopt;
+  auto expires_at = *number > 0
+                        ? checked_add_time(relative ? c.now_ms : 0, *number, seconds ? 1000 : 1)
+                        : std::nullopt;
   if (!expires_at) c.invalid_expiry();
   return expires_at;
 }

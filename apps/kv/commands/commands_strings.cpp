@@ -9,7 +9,8 @@ namespace {
 
 // Builds a value from an old one's bytes changed in place by `change(bytes)`; keeps the expiry.
 template <class Change>
-void rewrite_value(command_context& c, understudy::record<Value>* old, std::size_t size, Change change) {
+void rewrite_value(command_context& c, understudy::record<Value>* old, std::size_t size,
+                   Change change) {
   const auto before = old != nullptr ? value_of(*old) : std::string_view{};
   const auto expires_at = old != nullptr ? expiry_of(*old) : no_expiry;
   c.records.put(c.argument(1), words_for(size), [&](Value::Builder record) {
@@ -54,7 +55,8 @@ void mget(command_context& c) {
 
 void mset(command_context& c) {
   if (c.argument_count() % 2 == 0) return c.error(wrong_arity_text(c.spec.name));
-  for (unsigned i = 1; i < c.argument_count(); i += 2) c.put(c.argument(i), c.argument(i + 1), no_expiry);
+  for (unsigned i = 1; i < c.argument_count(); i += 2)
+    c.put(c.argument(i), c.argument(i + 1), no_expiry);
   c.ok();
 }
 
@@ -110,9 +112,9 @@ void setrange(command_context& c) {
   if (start > limits::value_bytes || start + patch.size() > limits::value_bytes)
     return c.error(text::too_long);
   rewrite_value(c, old, std::max<std::size_t>(before, start + patch.size()),
-          [&](capnp::Data::Builder bytes) {
-            std::memcpy(bytes.begin() + start, patch.data(), patch.size());
-          });
+                [&](capnp::Data::Builder bytes) {
+                  std::memcpy(bytes.begin() + start, patch.data(), patch.size());
+                });
 }
 
 }  // namespace kv::run

@@ -16,9 +16,11 @@ std::int64_t revision_of(understudy::records<Value>& records, std::string_view k
 
 }  // namespace
 
-bool watched_keys_unchanged(understudy::records<Value>& records, capnp::List<WatchedKey>::Reader watched) {
+bool watched_keys_unchanged(understudy::records<Value>& records,
+                            capnp::List<WatchedKey>::Reader watched) {
   for (auto each : watched)
-    if (each.getRevision() == 0 || each.getRevision() != revision_of(records, as_text(each.getKey())))
+    if (each.getRevision() == 0 ||
+        each.getRevision() != revision_of(records, as_text(each.getKey())))
       return false;
   return true;
 }

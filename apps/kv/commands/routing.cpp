@@ -1,8 +1,9 @@
 #include "apps/kv/commands/routing.hpp"
 
+#include <understudy/service.hpp>
+
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/commands/numbers.hpp"
-#include <understudy/service.hpp>
 #include "runtime/storage/state/state.hpp"
 
 #include <algorithm>
@@ -72,7 +73,8 @@ std::string_view hash_tag(std::string_view key) {
 understudy::key_set key_set_of(std::span<const std::string_view> arguments) {
   const auto* spec = arguments.empty() ? nullptr : find_command(arguments[0]);
   // What is wrong with it is said by whoever executes it: any partition.
-  if (spec == nullptr || spec->run == nullptr || !spec->accepts_argument_count(arguments.size())) return {};
+  if (spec == nullptr || spec->run == nullptr || !spec->accepts_argument_count(arguments.size()))
+    return {};
   if (spec->name == "scan")
     return {.partition = parse_cursor(arguments[1]).value_or(0) / understudy::state::slot_count};
   if (spec->name == "dbsize") return understudy::all_partitions<Reply>(merge_sum);
@@ -87,7 +89,8 @@ understudy::key_set key_set_of(std::span<const std::string_view> arguments) {
   return records;
 }
 
-understudy::request_route route_of(std::span<const std::string_view> arguments, std::uint32_t partitions) {
+understudy::request_route route_of(std::span<const std::string_view> arguments,
+                                   std::uint32_t partitions) {
   if (partitions <= 1) return {};
   return understudy::route_of(key_set_of(arguments), partitions, hash_tag);
 }

@@ -22,7 +22,8 @@ std::string_view hash_tag(std::string_view key);
 
 /// `arguments`: with the command's name. Of a command that is wrong: nothing.
 understudy::key_set key_set_of(std::span<const std::string_view> arguments);
-understudy::request_route route_of(std::span<const std::string_view> arguments, std::uint32_t partitions);
+understudy::request_route route_of(std::span<const std::string_view> arguments,
+                                   std::uint32_t partitions);
 
 /// Finds the commands of a pipeline whose records a later command writes.
 class pipeline_write_tracker {

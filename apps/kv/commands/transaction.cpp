@@ -85,7 +85,7 @@ understudy::request_route transaction::route(std::uint32_t partitions) const {
   understudy::key_set keys;
   for (const auto& [key, revision] : watched_) keys.keys.push_back(key);
   for_each([&](std::span<const std::string_view> arguments) { keys.merge(key_set_of(arguments)); },
-       [](std::string_view) {});
+           [](std::string_view) {});
   return understudy::route_of(keys, partitions, hash_tag);
 }
 
@@ -117,7 +117,7 @@ void transaction::write_reply(Reply::Reader result, resp_writer& writer) const {
   writer.array(argument_counts_.size());
   unsigned index = 0;
   for_each([&](std::span<const std::string_view>) { writer.write_reply(replies[index++]); },
-       [&](std::string_view reply) { writer.out().append(reply); });
+           [&](std::string_view reply) { writer.out().append(reply); });
 }
 
 }  // namespace kv

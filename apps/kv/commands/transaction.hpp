@@ -68,9 +68,9 @@ class transaction {
 
   std::string bytes_;
   std::size_t encoded_bytes_ = 0;
-  std::vector<std::uint32_t> ends_;    ///< in bytes_, of each argument or reply
+  std::vector<std::uint32_t> ends_;             ///< in bytes_, of each argument or reply
   std::vector<std::uint32_t> argument_counts_;  ///< arguments of each command; 0: it has its reply
-  unsigned queued_ = 0;               ///< commands without a reply
+  unsigned queued_ = 0;                         ///< commands without a reply
   bool aborted_ = false;
   watched_keys watched_;
 };

@@ -58,7 +58,8 @@ bool backpressure::exceeds_input_budget(const redis_client& client) const {
 /// usually brief. After the grace period, clients get the LOADING error as from Redis, and retry.
 bool backpressure::poll_loading() {
   const auto is_loading = [this](std::uint32_t partition) {
-    return understudy::is_loading(*context_.local_node(), understudy::replica_key("kv", {partition, partitions_}));
+    return understudy::is_loading(*context_.local_node(),
+                                  understudy::replica_key("kv", {partition, partitions_}));
   };
   while (loaded_partitions_ < partitions_ && !is_loading(loaded_partitions_)) ++loaded_partitions_;
   const bool loading = loaded_partitions_ < partitions_;

@@ -23,7 +23,9 @@ class broker_context : public understudy::counted_broker {
 
   /// Returns true if CAF has started to poll a socket that was added or triggered at resume count
   /// `requested_at`. In CAF 0.17, halting or closing the socket earlier leaks the socket.
-  bool polling_started(std::uint64_t requested_at) const { return iterations() >= requested_at + 2; }
+  bool polling_started(std::uint64_t requested_at) const {
+    return iterations() >= requested_at + 2;
+  }
 
   /// Returns CAF's object for a connection, or null if the connection is closed.
   caf::io::scribe* find_scribe(caf::io::connection_handle handle) {
@@ -40,7 +42,8 @@ class broker_context : public understudy::counted_broker {
   /// Runs `f` in this actor after `delay`.
   template <class F>
   void after(understudy::duration delay, F f) {
-    node_->ports.clock->after(delay, caf::actor_cast<caf::actor>(this), understudy::task{std::move(f)});
+    node_->ports.clock->after(delay, caf::actor_cast<caf::actor>(this),
+                              understudy::task{std::move(f)});
   }
 
  private:

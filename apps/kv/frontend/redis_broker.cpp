@@ -1,7 +1,8 @@
 #include "apps/kv/frontend/redis_broker.hpp"
 
-#include "apps/kv/commands/command_context.hpp"
 #include <understudy/actor.hpp>
+
+#include "apps/kv/commands/command_context.hpp"
 
 namespace kv {
 
@@ -29,8 +30,9 @@ void complete_slot(connection& protocol, std::uint32_t slot, const understudy::o
 
 }  // namespace
 
-redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node, redis_options options,
-                           understudy::endpoint address, std::uint32_t partitions,
+redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
+                           redis_options options, understudy::endpoint address,
+                           std::uint32_t partitions,
                            std::shared_ptr<understudy::owned_socket> listener)
     : broker_context(config, node),
       options_(options),
@@ -92,7 +94,8 @@ void redis_broker::connect_to_service() {
   auto service = understudy::partitioned_client::make(
       local_node(), self, key,
       {.service = "kv", .pending_max = options_.in_flight_max + connection::batch_commands_max},
-      partitions_, [this](understudy::request_sequence sequence, const understudy::outcome& outcome) {
+      partitions_,
+      [this](understudy::request_sequence sequence, const understudy::outcome& outcome) {
         on_outcome(sequence, outcome);
       });
   frame_handlers_ = understudy::dispatch_table{service->handlers()};
@@ -172,7 +175,8 @@ void redis_broker::on_frame(const understudy::frame& received) {
   io_.flush();
 }
 
-void redis_broker::on_outcome(understudy::request_sequence sequence, const understudy::outcome& outcome) {
+void redis_broker::on_outcome(understudy::request_sequence sequence,
+                              const understudy::outcome& outcome) {
   const auto origin = batcher_.resolve(sequence, outcome);
   if (!origin) return;
   if (origin->is_scan) return scans_.on_outcome(origin->client, outcome);

@@ -26,8 +26,9 @@ std::size_t limit_clients_to_open_files(std::size_t requested) {
 }
 
 understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_system& system,
-                                      const understudy::node_ptr& node, const understudy::endpoint& address,
-                                      const understudy::service_config& service) {
+                                              const understudy::node_ptr& node,
+                                              const understudy::endpoint& address,
+                                              const understudy::service_config& service) {
   options.reads = service.reads;
   auto listener = understudy::listen_on(address, "redis");
   if (!listener) return listener.error();
@@ -40,7 +41,8 @@ understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_
         {{"clients_max", options.clients_max}, {"reason", "the limit of open files (ulimit -n)"}});
   auto bound = address;
   bound.port = understudy::bound_port(*listener);
-  node->ports.log->write(understudy::severity::info, "redis_listens", {{"at", understudy::to_string(bound)}});
+  node->ports.log->write(understudy::severity::info, "redis_listens",
+                         {{"at", understudy::to_string(bound)}});
   caf::actor_config config{&system.middleman().backend()};
   return system.spawn_class<redis_broker, caf::no_spawn_options>(
       config, node, options, address, service.partitions,
@@ -50,11 +52,12 @@ understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_
 }  // namespace
 
 understudy::frontend redis_frontend(redis_options options) {
-  return {"redis", "kv",
-          [options](caf::actor_system& system, const understudy::node_ptr& node,
-                    const understudy::endpoint& address, const understudy::service_config& service) {
-            return start_frontend(options, system, node, address, service);
-          }};
+  return {
+      "redis", "kv",
+      [options](caf::actor_system& system, const understudy::node_ptr& node,
+                const understudy::endpoint& address, const understudy::service_config& service) {
+        return start_frontend(options, system, node, address, service);
+      }};
 }
 
 }  // namespace kv

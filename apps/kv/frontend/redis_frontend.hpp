@@ -2,6 +2,7 @@
 /// The Redis frontend of the kv service. The frontend speaks RESP2 and RESP3.
 
 #include <understudy/app.hpp>
+
 #include "apps/kv/frontend/redis_options.hpp"
 
 namespace kv {

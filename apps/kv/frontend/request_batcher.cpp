@@ -15,7 +15,8 @@ namespace {
 using understudy::message::Reason;
 
 /// Returns the durability and the read consistency for a command of `client`.
-understudy::submit_options submit_options_for(const session& client, std::string_view command_name) {
+understudy::submit_options submit_options_for(const session& client,
+                                              std::string_view command_name) {
   understudy::submit_options options{.acknowledge = client.acknowledge};
   if (client.reads.mode == understudy::read_policy::kind::linearizable) return options;
   // After WATCH, a stale read could make EXEC write a value that is derived from older data than
@@ -165,9 +166,10 @@ std::optional<request_origin> request_batcher::resolve(understudy::request_seque
     postponed_.emplace_back(sequence, outcome);
     return std::nullopt;
   }
-  auto batch = std::upper_bound(
-      submitted_.begin(), submitted_.end(), sequence,
-      [](understudy::request_sequence wanted, const submitted_batch& b) { return wanted < b.first; });
+  auto batch = std::upper_bound(submitted_.begin(), submitted_.end(), sequence,
+                                [](understudy::request_sequence wanted, const submitted_batch& b) {
+                                  return wanted < b.first;
+                                });
   if (batch == submitted_.begin()) return std::nullopt;
   --batch;
   const auto position = static_cast<std::size_t>(sequence.value - batch->first.value);

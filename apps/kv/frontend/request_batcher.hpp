@@ -6,6 +6,7 @@
 /// views into the clients' input, so the caller must flush() before a client releases its input.
 
 #include <understudy/client.hpp>
+
 #include "apps/kv/frontend/client_table.hpp"
 
 #include <deque>
@@ -36,7 +37,8 @@ class request_batcher {
 
   /// `on_outcome` must be the callback of the service client and must call resolve(). The batcher
   /// calls `on_outcome` again for the outcomes that resolve() has postponed.
-  request_batcher(std::uint32_t partitions, understudy::partitioned_client::outcome_callback on_outcome)
+  request_batcher(std::uint32_t partitions,
+                  understudy::partitioned_client::outcome_callback on_outcome)
       : partitions_(partitions), on_outcome_(std::move(on_outcome)) {}
 
   /// Sets the service client, which is needed for all other calls. Null releases the client.
@@ -55,7 +57,8 @@ class request_batcher {
 
   /// Marks a request as finished and returns its origin. Returns nullopt for an unknown request,
   /// and for a rejection during flush(), which is postponed to the end of flush().
-  std::optional<request_origin> resolve(understudy::request_sequence sequence, const understudy::outcome& outcome);
+  std::optional<request_origin> resolve(understudy::request_sequence sequence,
+                                        const understudy::outcome& outcome);
 
   bool batch_full() const { return open_.words > batch_bytes_target / sizeof(capnp::word); }
   /// Returns the number of commands in the open batch.
@@ -66,9 +69,9 @@ class request_batcher {
  private:
   struct open_batch {
     std::vector<request_origin> origins;
-    std::vector<std::string_view> arguments;  ///< Of all commands, concatenated.
-    std::vector<std::size_t> argument_ends;   ///< One offset into `arguments` per command.
-    std::vector<understudy::request_route> routes;    ///< Empty if there is only one partition.
+    std::vector<std::string_view> arguments;        ///< Of all commands, concatenated.
+    std::vector<std::size_t> argument_ends;         ///< One offset into `arguments` per command.
+    std::vector<understudy::request_route> routes;  ///< Empty if there is only one partition.
     std::unordered_map<std::size_t, const transaction*> transactions;  ///< By position.
     std::size_t words = 0;  ///< An estimate of the encoded size.
     bool has_reads = false;

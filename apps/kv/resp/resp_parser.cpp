@@ -34,7 +34,8 @@ std::size_t resp_parser::expected_size() const {
   if (state_ != state::bulk) return position_;
   const auto known = position_ + bulk_bytes_ + 2;
   const auto average_size = (known - start_) / (arguments_.size() + 1);
-  const auto remaining = static_cast<std::size_t>(remaining_arguments_ - 1) * (average_size + average_size / 16);
+  const auto remaining =
+      static_cast<std::size_t>(remaining_arguments_ - 1) * (average_size + average_size / 16);
   return std::min(known + remaining, start_ + bytes_max_ + line_bytes_max);
 }
 

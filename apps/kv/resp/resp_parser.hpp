@@ -71,9 +71,9 @@ class resp_parser {
 
   std::size_t bytes_max_;
   std::size_t consumed_ = 0;
-  std::size_t start_ = 0;    ///< of the command being parsed
-  std::size_t position_ = 0;       ///< parsed up to here
-  std::size_t scanned_ = 0;  ///< no line end before this
+  std::size_t start_ = 0;     ///< of the command being parsed
+  std::size_t position_ = 0;  ///< parsed up to here
+  std::size_t scanned_ = 0;   ///< no line end before this
   std::size_t bulk_bytes_ = 0;
   std::int64_t remaining_arguments_ = 0;  ///< arguments still to come
   state state_ = state::start;

@@ -19,7 +19,7 @@ class expiry_sweep {
  private:
   std::uint32_t cursor_ = 0;
   bool saw_expiring_key_ = true;  ///< on this way through all records
-  bool idle_ = false;         ///< met none on the way before
+  bool idle_ = false;             ///< met none on the way before
 };
 
 }  // namespace kv

@@ -27,10 +27,13 @@ class key_scan_paginator final : public understudy::paginator {
     const auto scan = scan_.next();
     if (!scan) return false;
     auto list = request.initAs<Command>().initArguments(static_cast<unsigned>(scan->size()));
-    for (unsigned index = 0; index < scan->size(); ++index) list.set(index, as_data((*scan)[index]));
+    for (unsigned index = 0; index < scan->size(); ++index)
+      list.set(index, as_data((*scan)[index]));
     return true;
   }
-  void on_reply(capnp::AnyPointer::Reader reply) override { scan_.handle_reply(reply.getAs<Reply>()); }
+  void on_reply(capnp::AnyPointer::Reader reply) override {
+    scan_.handle_reply(reply.getAs<Reply>());
+  }
   std::string final_reply() override {
     capnp::MallocMessageBuilder builder;
     scan_.write(builder.initRoot<Reply>());
@@ -46,13 +49,15 @@ class key_scan_paginator final : public understudy::paginator {
 key_scan::key_scan(std::span<const std::string_view> arguments, options settings)
     : options_(settings), is_random_key_(equals_ignore_case(arguments[0], "RANDOMKEY")) {
   if (is_random_key_) {
-    start_cursor_ = options_.random_seed % (std::uint64_t{options_.partitions} * understudy::state::slot_count);
+    start_cursor_ =
+        options_.random_seed % (std::uint64_t{options_.partitions} * understudy::state::slot_count);
     pending_cursors_.push_back(start_cursor_);
     return;
   }
   pattern_ = arguments[1];
   while (partitions_started_ < std::min(parallel_partitions, options_.partitions))
-    pending_cursors_.push_back(std::uint64_t{partitions_started_++} * understudy::state::slot_count);
+    pending_cursors_.push_back(std::uint64_t{partitions_started_++} *
+                               understudy::state::slot_count);
 }
 
 std::optional<std::span<const std::string_view>> key_scan::next() {
@@ -96,7 +101,8 @@ void key_scan::append_keys(capnp::List<Reply>::Reader keys) {
   const auto before = chunk.size();
   resp_writer writer{chunk, false};  // the same in both versions
   if (is_random_key_) {
-    writer.bulk(as_text(keys[static_cast<unsigned>((options_.random_seed >> 32) % keys.size())].getBulk()));
+    writer.bulk(
+        as_text(keys[static_cast<unsigned>((options_.random_seed >> 32) % keys.size())].getBulk()));
     return finish();
   }
   for (auto key : keys) writer.bulk(as_text(key.getBulk()));
@@ -113,7 +119,8 @@ void key_scan::advance(std::uint64_t cursor) {
   if (cursor % understudy::state::slot_count != 0)
     pending_cursors_.push_back(cursor);
   else if (partitions_started_ < options_.partitions)
-    pending_cursors_.push_back(std::uint64_t{partitions_started_++} * understudy::state::slot_count);
+    pending_cursors_.push_back(std::uint64_t{partitions_started_++} *
+                               understudy::state::slot_count);
 }
 
 /// Once around, from where it began.
@@ -151,7 +158,8 @@ void key_scan::write(Reply::Builder to) const {
   if (!error_.empty()) return to.setError(error_);
   if (is_random_key_ && chunks_.empty()) return to.setNil();
   if (bytes_ + key_count_ * 24 > limits::reply_bytes) return to.setError(text::reply_too_long);
-  auto keys = is_random_key_ ? capnp::List<Reply>::Builder{} : to.initArray(static_cast<unsigned>(key_count_));
+  auto keys = is_random_key_ ? capnp::List<Reply>::Builder{}
+                             : to.initArray(static_cast<unsigned>(key_count_));
   unsigned index = 0;
   for (std::string_view chunk : chunks_)
     while (!chunk.empty()) {  // as resp_writer::bulk() wrote it
@@ -164,15 +172,17 @@ void key_scan::write(Reply::Builder to) const {
     }
 }
 
-std::unique_ptr<understudy::paginator> make_key_paginator(Command::Reader command, std::uint32_t partitions,
-                                               std::uint64_t random_seed) {
+std::unique_ptr<understudy::paginator> make_key_paginator(Command::Reader command,
+                                                          std::uint32_t partitions,
+                                                          std::uint64_t random_seed) {
   std::vector<std::string_view> arguments;
   for (auto argument : command.getArguments()) arguments.push_back(as_text(argument));
   const auto* spec = arguments.empty() ? nullptr : find_command(arguments[0]);
-  if (spec == nullptr || (spec->flags & command::full_scan) == 0 || !spec->accepts_argument_count(arguments.size()))
+  if (spec == nullptr || (spec->flags & command::full_scan) == 0 ||
+      !spec->accepts_argument_count(arguments.size()))
     return nullptr;
-  return std::make_unique<key_scan_paginator>(arguments,
-                                  key_scan::options{partitions, random_seed, limits::reply_bytes});
+  return std::make_unique<key_scan_paginator>(
+      arguments, key_scan::options{partitions, random_seed, limits::reply_bytes});
 }
 
 }  // namespace kv

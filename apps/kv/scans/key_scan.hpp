@@ -64,8 +64,8 @@ class key_scan {
   std::uint32_t in_flight_ = 0;
   std::uint32_t partitions_started_ = 0;
   std::uint64_t start_cursor_ = 0;  ///< for a random key
-  bool wrapped_ = false;        ///< and has been at the end since
-  bool finished_ = false;          ///< wants nothing more
+  bool wrapped_ = false;            ///< and has been at the end since
+  bool finished_ = false;           ///< wants nothing more
 
   std::string cursor_;  ///< as it is sent
   std::vector<std::string_view> scan_arguments_;
@@ -78,7 +78,8 @@ class key_scan {
 };
 
 /// For the clients of HTTP. Null: this command is none that looks at all keys.
-std::unique_ptr<understudy::paginator> make_key_paginator(Command::Reader command, std::uint32_t partitions,
-                                               std::uint64_t random_seed);
+std::unique_ptr<understudy::paginator> make_key_paginator(Command::Reader command,
+                                                          std::uint32_t partitions,
+                                                          std::uint64_t random_seed);
 
 }  // namespace kv

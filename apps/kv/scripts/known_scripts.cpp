@@ -21,14 +21,16 @@ bool holds_lock(const script_call& s, std::string_view key) {
 }
 
 /// Milliseconds from now; nullopt: answered with an error.
-std::optional<std::int64_t> expiry_after(const script_call& s, unsigned i, std::int64_t extra_ms = 0) {
+std::optional<std::int64_t> expiry_after(const script_call& s, unsigned i,
+                                         std::int64_t extra_ms = 0) {
   const auto requested_ms = parse_integer(s.value(i));
   if (!requested_ms) {
     s.context.error(text::not_integer);
     return std::nullopt;
   }
   const auto milliseconds = checked_add_time(extra_ms, *requested_ms, 1);
-  const auto expires_at = milliseconds ? checked_add_time(s.context.now_ms, *milliseconds, 1) : std::nullopt;
+  const auto expires_at =
+      milliseconds ? checked_add_time(s.context.now_ms, *milliseconds, 1) : std::nullopt;
   if (!expires_at) s.context.invalid_expiry();
   return expires_at;
 }
@@ -68,7 +70,8 @@ void extend(const script_call& s) {
 /// The third value says whether what is left counts.
 void extend_or_renew(const script_call& s) {
   if (s.value(2) == "0") return extend(s);
-  const bool is_persistent = holds_lock(s, s.key(0)) && expiry_of(*s.context.find(s.key(0))) == no_expiry;
+  const bool is_persistent =
+      holds_lock(s, s.key(0)) && expiry_of(*s.context.find(s.key(0))) == no_expiry;
   if (is_persistent) return s.context.integer(std::int64_t{0});
   renew(s);
 }
@@ -77,7 +80,8 @@ void extend_or_renew(const script_call& s) {
 void lock_all(const script_call& s) {
   const auto expires_at = expiry_after(s, 1);
   if (!expires_at) return;
-  if (*expires_at <= s.context.now_ms) return s.context.error("ERR invalid expire time in 'set' command");
+  if (*expires_at <= s.context.now_ms)
+    return s.context.error("ERR invalid expire time in 'set' command");
   for (unsigned i = 0; i < s.key_count; ++i) s.context.put(s.key(i), s.value(0), *expires_at);
   s.context.integer(std::int64_t{s.key_count});
 }
@@ -149,7 +153,8 @@ std::string normalize_script(std::string_view text) {
     }
     if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
     if (c == '\'') c = '"';
-    if (std::exchange(needs_separator, false) && !normalized.empty() && is_word(normalized.back()) && is_word(c))
+    if (std::exchange(needs_separator, false) && !normalized.empty() &&
+        is_word(normalized.back()) && is_word(c))
       normalized += ' ';
     normalized += c;
   }

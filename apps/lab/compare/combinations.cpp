@@ -44,16 +44,17 @@ struct failover_option {
 };
 
 constexpr failover_option active_active_option{"active-active", "clients ask any node",
-                           failover_pattern::active_active};
-constexpr failover_option active_passive_option{"active-passive",
-                              "clients ask one address, which moves when its node fails",
-                              failover_pattern::active_passive};
+                                               failover_pattern::active_active};
+constexpr failover_option active_passive_option{
+    "active-passive", "clients ask one address, which moves when its node fails",
+    failover_pattern::active_passive};
 
 /// As the configuration has it. Who asks one address reaches the owner that executes: its client
 /// library is there already.
 bool is_supported(const replication_option& replication, const failover_option& failover) {
   const auto& unsupported = traits_of(replication.replication).rejected_keys;
-  return !(replication.clients_coordinate && failover.failover == failover_pattern::active_passive) &&
+  return !(replication.clients_coordinate &&
+           failover.failover == failover_pattern::active_passive) &&
          std::ranges::none_of(unsupported, [&](const auto& each) {
            return each.key == "failover" && each.value == failover.name;
          });

@@ -17,7 +17,7 @@ struct labeled_choice {
 
 struct combination {
   labeled_choice replication_label;  ///< "leader-follower quorum"
-  labeled_choice failover_label;  ///< "active-passive"
+  labeled_choice failover_label;     ///< "active-passive"
   failover_pattern failover;
   replication_pattern replication;
   acknowledgement acknowledge;

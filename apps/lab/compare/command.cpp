@@ -62,7 +62,7 @@ std::string describe_clients(const client_options& options) {
 
 /// Leaves out the plans that `why_not` gives a reason against, and tells it.
 void skip_plans(std::vector<named_plan>& plans,
-               const std::function<std::string(const fault_plan&)>& skip_reason) {
+                const std::function<std::string(const fault_plan&)>& skip_reason) {
   std::erase_if(plans, [&](const named_plan& each) {
     const auto reason = skip_reason(each.plan);
     if (!reason.empty()) std::cerr << each.name << " is left out: " << reason << "\n";
@@ -95,11 +95,12 @@ experiment resolve_experiment(const command_options& args, experiment spec) {
   spec.jobs = args.jobs.value_or(spec.jobs);
   if (args.within_ms) spec.latency_target = std::chrono::milliseconds{*args.within_ms};
   if (args.timeout_ms) spec.clients.timeout = std::chrono::milliseconds{*args.timeout_ms};
-  if (args.switch_after_ms) spec.clients.switch_after = std::chrono::milliseconds{*args.switch_after_ms};
+  if (args.switch_after_ms)
+    spec.clients.switch_after = std::chrono::milliseconds{*args.switch_after_ms};
   // The plans that come with the lab are for three nodes; a single plan is meant as it is.
   if (spec.fault_plans.size() > 1)
     skip_plans(spec.fault_plans,
-              [&](const fault_plan& plan) { return validate_plan(plan, spec.nodes); });
+               [&](const fault_plan& plan) { return validate_plan(plan, spec.nodes); });
   return spec;
 }
 

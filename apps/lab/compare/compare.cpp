@@ -27,7 +27,8 @@ std::vector<combination> select_combinations(const experiment& spec) {
     const auto matches = [&](const std::string& filter) {
       return each.name().find(filter) != std::string::npos;
     };
-    if (spec.name_filters.empty() || std::ranges::any_of(spec.name_filters, matches)) found.push_back(each);
+    if (spec.name_filters.empty() || std::ranges::any_of(spec.name_filters, matches))
+      found.push_back(each);
   }
   if (found.empty())
     throw std::invalid_argument{
@@ -79,7 +80,9 @@ class runner {
     workers.clear();
     if (first_error_) std::rethrow_exception(first_error_);
     for (const auto combo_index : failed_)
-      std::erase_if(result_.rows, [&](const comparison_row& each) { return each.name == combinations_[combo_index].name(); });
+      std::erase_if(result_.rows, [&](const comparison_row& each) {
+        return each.name == combinations_[combo_index].name();
+      });
     if (result_.rows.empty()) throw std::runtime_error{result_.skipped.front()};
     for (auto& row : result_.rows)
       for (const auto& each : row.by_plan) row.total += each;
@@ -108,7 +111,8 @@ class runner {
   void skip_combination(std::size_t combo_index, const std::string& reason) {
     if (find_baseline(combinations_[combo_index]) == nullptr) return abort_all();
     failed_.insert(combo_index);
-    result_.skipped.push_back(combinations_[combo_index].name() + " is left out: " + reason.substr(0, reason.find('\n')));
+    result_.skipped.push_back(combinations_[combo_index].name() +
+                              " is left out: " + reason.substr(0, reason.find('\n')));
   }
 
   /// The first run of a combination measures its costs; then come plans and seeds.
@@ -116,8 +120,10 @@ class runner {
     const auto combo_index = number % combinations_.size();
     const auto run_index = number / combinations_.size();
     if (run_index == 0) {
-      const auto cost = spec_.real_processes ? measure_real_usage(spec_, combinations_[combo_index], spec_.seed)
-                                   : measure_simulated_usage(spec_, combinations_[combo_index], spec_.seed);
+      const auto cost =
+          spec_.real_processes
+              ? measure_real_usage(spec_, combinations_[combo_index], spec_.seed)
+              : measure_simulated_usage(spec_, combinations_[combo_index], spec_.seed);
       return update_row([&](comparison_row& row) { row.total.usage.merge_max(cost); }, combo_index);
     }
     const auto plan = (run_index - 1) % spec_.fault_plans.size();
@@ -137,10 +143,11 @@ class runner {
     const auto& faults = spec_.fault_plans[plan].plan;
     try {
       return spec_.real_processes ? run_real(spec_, combinations_[combo_index], faults, seed)
-                        : run_simulated(spec_, combinations_[combo_index], faults, seed);
+                                  : run_simulated(spec_, combinations_[combo_index], faults, seed);
     } catch (const simulation_failure& e) {
-      throw simulation_failure{combinations_[combo_index].name() + ", " + spec_.fault_plans[plan].name + ", seed " +
-                               std::to_string(seed) + ":\n" + e.what()};
+      throw simulation_failure{combinations_[combo_index].name() + ", " +
+                               spec_.fault_plans[plan].name + ", seed " + std::to_string(seed) +
+                               ":\n" + e.what()};
     }
   }
 
@@ -170,10 +177,12 @@ void validate_experiment(const experiment& spec) {
   for (const auto& each : spec.fault_plans)
     if (const auto reason = validate_plan(each.plan, spec.nodes); !reason.empty())
       throw std::invalid_argument{each.name + ": " + reason};
-  const auto has_requests = [](const std::function<understudy::service()>& factory, const workload& load) {
+  const auto has_requests = [](const std::function<understudy::service()>& factory,
+                               const workload& load) {
     return !factory || !load.requests().empty();
   };
-  if (!has_requests(spec.service, spec.load) || !has_requests(spec.stateless_service, spec.stateless_load))
+  if (!has_requests(spec.service, spec.load) ||
+      !has_requests(spec.stateless_service, spec.stateless_load))
     throw std::invalid_argument{
         "clients have nothing to ask: give the workload reads() or writes(), or the file an "
         "[[ask]]"};
@@ -199,8 +208,9 @@ const workload::request_spec& workload::sample(random_source& random) const {
 
 workload workload::writes_only() const {
   auto filtered = *this;
-  std::erase_if(filtered.requests_,
-                [](const request_spec& each) { return each.operation != request_record::kind::write; });
+  std::erase_if(filtered.requests_, [](const request_spec& each) {
+    return each.operation != request_record::kind::write;
+  });
   return filtered.requests_.empty() ? *this : filtered;
 }
 

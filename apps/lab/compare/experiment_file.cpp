@@ -21,7 +21,8 @@ duration duration_or(const toml_reader& reader, const char* key, duration fallba
 }
 
 void read_clients(const toml_reader& reader, experiment& spec) {
-  reader.allow_only({"nodes", "clients", "interval", "within", "patience", "silence", "only", "seeds"});
+  reader.allow_only(
+      {"nodes", "clients", "interval", "within", "patience", "silence", "only", "seeds"});
   spec.nodes = static_cast<std::size_t>(
       reader.integer_or("nodes", 1, 26, static_cast<std::int64_t>(spec.nodes)));
   auto& clients = spec.clients;

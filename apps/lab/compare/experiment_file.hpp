@@ -27,8 +27,8 @@
 /// What the file does not say stays as it is in the experiment. Errors: one line naming file, line
 /// and key.
 
-#include <understudy/lab.hpp>
 #include <understudy/error.hpp>
+#include <understudy/lab.hpp>
 
 #include <string>
 

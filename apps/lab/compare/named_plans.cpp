@@ -15,9 +15,9 @@ namespace understudy::compare {
 
 namespace {
 
-constexpr std::array<const char*, 9> builtin_plan_names{"nothing", "leader-dies",     "leader-hangs",
-                                           "split",   "one-way",         "slow-disk",
-                                           "two-die", "rolling-restart", "wrong-clock"};
+constexpr std::array<const char*, 9> builtin_plan_names{
+    "nothing",   "leader-dies", "leader-hangs",    "split",      "one-way",
+    "slow-disk", "two-die",     "rolling-restart", "wrong-clock"};
 
 std::string first_comment(std::string_view text) {
   if (!text.starts_with('#')) return "";

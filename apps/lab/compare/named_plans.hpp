@@ -2,6 +2,7 @@
 /// Fault plans with a name: those of the folder faults/, for nodes a, b and c, and a user's own.
 
 #include <understudy/error.hpp>
+
 #include "runtime/simulation/faults/fault_plan.hpp"
 
 #include <cstddef>
@@ -11,7 +12,7 @@
 namespace understudy::compare {
 
 struct named_plan {
-  std::string name;  ///< "leader-dies"
+  std::string name;         ///< "leader-dies"
   std::string description;  ///< for people: the comment that the file begins with
   fault_plan plan;
 };

@@ -11,7 +11,8 @@
 namespace understudy::compare {
 
 void role_log::close_span(std::size_t node, duration time) {
-  if (!current_[node].name.empty()) spans_.push_back({node, current_[node].name, current_[node].since, time});
+  if (!current_[node].name.empty())
+    spans_.push_back({node, current_[node].name, current_[node].since, time});
 }
 
 void role_log::record(std::size_t node, const std::string& role_name, duration time) {
@@ -35,20 +36,23 @@ std::vector<fault_span> fault_spans(const fault_plan& plan) {
   return spans;
 }
 
-status collect_journaled_writes(disk& node_disk, const std::string& service, load_generator& generator, std::set<write_ref>& out) {
-  const loss_visitor visit{.on_loss =
-                               [&](const loss& lost) {
-                                 if (lost.type != capnp::typeId<message::TrackedRequest>()) return;
-                                 capnp::FlatArrayMessageReader body{as_words(lost.body)};
-                                 out.insert(generator.identify_write(body.getRoot<message::TrackedRequest>()));
-                               },
-                           .on_update = [](const loss_update&) {}};
+status collect_journaled_writes(disk& node_disk, const std::string& service,
+                                load_generator& generator, std::set<write_ref>& out) {
+  const loss_visitor visit{
+      .on_loss =
+          [&](const loss& lost) {
+            if (lost.type != capnp::typeId<message::TrackedRequest>()) return;
+            capnp::FlatArrayMessageReader body{as_words(lost.body)};
+            out.insert(generator.identify_write(body.getRoot<message::TrackedRequest>()));
+          },
+      .on_update = [](const loss_update&) {}};
   for (const auto& pattern : all_patterns()) {
     if (!pattern.directory_suffix) continue;
     const auto directories = loss_directories(node_disk, pattern.directory(service));
     if (!directories) return directories.error();
     for (const auto& directory : *directories)
-      if (const auto read = read_loss_files(node_disk, directory, visit); !read) return read.error();
+      if (const auto read = read_loss_files(node_disk, directory, visit); !read)
+        return read.error();
   }
   return done{};
 }

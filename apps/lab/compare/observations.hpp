@@ -37,6 +37,7 @@ class role_log {
 std::vector<fault_span> fault_spans(const fault_plan& plan);
 
 /// Adds the writes that the loss journals on this disk name. Errors: what the disk reports.
-status collect_journaled_writes(disk& node_disk, const std::string& service, load_generator& generator, std::set<write_ref>& out);
+status collect_journaled_writes(disk& node_disk, const std::string& service,
+                                load_generator& generator, std::set<write_ref>& out);
 
 }  // namespace understudy::compare

@@ -48,7 +48,8 @@ std::pair<duration, duration> fault_window(const std::vector<fault_span>& faults
   return {from, to};
 }
 
-bool survived(const std::map<std::uint32_t, write_id_set>& final_writes, const request_record& write) {
+bool survived(const std::map<std::uint32_t, write_id_set>& final_writes,
+              const request_record& write) {
   const auto it = final_writes.find(write.key);
   return it != final_writes.end() && it->second.contains(write.write_id);
 }
@@ -89,12 +90,14 @@ std::uint64_t count_conflicts(const std::vector<request_record>& requests) {
     if (each.operation == kind::write && each.is_answered()) writes[each.key].push_back(&each);
   std::uint64_t count = 0;
   for (const auto& [key, key_writes] : writes)
-    count += static_cast<std::uint64_t>(std::ranges::count_if(key_writes, [&key_writes = key_writes](const auto* one) {
-      return std::ranges::any_of(key_writes, [one](const auto* other) {
-        return one->completed_at < other->completed_at && !one->observed_writes.contains(other->write_id) &&
-               !other->observed_writes.contains(one->write_id);
-      });
-    }));
+    count += static_cast<std::uint64_t>(
+        std::ranges::count_if(key_writes, [&key_writes = key_writes](const auto* one) {
+          return std::ranges::any_of(key_writes, [one](const auto* other) {
+            return one->completed_at < other->completed_at &&
+                   !one->observed_writes.contains(other->write_id) &&
+                   !other->observed_writes.contains(one->write_id);
+          });
+        }));
   return count;
 }
 
@@ -104,7 +107,8 @@ std::vector<std::size_t> lost_writes(const run_record& run) {
   std::vector<std::size_t> lost;
   for (std::size_t i = 0; i < run.requests.size(); ++i) {
     const auto& each = run.requests[i];
-    if (each.operation == kind::write && each.is_answered() && !survived(run.final_writes, each)) lost.push_back(i);
+    if (each.operation == kind::write && each.is_answered() && !survived(run.final_writes, each))
+      lost.push_back(i);
   }
   return lost;
 }
@@ -121,9 +125,10 @@ results summarize(const run_record& run, duration latency_target) {
     summary.within_target += each.completed_at - each.started_at <= latency_target ? 1 : 0;
     summary.writes += each.operation == kind::write ? 1 : 0;
     const auto fault_phase = each.completed_at < from ? phase::before
-                      : each.started_at > to ? phase::after
-                                        : phase::during;
-    summary.latencies[static_cast<std::size_t>(fault_phase)].push_back(each.completed_at - each.started_at);
+                             : each.started_at > to   ? phase::after
+                                                      : phase::during;
+    summary.latencies[static_cast<std::size_t>(fault_phase)].push_back(each.completed_at -
+                                                                       each.started_at);
   }
   for (auto& each : summary.latencies) std::ranges::sort(each);
   count_reads(run, summary);

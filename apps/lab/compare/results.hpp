@@ -30,13 +30,13 @@ struct request_record {
 
   std::uint32_t client = 0;
   kind operation = kind::other;
-  std::uint32_t key = 0;   ///< of the record that it is about, as a number
+  std::uint32_t key = 0;       ///< of the record that it is about, as a number
   std::uint64_t write_id = 0;  ///< that a write leaves
   duration started_at{0};
   duration completed_at{0};
   request_outcome outcome = request_outcome::unknown;
-  std::size_t node = 0;  ///< that was asked last, and answered if any did
-  write_id_set observed_writes = {};    ///< that the record had when the request was executed
+  std::size_t node = 0;               ///< that was asked last, and answered if any did
+  write_id_set observed_writes = {};  ///< that the record had when the request was executed
 
   bool is_answered() const { return outcome == request_outcome::done; }
 };
@@ -78,7 +78,7 @@ using write_ref = std::pair<std::uint32_t, std::uint64_t>;
 struct run_record {
   std::vector<request_record> requests;
   std::map<std::uint32_t, write_id_set> final_writes;  ///< by key, once everything was healed
-  std::set<write_ref> journaled;                 ///< writes that loss journals name
+  std::set<write_ref> journaled;                       ///< writes that loss journals name
   std::vector<fault_span> faults;
   std::vector<node_span> role_spans;
   std::vector<std::string> node_names;
@@ -101,13 +101,14 @@ struct results {
   /// The longest time without an answer that any client saw; each asks all the time.
   duration longest_outage{0};
   std::array<std::vector<duration>, phase_count> latencies;  ///< of answered requests, sorted
-  std::uint64_t reads = 0;                              ///< answered
-  std::uint64_t stale_reads = 0;   ///< of these: without a write that had been answered before they began
-  duration staleness_max{0};       ///< the longest time since such a write was answered
-  std::uint64_t writes = 0;  ///< answered
-  std::uint64_t lost = 0;    ///< of these: without effect at the end
-  std::uint64_t journaled = 0;    ///< of the lost: in a loss journal
-  std::uint64_t duplicated = 0;   ///< writes that were executed more than once
+  std::uint64_t reads = 0;                                   ///< answered
+  std::uint64_t stale_reads =
+      0;  ///< of these: without a write that had been answered before they began
+  duration staleness_max{0};     ///< the longest time since such a write was answered
+  std::uint64_t writes = 0;      ///< answered
+  std::uint64_t lost = 0;        ///< of these: without effect at the end
+  std::uint64_t journaled = 0;   ///< of the lost: in a loss journal
+  std::uint64_t duplicated = 0;  ///< writes that were executed more than once
   /// Answered writes that a later answered one to the same record had not seen: two nodes took
   /// writes at once, or the first one was lost.
   std::uint64_t conflicts = 0;

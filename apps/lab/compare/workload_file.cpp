@@ -19,7 +19,8 @@ class body_template {
  public:
   explicit body_template(std::string_view text) {
     std::size_t from = 0;
-    for (auto position = text.find('{'); position != text.npos; position = text.find('{', position + 1)) {
+    for (auto position = text.find('{'); position != text.npos;
+         position = text.find('{', position + 1)) {
       range found;
       const auto end = read_range(text.substr(position), found);
       if (end == 0) continue;
@@ -70,7 +71,8 @@ workload::request_spec read_request_spec(const toml_reader& reader, const servic
   const auto name = reader.string("request");
   const auto* type = target.find(std::string_view{name});
   if (type == nullptr)
-    reader.fail("request", target.name() + " has no request " + name + "; it has " + request_names(target));
+    reader.fail("request",
+                target.name() + " has no request " + name + "; it has " + request_names(target));
   const body_template body{reader.string("body")};
   const auto fill = [body, schema = type->request](capnp::AnyPointer::Builder out,
                                                    random_source& random) {
@@ -80,12 +82,13 @@ workload::request_spec read_request_spec(const toml_reader& reader, const servic
   capnp::MallocMessageBuilder trial;
   if (const auto filled = fill(trial.getRoot<capnp::AnyPointer>(), trial_random); !filled)
     reader.fail("body", filled.error().text);
-  return {type->id,
-          reader.boolean_or("reads", false) ? request_record::kind::read : request_record::kind::write,
-          static_cast<unsigned>(reader.integer_or("share", 1, 1'000'000, 1)),
-          [fill](capnp::AnyPointer::Builder out, random_source& random) {
-            (void)fill(out, random);  // as above: only numbers differ
-          }};
+  return {
+      type->id,
+      reader.boolean_or("reads", false) ? request_record::kind::read : request_record::kind::write,
+      static_cast<unsigned>(reader.integer_or("share", 1, 1'000'000, 1)),
+      [fill](capnp::AnyPointer::Builder out, random_source& random) {
+        (void)fill(out, random);  // as above: only numbers differ
+      }};
 }
 
 }  // namespace

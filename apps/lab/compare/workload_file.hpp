@@ -10,6 +10,7 @@
 /// Errors: config_error, naming file, line and key.
 
 #include <understudy/lab.hpp>
+
 #include "runtime/config/toml_reader.hpp"
 
 namespace understudy::compare {

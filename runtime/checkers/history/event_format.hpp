@@ -2,8 +2,9 @@
 /// One line of a history file as an event, per format. Errors: the text of what is wrong with the
 /// line, without its place.
 
-#include "runtime/checkers/history/history_builder.hpp"
 #include <understudy/error.hpp>
+
+#include "runtime/checkers/history/history_builder.hpp"
 
 #include <string>
 

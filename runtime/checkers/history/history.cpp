@@ -56,7 +56,8 @@ std::string to_text(const operation& op) {
   auto text = op.f + "(" + format_arguments(op) + ")";
   switch (op.outcome) {
     case operation_outcome::open: return text + ", outcome unknown";
-    case operation_outcome::failed: return text + (op.f == "cas" ? " -> did not match" : ", failed");
+    case operation_outcome::failed:
+      return text + (op.f == "cas" ? " -> did not match" : ", failed");
     case operation_outcome::done: break;
   }
   if (is_read(op) || op.output != history_value{}) text += " -> " + to_text(op.output);
@@ -66,9 +67,9 @@ std::string to_text(const operation& op) {
 std::string to_text_with_location(const operation& op) {
   auto text = "process " + std::to_string(op.process);
   if (op.invocation_line > 0) {
-    text += op.completion_line > 0
-                ? ", lines " + std::to_string(op.invocation_line) + "-" + std::to_string(op.completion_line)
-                : ", line " + std::to_string(op.invocation_line);
+    text += op.completion_line > 0 ? ", lines " + std::to_string(op.invocation_line) + "-" +
+                                         std::to_string(op.completion_line)
+                                   : ", line " + std::to_string(op.invocation_line);
   }
   return text + ": " + to_text(op);
 }

@@ -45,7 +45,7 @@ struct operation : invocation {
   history_value output;       ///< what a read or get returned
   std::uint64_t version = 0;  ///< of what was read or written, where the system tells; else 0
   operation_outcome outcome = operation_outcome::open;
-  std::size_t invoked_at = 0;      ///< position at which it was sent
+  std::size_t invoked_at = 0;        ///< position at which it was sent
   std::size_t completed_at = never;  ///< position at which its outcome came; never: open
   std::int64_t completed_ns = 0;
   std::size_t invocation_line = 0;  ///< in the file it was read from; 0: not from a file

@@ -75,11 +75,11 @@ maybe_error history_builder::invoke(const history_event& event) {
   }
   if (auto error = validate_input(event)) return error;
   invocation call{.process = event.process,
-                      .f = event.f,
-                      .key = event.key.value_or(""),
-                      .input = {},
-                      .expected = {},
-                      .time_ns = event.time_ns.value_or(latest_ns_.value_or(0))};
+                  .f = event.f,
+                  .key = event.key.value_or(""),
+                  .input = {},
+                  .expected = {},
+                  .time_ns = event.time_ns.value_or(latest_ns_.value_or(0))};
   if (event.f == "cas") {
     call.expected = event.value[0];
     call.input = event.value[1];

@@ -46,8 +46,9 @@ result<history> read_history(std::istream& in, const std::string& name, object_m
     if (state == line_state::end) break;
     ++line_number;
     if (state == line_state::too_long) {
-      return line_error(name, line_number,
-                     "the line is longer than " + std::to_string(limits.line_bytes_max) + " bytes");
+      return line_error(
+          name, line_number,
+          "the line is longer than " + std::to_string(limits.line_bytes_max) + " bytes");
     }
     if (is_blank(line)) continue;
     auto event = parse(line);
@@ -56,7 +57,7 @@ result<history> read_history(std::istream& in, const std::string& name, object_m
     if (auto error = builder.add(*event)) return line_error(name, line_number, *error);
     if (event->type == event_type::invoke && ++invoked > limits.operations_max) {
       return line_error(name, line_number,
-                     "more than " + std::to_string(limits.operations_max) + " operations");
+                        "more than " + std::to_string(limits.operations_max) + " operations");
     }
   }
   if (invoked == 0) return failure{errc::invalid_input, name + ":1: there is no operation in it"};

@@ -18,9 +18,10 @@
 /// Errors: "name:line: field: what is wrong". What is read is never trusted: lines, sizes and
 /// numbers are bounded.
 
+#include <understudy/error.hpp>
+
 #include "runtime/checkers/history/history.hpp"
 #include "runtime/checkers/models/object_model.hpp"
-#include <understudy/error.hpp>
 
 #include <istream>
 #include <ostream>

@@ -27,7 +27,7 @@ json input_json(const operation& op) {
 }
 
 json event_json(const operation& op, const char* type, json value, std::int64_t time_ns) {
-  return {{"process", op.process},      {"type", type},    {"f", op.f}, {"key", op.key},
+  return {{"process", op.process},     {"type", type},      {"f", op.f}, {"key", op.key},
           {"value", std::move(value)}, {"time_ns", time_ns}};
 }
 
@@ -37,8 +37,10 @@ json invocation_json(const operation& op) {
 
 json completion_json(const operation& op) {
   const bool is_read_op = op.f == "read" || op.f == "get";
-  if (op.outcome == operation_outcome::failed) return event_json(op, "fail", input_json(op), op.completed_ns);
-  auto line = event_json(op, "ok", is_read_op ? json_of(op.output) : input_json(op), op.completed_ns);
+  if (op.outcome == operation_outcome::failed)
+    return event_json(op, "fail", input_json(op), op.completed_ns);
+  auto line =
+      event_json(op, "ok", is_read_op ? json_of(op.output) : input_json(op), op.completed_ns);
   if (op.version > 0) line["version"] = op.version;
   return line;
 }
@@ -72,7 +74,8 @@ status write_history(std::ostream& out, const history& hist) {
   try {
     for (const auto& e : events_of(hist)) {
       auto& running = pending[e.op->process];
-      if (e.is_invocation && running != nullptr) out << info_json(*running, e.op->time_ns).dump() << '\n';
+      if (e.is_invocation && running != nullptr)
+        out << info_json(*running, e.op->time_ns).dump() << '\n';
       running = e.is_invocation ? e.op : nullptr;
       out << (e.is_invocation ? invocation_json(*e.op) : completion_json(*e.op)).dump() << '\n';
     }

@@ -140,7 +140,8 @@ std::optional<failure> read_operation_fields(const fields& parsed, history_event
   if (!kind) return kind.error();
   const auto known = parse_event_type(*kind);
   if (!known)
-    return invalid_event("type: must be invoke, ok, fail or info, is " + to_text(history_value{*kind}));
+    return invalid_event("type: must be invoke, ok, fail or info, is " +
+                         to_text(history_value{*kind}));
   e.type = *known;
   auto function_name = read_scalar<std::string>(parsed, f, "must be the operation's name");
   if (!function_name) return function_name.error();
@@ -159,7 +160,8 @@ std::optional<failure> read_value_fields(const fields& parsed, history_event& e)
   e.value = v.items;
   e.is_pair = v.kind == field::kind::list;
   if (is_present(parsed, time_ns)) {
-    const auto timestamp = read_scalar<std::int64_t>(parsed, time_ns, "must be an integer of nanoseconds");
+    const auto timestamp =
+        read_scalar<std::int64_t>(parsed, time_ns, "must be an integer of nanoseconds");
     if (!timestamp) return timestamp.error();
     e.time_ns = *timestamp;
   }

@@ -34,7 +34,7 @@ kv_states::kv_states(const history& hist, const std::vector<std::size_t>& subset
 }
 
 void kv_states::encode_reads(const history& hist, const std::vector<std::size_t>& subset,
-                          std::size_t until) {
+                             std::size_t until) {
   std::map<std::string, std::vector<encoded_operation>> by_value;
   read_values_.resize(1);
   for (const auto index : subset) {
@@ -55,7 +55,7 @@ void kv_states::encode_reads(const history& hist, const std::vector<std::size_t>
 }
 
 void kv_states::encode_mutations(const history& hist, const std::vector<std::size_t>& subset,
-                             std::size_t until) {
+                                 std::size_t until) {
   for (const auto index : subset) {
     auto p = encode_interval(hist, index, until);
     if (hist[index].f == "get" || !p) continue;
@@ -80,7 +80,8 @@ kv_states::prefix kv_states::with_read_bounds(prefix p) const {
   for (auto i = p.first; i < p.last; ++i) {
     const auto& r = read_values_[i];
     p.last_observation = std::max(p.last_observation, r.last_completion);
-    if (r.last_read != nullptr) p.last_invocation = std::max(p.last_invocation, r.last_read->invoked_at);
+    if (r.last_read != nullptr)
+      p.last_invocation = std::max(p.last_invocation, r.last_read->invoked_at);
   }
   return p;
 }
@@ -94,13 +95,15 @@ object_states::state kv_states::intern_prefix(prefix p) {
 }
 
 object_states::state kv_states::extend(const prefix& base, std::string_view suffix) {
-  const auto slice = [&](const read_value& r) { return r.value.substr(base.length, suffix.size()); };
+  const auto slice = [&](const read_value& r) {
+    return r.value.substr(base.length, suffix.size());
+  };
   const auto begin = read_values_.begin() + std::max<std::uint32_t>(base.first, 1);
   const auto end = read_values_.begin() + base.last;
   const auto range = std::ranges::equal_range(begin, end, suffix, {}, slice);
   return intern_prefix({static_cast<std::uint32_t>(range.begin() - read_values_.begin()),
-                   static_cast<std::uint32_t>(range.end() - read_values_.begin()),
-                   base.length + suffix.size()});
+                        static_cast<std::uint32_t>(range.end() - read_values_.begin()),
+                        base.length + suffix.size()});
 }
 
 std::optional<object_states::state> kv_states::apply(state s, const encoded_operation& op) {
@@ -134,7 +137,8 @@ std::size_t kv_states::last_enabled_invocation(const encoded_operation& mutation
     return has_substring_index_ ? last_containing_[mutation.to] : last_read_invocation_;
   if (mutation.to == null_text) return last_read_invocation_;
   const auto found = transitions_.find(pack_pair(dead, mutation.to));
-  return found == transitions_.end() ? last_read_invocation_ : prefixes_[found->second].last_invocation;
+  return found == transitions_.end() ? last_read_invocation_
+                                     : prefixes_[found->second].last_invocation;
 }
 
 bool kv_states::is_invalidated(state previous, state current, const encoded_operation& op) const {
@@ -143,7 +147,7 @@ bool kv_states::is_invalidated(state previous, state current, const encoded_oper
 }
 
 const encoded_operation* kv_states::find_later_invalidated(state previous, state current,
-                                               std::size_t position) const {
+                                                           std::size_t position) const {
   const auto [it, added] = invalidated_cache_.emplace(pack_pair(previous, current), nullptr);
   if (added) {
     const auto& b = prefixes_[previous];
@@ -183,7 +187,8 @@ void kv_states::index_restoring_puts() {
       if (length > value.size()) break;
       const auto found = last_put.find(value.substr(0, length));
       if (found != last_put.end())
-        last_restoring_invocation_[number] = std::max(last_restoring_invocation_[number], found->second);
+        last_restoring_invocation_[number] =
+            std::max(last_restoring_invocation_[number], found->second);
     }
   }
 }

@@ -26,7 +26,8 @@ class kv_states final : public object_states {
   bool can_enable(const encoded_operation& mutation, const encoded_operation& op) const override;
   std::size_t last_enabled_invocation(const encoded_operation& mutation) const override;
   bool is_invalidated(state previous, state current, const encoded_operation& op) const override;
-  const encoded_operation* find_later_invalidated(state previous, state current, std::size_t position) const override;
+  const encoded_operation* find_later_invalidated(state previous, state current,
+                                                  std::size_t position) const override;
   bool can_restore(const encoded_operation& mutation, const encoded_operation& op) const override;
   std::size_t last_restoring_invocation(const encoded_operation& op) const override {
     return last_restoring_invocation_[op.from];
@@ -45,12 +46,13 @@ class kv_states final : public object_states {
     std::uint32_t last = 0;   ///< one past
     std::size_t length = 0;
     std::size_t last_observation = 0;  ///< end of a get that covers it
-    std::size_t last_invocation = 0;     ///< beginning of one
+    std::size_t last_invocation = 0;   ///< beginning of one
     bool covers(std::uint32_t value) const { return first <= value && value < last; }
   };
 
   void encode_reads(const history& hist, const std::vector<std::size_t>& subset, std::size_t until);
-  void encode_mutations(const history& hist, const std::vector<std::size_t>& subset, std::size_t until);
+  void encode_mutations(const history& hist, const std::vector<std::size_t>& subset,
+                        std::size_t until);
   void index_restoring_puts();
   void index_substrings();
   void index_substrings_in(std::uint32_t value, std::size_t length);
@@ -62,18 +64,19 @@ class kv_states final : public object_states {
   bool contains(std::uint32_t value, std::uint32_t text) const;
 
   static constexpr std::uint32_t null_text = 0;
-  std::deque<std::string> strings_;    ///< what the views below look at
+  std::deque<std::string> strings_;      ///< what the views below look at
   std::vector<read_value> read_values_;  ///< sorted from number 1 on
-  std::vector<prefix> prefixes_;    ///< by state; dead and absent first
+  std::vector<prefix> prefixes_;         ///< by state; dead and absent first
   std::map<std::pair<std::uint32_t, std::size_t>, state> state_ids_;  ///< by first and length
-  std::vector<std::string_view> texts_;                             ///< what is put and appended
+  std::vector<std::string_view> texts_;                               ///< what is put and appended
   std::unordered_map<std::string_view, std::uint32_t> text_ids_;
   std::unordered_map<std::uint64_t, state> transitions_;  ///< after, by state and text
-  std::vector<std::size_t> last_restoring_invocation_;          ///< by number of returned
-  mutable std::unordered_map<std::uint64_t, const encoded_operation*> invalidated_cache_;  ///< by both states
+  std::vector<std::size_t> last_restoring_invocation_;    ///< by number of returned
+  mutable std::unordered_map<std::uint64_t, const encoded_operation*>
+      invalidated_cache_;  ///< by both states
   bool has_substring_index_ = false;
   std::unordered_set<std::uint64_t> substring_index_;  ///< returned value and a text in it
-  std::vector<std::size_t> last_containing_;    ///< by text: beginning of a get that has it
+  std::vector<std::size_t> last_containing_;           ///< by text: beginning of a get that has it
   std::size_t last_read_invocation_ = 0;
 };
 

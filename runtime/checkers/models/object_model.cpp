@@ -22,7 +22,8 @@ std::optional<register_model::state> register_model::step(const state& current,
   if (op.f == "write") return op.input;
   if (op.f == "cas") {
     const bool matches = current == op.expected;
-    if (op.outcome == operation_outcome::failed) return matches ? std::nullopt : std::optional{current};
+    if (op.outcome == operation_outcome::failed)
+      return matches ? std::nullopt : std::optional{current};
     return matches ? std::optional{op.input} : std::nullopt;
   }
   if (op.outcome == operation_outcome::open || current == op.output) return current;

@@ -6,7 +6,7 @@
 namespace understudy::checkers {
 
 std::optional<encoded_operation> encode_interval(const history& hist, std::size_t index,
-                                            std::size_t until) {
+                                                 std::size_t until) {
   const auto& op = hist[index];
   if (op.invoked_at >= until) return {};
   encoded_operation encoded;

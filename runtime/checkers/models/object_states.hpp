@@ -63,9 +63,10 @@ class object_states {
   virtual bool is_invalidated(state previous, state current, const encoded_operation& op) const = 0;
   /// One operation that begins after `position` and is lost by the step; nothing: none is known.
   virtual const encoded_operation* find_later_invalidated(state previous, state current,
-                                              std::size_t position) const = 0;
+                                                          std::size_t position) const = 0;
   /// Whether `change` can begin a way to what `o` expects, out of any state.
-  virtual bool can_restore(const encoded_operation& mutation, const encoded_operation& op) const = 0;
+  virtual bool can_restore(const encoded_operation& mutation,
+                           const encoded_operation& op) const = 0;
   /// The last beginning of a change that restores what `o` expects.
   virtual std::size_t last_restoring_invocation(const encoded_operation& op) const = 0;
 
@@ -80,6 +81,7 @@ std::unique_ptr<object_states> make_object_states(const history& hist,
                                                   object_model model, std::size_t until);
 
 /// The part of an operation's plan that every model shares; nothing: it is not seen before `until`.
-std::optional<encoded_operation> encode_interval(const history& hist, std::size_t index, std::size_t until);
+std::optional<encoded_operation> encode_interval(const history& hist, std::size_t index,
+                                                 std::size_t until);
 
 }  // namespace understudy::checkers

@@ -18,7 +18,8 @@ class register_states final : public object_states {
   bool can_enable(const encoded_operation& mutation, const encoded_operation& op) const override;
   std::size_t last_enabled_invocation(const encoded_operation& mutation) const override;
   bool is_invalidated(state previous, state current, const encoded_operation& op) const override;
-  const encoded_operation* find_later_invalidated(state previous, state current, std::size_t position) const override;
+  const encoded_operation* find_later_invalidated(state previous, state current,
+                                                  std::size_t position) const override;
   bool can_restore(const encoded_operation& mutation, const encoded_operation& op) const override;
   std::size_t last_restoring_invocation(const encoded_operation& op) const override {
     return values_[op.from].last_writing_invocation;
@@ -26,10 +27,11 @@ class register_states final : public object_states {
 
  private:
   struct value_info {
-    std::size_t last_observation = 0;             ///< end of what can tell it from others
-    std::size_t last_expecting_invocation = 0;               ///< beginning of what observes or finds it
-    std::size_t last_writing_invocation = 0;             ///< beginning of what leaves it
-    std::optional<std::size_t> last_expecting_operation;  ///< operation that must see it and begins last
+    std::size_t last_observation = 0;           ///< end of what can tell it from others
+    std::size_t last_expecting_invocation = 0;  ///< beginning of what observes or finds it
+    std::size_t last_writing_invocation = 0;    ///< beginning of what leaves it
+    std::optional<std::size_t>
+        last_expecting_operation;  ///< operation that must see it and begins last
   };
   state intern(const history_value& v);
   void encode(const operation& op, encoded_operation encoded);

@@ -39,7 +39,8 @@ bool candidate_set::covers(candidate_view c) const {
   if (found == by_state_.end()) return false;
   const auto& row_indexes = found->second;
   const auto compared = std::min(row_indexes.size(), compared_max);
-  return std::any_of(row_indexes.rbegin(), row_indexes.rbegin() + static_cast<std::ptrdiff_t>(compared),
+  return std::any_of(row_indexes.rbegin(),
+                     row_indexes.rbegin() + static_cast<std::ptrdiff_t>(compared),
                      [&](std::uint32_t row_index) { return subsumes(row(row_index), c); });
 }
 
@@ -49,13 +50,13 @@ bool candidate_set::add(candidate_view c) {
   const auto compared = std::min(row_indexes.size(), compared_max);
   const auto from = row_indexes.end() - static_cast<std::ptrdiff_t>(compared);
   row_indexes.erase(std::remove_if(from, row_indexes.end(),
-                               [&](std::uint32_t row_index) {
-                                 if (!subsumes(c, row(row_index))) return false;
-                                 dropped_[row_index] = true;
-                                 --live_count_;
-                                 return true;
-                               }),
-                row_indexes.end());
+                                   [&](std::uint32_t row_index) {
+                                     if (!subsumes(c, row(row_index))) return false;
+                                     dropped_[row_index] = true;
+                                     --live_count_;
+                                     return true;
+                                   }),
+                    row_indexes.end());
   const auto row_index = static_cast<std::uint32_t>(dropped_.size());
   rows_.insert(rows_.end(), c.begin(), c.end());
   dropped_.push_back(false);

@@ -24,7 +24,8 @@ bool candidate_steps::settles_in(object_states::state s, const encoded_operation
 void candidate_steps::settle(candidate& c) {
   const auto s = state_of(c);
   for (slot each = 0; each < slots_.slots(); ++each)
-    if (slots_[each] != slot_table::free && !is_settled(c, each) && settles_in(s, operation_at(each)))
+    if (slots_[each] != slot_table::free && !is_settled(c, each) &&
+        settles_in(s, operation_at(each)))
       set_bit(settled_bits(c), each);
 }
 
@@ -38,7 +39,9 @@ void candidate_steps::on_invocation(candidate& c, slot s) {
 // what it needs; all of them have begun, and none of those that owe something has ended.
 void candidate_steps::hide_before_set(candidate& c) const {
   for (slot each = 0; each < slots_.slots(); ++each) {
-    if (slots_[each] == slot_table::free || is_settled(c, each) || !operation_at(each).is_mutation()) continue;
+    if (slots_[each] == slot_table::free || is_settled(c, each) ||
+        !operation_at(each).is_mutation())
+      continue;
     if (operation_at(each).kind != kind::swap || states_.apply(state_of(c), operation_at(each)))
       set_bit(settled_bits(c), each);
   }
@@ -50,7 +53,8 @@ bool candidate_steps::makes_progress(candidate_view before, candidate_view after
   if (!std::ranges::equal(before.subspan(1 + words_), after.subspan(1 + words_))) return true;
   for (slot each = 0; each < slots_.slots(); ++each) {
     if (slots_[each] == slot_table::free || is_settled(after, each)) continue;
-    if (operation_at(each).kind == kind::swap && states_.apply(state_of(after), operation_at(each))) return true;
+    if (operation_at(each).kind == kind::swap && states_.apply(state_of(after), operation_at(each)))
+      return true;
   }
   return false;
 }
@@ -58,7 +62,8 @@ bool candidate_steps::makes_progress(candidate_view before, candidate_view after
 bool candidate_steps::is_restorable(candidate_view c, const encoded_operation& op) const {
   if (states_.last_restoring_invocation(op) > position_) return true;
   for (slot each = 0; each < slots_.slots(); ++each)
-    if (slots_[each] != slot_table::free && is_usable(c, each) && states_.can_restore(operation_at(each), op))
+    if (slots_[each] != slot_table::free && is_usable(c, each) &&
+        states_.can_restore(operation_at(each), op))
       return true;
   return false;
 }
@@ -70,8 +75,12 @@ bool candidate_steps::is_dead_end(candidate_view c, object_states::state previou
   if (const auto* later = states_.find_later_invalidated(previous, current, position_))
     if (!is_restorable(c, *later)) return true;
   for (slot each = 0; each < slots_.slots(); ++each) {
-    if (slots_[each] == slot_table::free || is_settled(c, each) || !operation_at(each).expects_state()) continue;
-    if (states_.is_invalidated(previous, current, operation_at(each)) && !is_restorable(c, operation_at(each))) return true;
+    if (slots_[each] == slot_table::free || is_settled(c, each) ||
+        !operation_at(each).expects_state())
+      continue;
+    if (states_.is_invalidated(previous, current, operation_at(each)) &&
+        !is_restorable(c, operation_at(each)))
+      return true;
   }
   return false;
 }
@@ -86,7 +95,8 @@ bool candidate_steps::is_useless(candidate_view c, slot s) const {
     if ((enabled[word] & ~c[1 + words_ + word]) != 0) return false;
   // A swap that is helped may want to be used although it owes nothing.
   for (slot each = 0; each < slots_.slots(); ++each)
-    if (has_bit(enabled.data(), each) && operation_at(each).is_mutation() && is_usable(c, each)) return false;
+    if (has_bit(enabled.data(), each) && operation_at(each).is_mutation() && is_usable(c, each))
+      return false;
   return true;
 }
 
@@ -127,7 +137,8 @@ namespace {
 /// (what two of them leave is dead, if it is, for ever), appends by what they append.
 std::uint64_t effect_key(const encoded_operation& op, object_states::state after) {
   const std::uint64_t effect = op.kind == kind::append ? op.to : after;
-  return effect << 2u | (static_cast<std::uint64_t>(op.kind) - static_cast<std::uint64_t>(kind::set));
+  return effect << 2u |
+         (static_cast<std::uint64_t>(op.kind) - static_cast<std::uint64_t>(kind::set));
 }
 
 }  // namespace
@@ -145,13 +156,16 @@ void candidate_steps::collect_moves(candidate_view c, bool allow_sets, std::vect
   out.clear();
   moves_.clear();
   for (slot each = 0; each < slots_.slots(); ++each) {
-    if (slots_[each] == slot_table::free || !is_usable(c, each) || (!allow_sets && is_set(each))) continue;
+    if (slots_[each] == slot_table::free || !is_usable(c, each) || (!allow_sets && is_set(each)))
+      continue;
     const auto after = states_.apply(state_of(c), operation_at(each));
     if (!after || is_redundant(c, each, canonical_state(*after))) continue;
-    const auto effect = effect_key(operation_at(each), canonical_state(*after)) << 1u | (is_settled(c, each) ? 1u : 0u);
+    const auto effect = effect_key(operation_at(each), canonical_state(*after)) << 1u |
+                        (is_settled(c, each) ? 1u : 0u);
     const auto same = std::ranges::find(moves_, effect, &move::effect);
     if (same == moves_.end())
-      moves_.push_back({effect, each, states_.last_enabled_invocation(operation_at(each)) > position_});
+      moves_.push_back(
+          {effect, each, states_.last_enabled_invocation(operation_at(each)) > position_});
     else if (operation_at(each).completed_at < operation_at(same->slot_index).completed_at)
       same->slot_index = each;
   }

@@ -70,7 +70,8 @@ class frontier_pass {
   using slot = slot_table::slot;
   struct search_node {
     candidate value;
-    bool allow_sets;  ///< sets may follow; after a step that bore no fruit only what builds on it may
+    bool allow_sets;  ///< sets may follow; after a step that bore no fruit only what builds on it
+                      ///< may
   };
 
   void on_invocation(slot s, std::size_t position) {
@@ -138,7 +139,8 @@ class frontier_pass {
     if (steps_.is_settled(step->next, target)) {
       // By another change: only if it did more than hide the one that ends, which else could come
       // first, and the other one later.
-      const bool by_other = !steps_.is_settled(from, target) && (step->made_progress || !steps_.is_set(s));
+      const bool by_other =
+          !steps_.is_settled(from, target) && (step->made_progress || !steps_.is_set(s));
       if (s == target || by_other) next_.add(without_slot(step->next, target));
       if (s == target || !steps_.is_worth_linearizing(step->next, target)) return;
     }
@@ -150,7 +152,8 @@ class frontier_pass {
   bool limit_reached() {
     if (!outcome_.undecided_reason.empty()) return true;
     if (++limit_checks_ % 64 != 0) return false;
-    const auto bytes = frontier_.bytes() + next_.bytes() + visited_.bytes() + visited_without_progress_.bytes();
+    const auto bytes =
+        frontier_.bytes() + next_.bytes() + visited_.bytes() + visited_without_progress_.bytes();
     if (bytes > limits_.memory_bytes)
       outcome_.undecided_reason = "memory limit";
     else if (limits_.should_stop && limits_.should_stop())
@@ -165,7 +168,7 @@ class frontier_pass {
   candidate_steps steps_;
   candidate_set frontier_;
   candidate_set next_;
-  candidate_set visited_;       ///< at the present end
+  candidate_set visited_;                   ///< at the present end
   candidate_set visited_without_progress_;  ///< by a step that bore no fruit
   std::size_t moves_tried_ = 0;
   std::size_t limit_checks_ = 0;

@@ -19,7 +19,7 @@ struct search_limits {
 
 struct search_result {
   enum verdict verdict = verdict::undecided;
-  std::string undecided_reason;             ///< "memory limit" or "time limit"
+  std::string undecided_reason;         ///< "memory limit" or "time limit"
   std::vector<std::size_t> linearized;  ///< the longest order found, as indices of operations
   std::size_t blocked = none;  ///< the operation that ended before it could be given a moment
   std::vector<std::size_t>

@@ -32,12 +32,15 @@ slot_table::slot_table(const object_states& states)
 
 void slot_table::update_enabled(slot mutation, slot other) {
   const auto& operations = states_.operations();
-  if (operations[operation_by_slot_[mutation]].is_mutation() && states_.can_enable(operations[operation_by_slot_[mutation]], operations[operation_by_slot_[other]]))
+  if (operations[operation_by_slot_[mutation]].is_mutation() &&
+      states_.can_enable(operations[operation_by_slot_[mutation]],
+                         operations[operation_by_slot_[other]]))
     set_bit(enabled_[mutation].data(), other);
 }
 
 slot_table::slot slot_table::acquire(std::uint32_t operation) {
-  const auto acquired = static_cast<slot>(std::ranges::find(operation_by_slot_, free) - operation_by_slot_.begin());
+  const auto acquired =
+      static_cast<slot>(std::ranges::find(operation_by_slot_, free) - operation_by_slot_.begin());
   operation_by_slot_[acquired] = operation;
   std::ranges::fill(enabled_[acquired], 0u);
   for (slot s = 0; s < slots(); ++s) {
@@ -51,9 +54,12 @@ slot_table::slot slot_table::acquire(std::uint32_t operation) {
 std::vector<slot_table::slot> slot_table::expired_slots(std::size_t position) const {
   std::vector<slot> found;
   for (slot s = 0; s < slots(); ++s) {
-    if (operation_by_slot_[s] == free || !states_.operations()[operation_by_slot_[s]].is_open()) continue;
-    const bool enables_pending = std::ranges::any_of(enabled_[s], [](auto word) { return word != 0; });
-    if (!enables_pending && states_.last_enabled_invocation(states_.operations()[operation_by_slot_[s]]) <= position)
+    if (operation_by_slot_[s] == free || !states_.operations()[operation_by_slot_[s]].is_open())
+      continue;
+    const bool enables_pending =
+        std::ranges::any_of(enabled_[s], [](auto word) { return word != 0; });
+    if (!enables_pending &&
+        states_.last_enabled_invocation(states_.operations()[operation_by_slot_[s]]) <= position)
       found.push_back(s);
   }
   return found;

@@ -27,12 +27,14 @@ void visited_set::toggle(std::uint32_t operation) {
 }
 
 std::uint64_t* visited_set::row(std::size_t row_index) const {
-  return blocks_[row_index / block_rows].get() + (row_index % block_rows) * (words_ + row_header_words);
+  return blocks_[row_index / block_rows].get() +
+         (row_index % block_rows) * (words_ + row_header_words);
 }
 
 bool visited_set::row_equals(std::size_t row_index, std::uint64_t hash, std::uint32_t state) const {
   const auto* r = row(row_index);
-  return r[0] == hash && r[1] == state && std::equal(set_.begin(), set_.end(), r + row_header_words);
+  return r[0] == hash && r[1] == state &&
+         std::equal(set_.begin(), set_.end(), r + row_header_words);
 }
 
 void visited_set::grow() {

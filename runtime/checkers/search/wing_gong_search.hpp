@@ -11,8 +11,8 @@
 
 #include "runtime/checkers/models/object_model.hpp"
 #include "runtime/checkers/search/entry_list.hpp"
-#include "runtime/checkers/search/visited_set.hpp"
 #include "runtime/checkers/search/search_result.hpp"
+#include "runtime/checkers/search/visited_set.hpp"
 
 #include <unordered_map>
 #include <vector>

@@ -99,7 +99,8 @@ class node_actor : public loop_actor {
   actor_key key_;
   bool stopping_ = false;
   dispatch_table table_;
-  dispatch_table previous_table_;  ///< the handler that called serve() may be of this one, and still runs
+  dispatch_table
+      previous_table_;  ///< the handler that called serve() may be of this one, and still runs
   std::function<void(const frame&)> fallback_;  ///< must not call serve()
 };
 

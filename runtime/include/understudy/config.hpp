@@ -4,10 +4,11 @@
 /// Errors: every mistake is one line "file:line: key: what is wrong and what would be
 /// right"; nothing is guessed and no key is ignored.
 
+#include <understudy/error.hpp>
+
 #include "runtime/config/address_config.hpp"
 #include "runtime/config/patterns.hpp"
 #include "runtime/config/singleton_config.hpp"
-#include <understudy/error.hpp>
 #include "runtime/node/timing.hpp"
 #include "runtime/service/conflict_policy.hpp"
 #include "runtime/service/partition.hpp"
@@ -39,11 +40,11 @@ bool may_be_same_endpoint(const endpoint& x, const endpoint& y);
 
 struct node_config {
   std::string name;
-  endpoint address;                       ///< between nodes
-  endpoint admin;                         ///< HTTP; port 0: none
-  std::string data;                       ///< directory; relative to the working directory
-  unsigned priority = 1;                  ///< to lead, 0 to 100; 0: never does
-  std::string interface;                  ///< holds addresses that follow a leader; empty: none
+  endpoint address;                           ///< between nodes
+  endpoint admin;                             ///< HTTP; port 0: none
+  std::string data;                           ///< directory; relative to the working directory
+  unsigned priority = 1;                      ///< to lead, 0 to 100; 0: never does
+  std::string interface;                      ///< holds addresses that follow a leader; empty: none
   std::map<std::string, endpoint> frontends;  ///< by the app's key ("redis")
 };
 
@@ -93,8 +94,9 @@ struct log_config {
   std::chrono::seconds retain_for{86'400};    ///< unless they are older than this
   std::uint64_t snapshot_bytes = 128u << 20;  ///< of entries between two snapshots, at least
   std::uint64_t snapshot_rate = 64u << 20;    ///< bytes a second, taken or sent to one follower
-  std::uint64_t snapshot_transfers_max = 1;        ///< that one leader sends
-  std::uint64_t loss_journal_bytes = 64u << 20;     ///< of a replica's loss journal: the oldest go first
+  std::uint64_t snapshot_transfers_max = 1;   ///< that one leader sends
+  std::uint64_t loss_journal_bytes = 64u
+                                     << 20;  ///< of a replica's loss journal: the oldest go first
 };
 
 struct cluster_config {
@@ -120,10 +122,10 @@ class toml_reader;
 
 /// The keys and tables that an app adds to the configuration.
 struct config_schema {
-  std::vector<std::string> services;   ///< names that [service.NAME] may have
+  std::vector<std::string> services;       ///< names that [service.NAME] may have
   std::vector<std::string> frontend_keys;  ///< keys of [[node]] that hold the app's endpoints
   std::vector<std::string>
-      public_frontend_keys{};                   ///< those of them that may be beyond loopback as they are
+      public_frontend_keys{};             ///< those of them that may be beyond loopback as they are
   std::vector<std::string> singletons{};  ///< names that [singleton.NAME] may have
   /// Services that cannot have partitions, with one of their requests that does not say where it
   /// belongs.

@@ -9,16 +9,16 @@ namespace understudy {
 
 enum class errc : unsigned char {
   none,
-  io_failed,        ///< the disk or the network reported an error; text says which
-  disk_full,        ///< no space left; nothing is lost, and it may be tried again
-  corrupted,        ///< stored bytes do not carry their checksum
+  io_failed,  ///< the disk or the network reported an error; text says which
+  disk_full,  ///< no space left; nothing is lost, and it may be tried again
+  corrupted,  ///< stored bytes do not carry their checksum
   not_found,
-  wrong_owner,      ///< a data directory of another cluster or node, or one in use
-  newer_format,     ///< written by a newer version
-  overloaded,       ///< a bound is reached; try later
-  unreachable,      ///< no connection to that node now
+  wrong_owner,   ///< a data directory of another cluster or node, or one in use
+  newer_format,  ///< written by a newer version
+  overloaded,    ///< a bound is reached; try later
+  unreachable,   ///< no connection to that node now
   invalid_config,
-  invalid_input,    ///< what was given to read is not what it should be; text says where
+  invalid_input,  ///< what was given to read is not what it should be; text says where
 };
 std::string to_string(errc code);
 

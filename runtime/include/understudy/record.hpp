@@ -42,7 +42,8 @@ class record_view {
   /// Cheaper than the size where many changes wait for their commit.
   virtual bool empty() { return size() == 0; }
   /// As state::walk(). `f` must not change the view.
-  virtual std::uint32_t scan(std::uint32_t cursor, scan_budget& budget, const record_callback& f) = 0;
+  virtual std::uint32_t scan(std::uint32_t cursor, scan_budget& budget,
+                             const record_callback& f) = 0;
   /// Milliseconds since 1970, one value per request. Of a replicated service it is the group's
   /// time, which never goes back, whoever leads.
   virtual std::int64_t now_ms() const = 0;

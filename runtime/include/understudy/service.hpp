@@ -4,7 +4,8 @@
 ///
 ///   understudy::service s{"counter"};
 ///   s.on<Add, Total>([](Add::Reader add) { return add.getName(); },
-///                    [](understudy::record<Total>& total, Add::Reader add, Total::Builder reply) {...});
+///                    [](understudy::record<Total>& total, Add::Reader add, Total::Builder reply)
+///                    {...});
 ///
 /// Handlers run in one turn and need not be deterministic: what is replicated is the change. All
 /// else of their node waits for them, its other partitions and clients too: one that takes 100 ms
@@ -18,11 +19,12 @@
 /// A service may be configured to have partitions, each with a share of the keys. Then each of its
 /// requests must say which records it touches: those about one record do, others by touches().
 
+#include <understudy/record.hpp>
+
 #include "runtime/service/handler_traits.hpp"
 #include "runtime/service/key.hpp"
-#include <understudy/record.hpp>
-#include "runtime/service/record_kinds.hpp"
 #include "runtime/service/key_set.hpp"
+#include "runtime/service/record_kinds.hpp"
 
 #include <capnp/any.h>
 #include <capnp/schema.h>
@@ -68,8 +70,9 @@ class service {
   template <class Request, class Reply, class KeyOf, class Handler>
   service& on(KeyOf key_of, Handler handler) {
     using shape = detail::handler_traits<Handler>;
-    constexpr bool is_valid = detail::check_key<KeyOf, Request>() && detail::check_signature<Handler>() &&
-                           detail::check_record_handler<Handler, Request, Reply>();
+    constexpr bool is_valid = detail::check_key<KeyOf, Request>() &&
+                              detail::check_signature<Handler>() &&
+                              detail::check_record_handler<Handler, Request, Reply>();
     if constexpr (is_valid) {
       using record_type = typename shape::first;
       has_captures_ |= detail::has_captures<KeyOf> || detail::has_captures<Handler>;
@@ -135,23 +138,25 @@ class service {
   /// versions. Without it handlers are shown the newest, or what messages/merge.capnp declares.
   template <class T, class Merge>
   service& merge(Merge merge) {
-    kinds_->set_merge(capnp::Schema::from<T>(), [merge](const std::vector<std::string_view>& siblings) {
-      std::vector<std::unique_ptr<capnp::FlatArrayMessageReader>> messages;
-      std::vector<typename T::Reader> readers;
-      for (const auto bytes : siblings) {
-        messages.push_back(std::make_unique<capnp::FlatArrayMessageReader>(
-            as_words(bytes), record_reader_options()));
-        readers.push_back(messages.back()->template getRoot<T>());
-      }
-      capnp::MallocMessageBuilder merged;
-      merge(readers, merged.initRoot<T>());
-      return to_bytes(merged);
-    });
+    kinds_->set_merge(capnp::Schema::from<T>(),
+                      [merge](const std::vector<std::string_view>& siblings) {
+                        std::vector<std::unique_ptr<capnp::FlatArrayMessageReader>> messages;
+                        std::vector<typename T::Reader> readers;
+                        for (const auto bytes : siblings) {
+                          messages.push_back(std::make_unique<capnp::FlatArrayMessageReader>(
+                              as_words(bytes), record_reader_options()));
+                          readers.push_back(messages.back()->template getRoot<T>());
+                        }
+                        capnp::MallocMessageBuilder merged;
+                        merge(readers, merged.initRoot<T>());
+                        return to_bytes(merged);
+                      });
     return *this;
   }
 
   /// Of the requests added last, which are of type Request: what one touches, by
-  /// `what(Request::Reader)`, which returns a understudy::touched. Its handler touches nothing else.
+  /// `what(Request::Reader)`, which returns a understudy::touched. Its handler touches nothing
+  /// else.
   template <class Request, class KeysOf>
   service& declare_keys(KeysOf keys_of) {
     if (requests_.empty() || requests_.back().id != capnp::typeId<Request>())
@@ -173,7 +178,8 @@ class service {
   service& paginate(MakePaginator make_paginator) {
     if (requests_.empty() || requests_.back().id != capnp::typeId<Request>())
       throw std::logic_error{"in_series() follows on() of the same request"};
-    requests_.back().make_paginator = [make_paginator](capnp::AnyPointer::Reader request, std::uint32_t partitions) {
+    requests_.back().make_paginator = [make_paginator](capnp::AnyPointer::Reader request,
+                                                       std::uint32_t partitions) {
       return make_paginator(request.getAs<Request>(), partitions);
     };
     return *this;
@@ -196,20 +202,21 @@ class service {
       using records_type = typename detail::handler_traits<Handler>::first;
       using type = typename records_type::type;
       kinds_->mark_used(capnp::Schema::from<type>());
-      periodic_tasks_.push_back({interval,
-                         [handler, kinds = kinds_](record_view& view) {
-                           bool has_more = false;
-                           kinds->with_view(view, capnp::typeId<type>(), [&](record_view& kind_records) {
-                             records_type record_set{kind_records};
-                             if constexpr (std::is_same_v<decltype(handler(record_set)), bool>)
-                               has_more = handler(record_set);
-                             else
-                               handler(record_set);
-                             record_set.flush();
-                           });
-                           return has_more;
-                         },
-                         intern_label("upkeep")});
+      periodic_tasks_.push_back(
+          {interval,
+           [handler, kinds = kinds_](record_view& view) {
+             bool has_more = false;
+             kinds->with_view(view, capnp::typeId<type>(), [&](record_view& kind_records) {
+               records_type record_set{kind_records};
+               if constexpr (std::is_same_v<decltype(handler(record_set)), bool>)
+                 has_more = handler(record_set);
+               else
+                 handler(record_set);
+               record_set.flush();
+             });
+             return has_more;
+           },
+           intern_label("upkeep")});
     }
     return *this;
   }
@@ -224,8 +231,7 @@ class service {
     /// Which records one reads or writes, before it runs. Null: it does not say.
     std::function<key_set(capnp::AnyPointer::Reader)> keys_of = {};
     /// Null, or returns null: it is executed as it is.
-    std::function<std::unique_ptr<paginator>(capnp::AnyPointer::Reader,
-                                                  std::uint32_t partitions)>
+    std::function<std::unique_ptr<paginator>(capnp::AnyPointer::Reader, std::uint32_t partitions)>
         make_paginator = {};
     const char* label = "";  ///< "Add of counter"; stays for ever
   };
@@ -272,7 +278,7 @@ class service {
     kinds_->mark_used(capnp::Schema::from<type>());
     return add<Request, Reply>([run, kinds = kinds_](record_view& view, auto request, auto reply) {
       kinds->with_view(view, capnp::typeId<type>(),
-                    [&](record_view& kind_records) { run(kind_records, request, reply); });
+                       [&](record_view& kind_records) { run(kind_records, request, reply); });
     });
   }
 

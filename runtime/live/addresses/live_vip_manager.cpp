@@ -19,8 +19,8 @@ auto bind_to_actor(caf::actor receiver, Function on_done) {
 
 }  // namespace
 
-result<std::shared_ptr<live_vip_manager>> live_vip_manager::open(vip_options options,
-                                                                     std::vector<ip_prefix>& stale_addresses) {
+result<std::shared_ptr<live_vip_manager>> live_vip_manager::open(
+    vip_options options, std::vector<ip_prefix>& stale_addresses) {
   auto worker = vip_worker::open(std::move(options), stale_addresses);
   if (!worker) return worker.error();
   return std::shared_ptr<live_vip_manager>{new live_vip_manager{std::move(*worker)}};

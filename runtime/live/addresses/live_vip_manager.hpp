@@ -12,7 +12,7 @@ class live_vip_manager final : public vip_manager {
   /// `left`: what a former process had left on the interface, removed now. Errors are one line for
   /// a person: missing capabilities, no such interface.
   static result<std::shared_ptr<live_vip_manager>> open(vip_options options,
-                                                          std::vector<ip_prefix>& stale_addresses);
+                                                        std::vector<ip_prefix>& stale_addresses);
 
   void watch(caf::actor watcher, event_callback f) override;
   void acquire(time_point until, caf::actor receiver, status_callback on_done) override;
@@ -25,8 +25,7 @@ class live_vip_manager final : public vip_manager {
   bool is_link_up() const override;
 
  private:
-  explicit live_vip_manager(std::unique_ptr<vip_worker> worker)
-      : worker_(std::move(worker)) {}
+  explicit live_vip_manager(std::unique_ptr<vip_worker> worker) : worker_(std::move(worker)) {}
   std::unique_ptr<vip_worker> worker_;
 };
 

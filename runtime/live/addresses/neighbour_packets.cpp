@@ -45,10 +45,16 @@ class packet_writer {
   packet bytes_;
 };
 
-packet make_arp(unsigned operation, const hardware_address& local_mac, std::span<const unsigned char> sender,
-           const hardware_address& target_hardware, std::span<const unsigned char> target) {
+packet make_arp(unsigned operation, const hardware_address& local_mac,
+                std::span<const unsigned char> sender, const hardware_address& target_hardware,
+                std::span<const unsigned char> target) {
   packet_writer w;
-  w.ethernet(broadcast_mac, local_mac, type_arp).word(1).word(0x0800).byte(6).byte(4).word(operation);
+  w.ethernet(broadcast_mac, local_mac, type_arp)
+      .word(1)
+      .word(0x0800)
+      .byte(6)
+      .byte(4)
+      .word(operation);
   w.raw(local_mac).raw(sender).raw(target_hardware).raw(target);
   return w.finish();
 }
@@ -68,8 +74,9 @@ void fill_checksum(packet& frame) {
   frame[message + 3] = static_cast<unsigned char>(~sum);
 }
 
-packet_writer& write_ipv6_header(packet_writer& w, std::size_t payload, std::span<const unsigned char> from,
-             std::span<const unsigned char> to) {
+packet_writer& write_ipv6_header(packet_writer& w, std::size_t payload,
+                                 std::span<const unsigned char> from,
+                                 std::span<const unsigned char> to) {
   return w.byte(0x60)
       .zeros(3)
       .word(static_cast<unsigned>(payload))
@@ -113,7 +120,7 @@ std::optional<claim> read_arp(std::span<const unsigned char> body) {
   std::copy_n(body.begin() + 14, 4, parsed.address.bytes.begin());
   parsed.address.length = 32;
   const bool is_probe = std::all_of(body.begin() + 14, body.begin() + 18,
-                                  [](unsigned char byte) { return byte == 0; });
+                                    [](unsigned char byte) { return byte == 0; });
   if (is_probe) return std::nullopt;
   return parsed;
 }
@@ -137,7 +144,8 @@ std::optional<claim> read_advertisement(std::span<const unsigned char> frame) {
 
 }  // namespace
 
-std::vector<packet> make_announcements(const hardware_address& local_mac, const ip_prefix& address) {
+std::vector<packet> make_announcements(const hardware_address& local_mac,
+                                       const ip_prefix& address) {
   if (address.v6) return {make_advertisement(local_mac, address)};
   const std::span<const unsigned char> ip{address.bytes.data(), 4};
   return {make_arp(1, local_mac, ip, {}, ip), make_arp(2, local_mac, ip, broadcast_mac, ip)};

@@ -172,11 +172,12 @@ result<address_origin> netlink::origin(int interface, const ip_prefix& address) 
     return netlink_failure("cannot list addresses", error);
   const std::unique_ptr<nl_cache, cache_deleter> cache{raw_cache};
   address_origin found;
-  for (auto* each = nl_cache_get_first(raw_cache); each != nullptr; each = nl_cache_get_next(each)) {
+  for (auto* each = nl_cache_get_first(raw_cache); each != nullptr;
+       each = nl_cache_get_next(each)) {
     auto* entry = reinterpret_cast<rtnl_addr*>(each);
     auto* local = rtnl_addr_get_local(entry);
-    if (rtnl_addr_get_ifindex(entry) != interface || rtnl_addr_get_family(entry) != family_of(address) ||
-        local == nullptr ||
+    if (rtnl_addr_get_ifindex(entry) != interface ||
+        rtnl_addr_get_family(entry) != family_of(address) || local == nullptr ||
         std::memcmp(nl_addr_get_binary_addr(local), address.bytes.data(),
                     static_cast<std::size_t>(bytes_of(address))) != 0)
       continue;

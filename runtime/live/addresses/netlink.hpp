@@ -11,8 +11,9 @@
 ///
 /// Errors: one line for a person; what needs a capability says which.
 
-#include "runtime/config/ip_prefix.hpp"
 #include <understudy/error.hpp>
+
+#include "runtime/config/ip_prefix.hpp"
 #include "runtime/ports/vip_manager.hpp"
 
 #include <functional>

@@ -3,6 +3,7 @@
 /// Never blocks. Needs CAP_NET_RAW.
 
 #include <understudy/error.hpp>
+
 #include "runtime/live/addresses/neighbour_packets.hpp"
 #include "runtime/net/socket.hpp"
 

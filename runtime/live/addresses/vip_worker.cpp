@@ -26,7 +26,7 @@ constexpr std::size_t reported_duplicates_max = 64;
 }  // namespace
 
 result<std::unique_ptr<vip_worker>> vip_worker::open(vip_options settings,
-                                                             std::vector<ip_prefix>& stale_addresses) {
+                                                     std::vector<ip_prefix>& stale_addresses) {
   std::unique_ptr<vip_worker> created{new vip_worker{std::move(settings)}};
   if (auto prepared = created->prepare(stale_addresses); !prepared) return prepared.error();
   created->thread_ = std::thread{[worker = created.get()] { worker->run(); }};
@@ -56,7 +56,8 @@ status vip_worker::prepare(std::vector<ip_prefix>& stale_addresses) {
   for (const auto& address : options_.addresses) {
     auto origin = netlink_->origin(interface_.index, address);
     if (!origin) return origin.error();
-    if (origin->ours && netlink_->remove(interface_.index, address)) stale_addresses.push_back(address);
+    if (origin->ours && netlink_->remove(interface_.index, address))
+      stale_addresses.push_back(address);
   }
   return done{};
 }
@@ -189,7 +190,7 @@ void vip_worker::check_deadlines() {
     const auto late = std::chrono::duration_cast<milliseconds>(monotonic_now() - hold_deadline());
     (void)remove_all();
     notify(vip_event_kind::expired,
-         "not renewed in time; released " + std::to_string(late.count()) + " ms after its end");
+           "not renewed in time; released " + std::to_string(late.count()) + " ms after its end");
   }
   if (held_ && monotonic_now() >= renew_at_)
     if (auto renewed = add_all(); !renewed) notify(vip_event_kind::removed, renewed.error().text);
@@ -224,7 +225,8 @@ status vip_worker::add_all() {
     return added;
   }
   const auto lifetime = seconds{options_.lifetime_s};
-  renew_at_ = monotonic_now() + (lifetime == 0s ? duration{renew_interval} : duration{lifetime} / 4);
+  renew_at_ =
+      monotonic_now() + (lifetime == 0s ? duration{renew_interval} : duration{lifetime} / 4);
   return done{};
 }
 
@@ -262,7 +264,7 @@ void vip_worker::on_claim(const neighbour::claim& claim) {
   if (!added && monotonic_now() - it->second < duplicate_report_interval) return;
   it->second = monotonic_now();
   notify(vip_event_kind::duplicate,
-       to_string(claim.mac) + " says that it has " + address_text(*address), claim.mac);
+         to_string(claim.mac) + " says that it has " + address_text(*address), claim.mac);
   if (reported_duplicates_.size() > reported_duplicates_max) reported_duplicates_.clear();
 }
 
@@ -278,17 +280,20 @@ void vip_worker::on_link(const interface_state& current) {
     interface_ = current;
   }
   const bool replaced = current.index != previous.index;
-  if (current.index != 0 && (replaced || sockets_.empty())) (void)open_packet_sockets(current.index);
+  if (current.index != 0 && (replaced || sockets_.empty()))
+    (void)open_packet_sockets(current.index);
   if (previous.up && (replaced || !current.up))
     notify(vip_event_kind::link_down,
-         options_.interface + (current.index == 0 ? " is gone" : " is down"));
+           options_.interface + (current.index == 0 ? " is gone" : " is down"));
   if (current.up && (replaced || !previous.up))
     notify(vip_event_kind::link_up, options_.interface + " is up");
   if (current.up && current.hardware != previous.hardware)
-    notify(vip_event_kind::mac_changed, options_.interface + " is " + to_string(current.hardware) + " now");
+    notify(vip_event_kind::mac_changed,
+           options_.interface + " is " + to_string(current.hardware) + " now");
 }
 
-void vip_worker::notify(vip_event_kind kind, std::string reason, const hardware_address& claimed_by) {
+void vip_worker::notify(vip_event_kind kind, std::string reason,
+                        const hardware_address& claimed_by) {
   if (watcher_) watcher_({kind, std::move(reason), claimed_by});
 }
 

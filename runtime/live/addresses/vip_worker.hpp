@@ -40,7 +40,7 @@ class vip_worker {
 
   /// Removes what a former process left, then starts the thread. `left` gets what that was.
   static result<std::unique_ptr<vip_worker>> open(vip_options settings,
-                                                      std::vector<ip_prefix>& stale_addresses);
+                                                  std::vector<ip_prefix>& stale_addresses);
   /// Releases and ends the thread.
   ~vip_worker();
 
@@ -102,7 +102,8 @@ class vip_worker {
   time_point renew_at_{};
   time_point link_checked_at_{};
   std::vector<running_probe> probes_;
-  std::map<hardware_address, time_point> reported_duplicates_;  ///< duplicates, so that each is told once a while
+  std::map<hardware_address, time_point>
+      reported_duplicates_;  ///< duplicates, so that each is told once a while
   std::thread thread_;
 };
 

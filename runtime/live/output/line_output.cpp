@@ -75,7 +75,9 @@ struct line_output::state {
   line_queue* oldest_writable(bool out, bool err);
   void write_first(line_queue& from);
   void push_drop_notice(line_queue& queue) {
-    if (queue.dropped > 0) queue.push({++last_sequence, make_drop_notice(queue.dropped), std::exchange(queue.dropped, 0)});
+    if (queue.dropped > 0)
+      queue.push(
+          {++last_sequence, make_drop_notice(queue.dropped), std::exchange(queue.dropped, 0)});
   }
 };
 
@@ -93,7 +95,8 @@ std::shared_ptr<line_output> line_output::shared(const drop_notice_function& mak
   return found;
 }
 
-line_output::line_output(drop_notice_function make_drop_notice) : state_(std::make_shared<state>()) {
+line_output::line_output(drop_notice_function make_drop_notice)
+    : state_(std::make_shared<state>()) {
   state_->make_drop_notice = std::move(make_drop_notice);
   std::thread{[self = state_] { self->run(); }}.detach();
 }
@@ -146,7 +149,8 @@ void line_output::state::run() {
     if (::poll(watched.data(), watched.size(), -1) < 0) continue;
     eventfd_t count = 0;
     if (watched[0].revents != 0) (void)::eventfd_read(wakeup.get(), &count);
-    if (auto* next = oldest_writable(watched[1].revents != 0, watched[2].revents != 0)) write_first(*next);
+    if (auto* next = oldest_writable(watched[1].revents != 0, watched[2].revents != 0))
+      write_first(*next);
   }
 }
 

@@ -33,8 +33,8 @@ class line_output {
 
   /// Never blocks. `line` ends with a line end.
   void write(stream to, std::string line);
-  /// Waits until all is written, but no longer than a second. At the end of the process it is called
-  /// for the shared one.
+  /// Waits until all is written, but no longer than a second. At the end of the process it is
+  /// called for the shared one.
   void flush();
 
  private:

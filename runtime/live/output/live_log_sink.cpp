@@ -68,7 +68,7 @@ std::string format_log_line(const log_style& style, severity level, std::string_
 namespace {
 
 std::string timestamped_line(const log_style& style, severity level, std::string_view summary,
-                       std::initializer_list<log_field> fields) {
+                             std::initializer_list<log_field> fields) {
   using std::chrono::milliseconds;
   const auto now = std::chrono::system_clock::now();
   const auto ms = std::chrono::duration_cast<milliseconds>(now.time_since_epoch()).count() % 1000;
@@ -77,7 +77,8 @@ std::string timestamped_line(const log_style& style, severity level, std::string
   if (style.json) {
     const auto utc_offset = local.tm_gmtoff / 60;
     return fmt::format("{{\"time\":\"{:%Y-%m-%dT%H:%M:%S}.{:03}{}{:02}:{:02}\",{}}}\n", local, ms,
-                       utc_offset < 0 ? '-' : '+', std::abs(utc_offset) / 60, std::abs(utc_offset) % 60, text);
+                       utc_offset < 0 ? '-' : '+', std::abs(utc_offset) / 60,
+                       std::abs(utc_offset) % 60, text);
   }
   return fmt::format("{:%Y-%m-%d %H:%M:%S}.{:03} {} {}{}{}\n", local, ms,
                      level == severity::event ? "info" : name_of(level), style.node,
@@ -87,8 +88,10 @@ std::string timestamped_line(const log_style& style, severity level, std::string
 }  // namespace
 
 live_log_sink::live_log_sink(log_style style)
-    : style_(std::move(style)), output_(line_output::shared([line_style = style_](std::uint64_t count) {
-        return timestamped_line(line_style, severity::warning, "log_lines_dropped", {{"lines", count}});
+    : style_(std::move(style)),
+      output_(line_output::shared([line_style = style_](std::uint64_t count) {
+        return timestamped_line(line_style, severity::warning, "log_lines_dropped",
+                                {{"lines", count}});
       })) {}
 
 void live_log_sink::write(severity level, std::string_view summary,

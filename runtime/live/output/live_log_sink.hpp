@@ -14,7 +14,7 @@ class line_output;
 struct log_style {
   bool json = false;
   severity min_severity = severity::info;  ///< below it nothing is written
-  std::string node;                 ///< named in every line
+  std::string node;                        ///< named in every line
 };
 
 class live_log_sink final : public log_sink {

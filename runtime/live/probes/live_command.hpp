@@ -12,7 +12,7 @@
 namespace understudy {
 
 struct command_line {
-  std::vector<std::string> arguments;        ///< the program, looked up in PATH, and its arguments
+  std::vector<std::string> arguments;    ///< the program, looked up in PATH, and its arguments
   std::vector<std::string> environment;  ///< NAME=value
   std::chrono::milliseconds timeout{5000};
 };
@@ -29,7 +29,7 @@ command_result run_command(const command_line& line);
 struct started_command {
   pid_t pid = -1;      ///< and its group's
   owned_socket pidfd;  ///< readable once it has ended: then call waitpid()
-  std::string error;     ///< it was not started; else empty
+  std::string error;   ///< it was not started; else empty
 };
 /// Does not wait for it. Its output is dropped.
 started_command start_without_output(const std::vector<std::string>& argv);

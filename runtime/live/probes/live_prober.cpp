@@ -28,7 +28,8 @@ struct pending_probe {
 
   void complete(probe_result result) {
     if (receiver)
-      post(receiver, task{[on_done = std::move(on_done), result = std::move(result)] { on_done(result); }});
+      post(receiver,
+           task{[on_done = std::move(on_done), result = std::move(result)] { on_done(result); }});
     receiver = nullptr;
   }
 };
@@ -103,7 +104,8 @@ struct live_prober::impl {
           it->pending.complete(std::move(*result));
         }
       if (it->finished || !it->pending.receiver || now < it->pending.deadline) continue;
-      it->pending.complete({false, "no answer in " + std::to_string(it->pending.timeout.count()) + " ms"});
+      it->pending.complete(
+          {false, "no answer in " + std::to_string(it->pending.timeout.count()) + " ms"});
       it->finished = it->job->cancel();
     }
     running.remove_if([](const active_probe& each) { return each.finished; });

@@ -30,8 +30,8 @@ class socket_job final : public probe_job {
  public:
   socket_job(owned_socket s, const probe_request& probe) : socket_(std::move(s)), probe_(probe) {
     if (probe.kind != probe_kind::http) return;
-    request_ = "GET " + probe.path +
-               " HTTP/1.1\r\nHost: " + (probe.host.empty() ? to_string(probe.address) : probe.host) +
+    request_ = "GET " + probe.path + " HTTP/1.1\r\nHost: " +
+               (probe.host.empty() ? to_string(probe.address) : probe.host) +
                "\r\nUser-Agent: understudy\r\nConnection: close\r\n\r\n";
   }
 
@@ -93,7 +93,7 @@ started_probe start_connection(const probe_request& probe) {
   hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;  // never blocks
   addrinfo* found = nullptr;
   const auto error = ::getaddrinfo(probe.address.host.c_str(),
-                                    std::to_string(probe.address.port).c_str(), &hints, &found);
+                                   std::to_string(probe.address.port).c_str(), &hints, &found);
   if (error != 0) return {nullptr, unhealthy(probe.address.host + " is no IP address")};
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> address{found, ::freeaddrinfo};
   owned_socket s{::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};

@@ -1,9 +1,10 @@
 #include "runtime/net/datagrams/datagram_network.hpp"
 
-#include "messages/wire.hpp"
-#include "runtime/net/links/link_hello.hpp"
-#include "runtime/live/posix_error.hpp"
 #include <understudy/actor.hpp>
+
+#include "messages/wire.hpp"
+#include "runtime/live/posix_error.hpp"
+#include "runtime/net/links/link_hello.hpp"
 
 #include <netdb.h>
 
@@ -79,14 +80,15 @@ status datagram_network::add(const datagram_path& from) {
   if (!local) return local.error();
   path new_path;
   new_path.local = from.local;
-  new_path.socket =
-      owned_socket{::socket((*local).socket_address.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
+  new_path.socket = owned_socket{
+      ::socket((*local).socket_address.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   const int on = 1;
   const bool v6 = (*local).socket_address.ss_family == AF_INET6;
   if (!new_path.socket ||
       ::setsockopt(new_path.socket.get(), v6 ? IPPROTO_IPV6 : IPPROTO_IP,
                    v6 ? IPV6_RECVERR : IP_RECVERR, &on, sizeof on) != 0 ||
-      ::bind(new_path.socket.get(), reinterpret_cast<const sockaddr*>(&(*local).socket_address), (*local).size) != 0)
+      ::bind(new_path.socket.get(), reinterpret_cast<const sockaddr*>(&(*local).socket_address),
+             (*local).size) != 0)
     return failure{errc::io_failed, "cannot take heartbeats on " + to_string(from.local) +
                                         "/udp: " + std::string{std::strerror(errno)} +
                                         "; name an address of this machine and a free port"};
@@ -177,7 +179,7 @@ void datagram_network::receive(path& from) {
     sockaddr_storage source{};
     socklen_t size = sizeof source;
     const auto received = ::recvfrom(from.socket.get(), buffer.data(), buffer.size(), MSG_DONTWAIT,
-                                reinterpret_cast<sockaddr*>(&source), &size);
+                                     reinterpret_cast<sockaddr*>(&source), &size);
     if (received < 0) return;
     deliver(from, {buffer.data(), static_cast<std::size_t>(received)}, source);
   }
@@ -213,24 +215,25 @@ void datagram_network::on_hello(const frame& hello, node_id source, target& from
   handshake->address.clear();  // it is where it should be: the datagram came from there
   const auto rejection = check_hello(*node_, *handshake, "", &from.address);
   const bool already_logged = std::exchange(from.is_foreign, !rejection.reason.empty());
-  if (from.is_foreign) report_foreign_node(source, to_string(from.address), rejection.reason, !already_logged);
+  if (from.is_foreign)
+    report_foreign_node(source, to_string(from.address), rejection.reason, !already_logged);
 }
 
 /// A test system whose configuration file has this node's address, or a node that has moved.
 void datagram_network::on_hello_from_unknown_address(const frame& hello, path& route,
-                                              const sockaddr_storage& source) {
+                                                     const sockaddr_storage& source) {
   const auto handshake = read_hello(hello);
   const auto it = route.peers.find(hello.head().from.node);
   if (!handshake || it == route.peers.end()) return;
   const bool already_logged = std::exchange(it->second.wrong_address_logged, true);
   report_foreign_node(it->first, address_text(source),
-                   "it says that it is node '" + handshake->node + "', which is at " +
-                       to_string(it->second.address) + " by the configuration file",
-                   !already_logged);
+                      "it says that it is node '" + handshake->node + "', which is at " +
+                          to_string(it->second.address) + " by the configuration file",
+                      !already_logged);
 }
 
 void datagram_network::report_foreign_node(node_id node, const std::string& from,
-                                        const std::string& reason, bool should_log) {
+                                           const std::string& reason, bool should_log) {
   node_->identity->record_foreign_node(node, reason, node_->ports.clock->now());
   if (should_log)
     node_->ports.log->write(severity::event,
@@ -255,14 +258,17 @@ void datagram_network::read_errors(const path& from) {
     if (::recvmsg(from.socket.get(), &message, MSG_ERRQUEUE | MSG_DONTWAIT) < 0) return;
     for (auto* control_message = CMSG_FIRSTHDR(&message); control_message != nullptr;
          control_message = CMSG_NXTHDR(&message, control_message)) {
-      const bool error = (control_message->cmsg_level == IPPROTO_IP && control_message->cmsg_type == IP_RECVERR) ||
-                         (control_message->cmsg_level == IPPROTO_IPV6 && control_message->cmsg_type == IPV6_RECVERR);
+      const bool error =
+          (control_message->cmsg_level == IPPROTO_IP && control_message->cmsg_type == IP_RECVERR) ||
+          (control_message->cmsg_level == IPPROTO_IPV6 &&
+           control_message->cmsg_type == IPV6_RECVERR);
       if (!error) continue;
       sock_extended_err extended_error{};
       std::memcpy(&extended_error, CMSG_DATA(control_message), sizeof extended_error);
       // Only "port unreachable" counts, which the other machine itself sends. Without a route to
       // it, its silence tells enough.
-      if (extended_error.ee_errno != ECONNREFUSED || extended_error.ee_origin == SO_EE_ORIGIN_LOCAL) continue;
+      if (extended_error.ee_errno != ECONNREFUSED || extended_error.ee_origin == SO_EE_ORIGIN_LOCAL)
+        continue;
       const auto node = sender_of(from, to);
       if (!node.is_none() && on_refused_) on_refused_(node);
     }

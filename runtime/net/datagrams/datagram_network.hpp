@@ -11,6 +11,7 @@
 /// cannot be used. Thread-safe.
 
 #include <understudy/config.hpp>
+
 #include "runtime/net/socket.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/network.hpp"
@@ -73,8 +74,10 @@ class datagram_network final : public network {
   void read_errors(const path& from);
   void deliver(path& from, std::span<const std::byte> datagram, const sockaddr_storage& source);
   void on_hello(const frame& hello, node_id source, target& from);
-  void on_hello_from_unknown_address(const frame& hello, path& route, const sockaddr_storage& source);
-  void report_foreign_node(node_id node, const std::string& from, const std::string& reason, bool should_log);
+  void on_hello_from_unknown_address(const frame& hello, path& route,
+                                     const sockaddr_storage& source);
+  void report_foreign_node(node_id node, const std::string& from, const std::string& reason,
+                           bool should_log);
   static node_id sender_of(const path& from, const sockaddr_storage& source);
 
   std::vector<path> paths_;

@@ -104,8 +104,8 @@ void live_busy_heartbeat::run() {
   auto next = clock.now();
   for (;;) {
     const auto remaining = std::chrono::ceil<milliseconds>(next - clock.now()).count();
-    if (::poll(watched.data(), watched.size(), static_cast<int>(std::max<std::int64_t>(remaining, 0))) <
-            0 &&
+    if (::poll(watched.data(), watched.size(),
+               static_cast<int>(std::max<std::int64_t>(remaining, 0))) < 0 &&
         errno != EINTR)
       return;
     if (watched[0].revents != 0) return;
@@ -123,7 +123,7 @@ void live_busy_heartbeat::receive() {
     sockaddr_storage source{};
     socklen_t size = sizeof source;
     const auto received = ::recvfrom(socket_.get(), buffer.data(), buffer.size(), MSG_DONTWAIT,
-                                reinterpret_cast<sockaddr*>(&source), &size);
+                                     reinterpret_cast<sockaddr*>(&source), &size);
     if (received < 0) return;
     if (const auto f = read_datagram({buffer.data(), static_cast<std::size_t>(received)}))
       on_datagram(*f, source, size);
@@ -131,7 +131,8 @@ void live_busy_heartbeat::receive() {
 }
 
 /// Strangers do not know the incarnation, which the node itself has told over its link.
-void live_busy_heartbeat::on_datagram(const frame& f, const sockaddr_storage& source, socklen_t size) {
+void live_busy_heartbeat::on_datagram(const frame& f, const sockaddr_storage& source,
+                                      socklen_t size) {
   if (f.type() != capnp::typeId<message::BusyHeartbeat>()) return;
   opened_frame opened{f};
   const auto heartbeat = opened.body<message::BusyHeartbeat>();
@@ -176,7 +177,8 @@ void live_busy_heartbeat::send_heartbeats() {
   if (busy > 0ms) peers_[node_->id].last_busy_at = now;
   for (auto& [node, peer] : peers_) {
     const auto reported = std::max(busy, is_congested(node) ? 1ms : 0ms);
-    const bool due = reported > 0ms || now - peer.sent_at >= keepalive_heartbeats * node_->timing.heartbeat;
+    const bool due =
+        reported > 0ms || now - peer.sent_at >= keepalive_heartbeats * node_->timing.heartbeat;
     if (peer.size == 0 || !due) continue;
     peer.sent_at = now;
     send(peer, reported);
@@ -194,7 +196,8 @@ void live_busy_heartbeat::send_heartbeats() {
 std::vector<node_id> live_busy_heartbeat::newly_unreachable(time_point now) {
   std::vector<node_id> found;
   for (auto& [node, peer] : peers_) {
-    const bool unreachable = peer.incarnation != 0 && !peer.has_contact && now - peer.incarnation_since > silence_warning_delay;
+    const bool unreachable = peer.incarnation != 0 && !peer.has_contact &&
+                             now - peer.incarnation_since > silence_warning_delay;
     if (unreachable && !std::exchange(peer.silence_logged, true)) found.push_back(node);
   }
   return found;

@@ -30,7 +30,7 @@ class live_busy_heartbeat final : public busy_heartbeat {
   ~live_busy_heartbeat() override;
 
   struct sources {
-    std::function<bool()> is_blocked_on_disk;               ///< the loop waits for the disk at this moment
+    std::function<bool()> is_blocked_on_disk;  ///< the loop waits for the disk at this moment
     std::function<std::size_t(node_id)> queued_bytes;  ///< bytes that its link has not taken yet
   };
   /// Begins. `from` is asked on the pulse's thread.
@@ -41,7 +41,9 @@ class live_busy_heartbeat final : public busy_heartbeat {
   void on_link_up(node_id node, int descriptor);
 
   void on_loop_iteration() override { stall_detector_.on_loop_iteration(monotonic_now()); }
-  void set_current_handler(const char* label) override { stall_detector_.set_current_handler(label); }
+  void set_current_handler(const char* label) override {
+    stall_detector_.set_current_handler(label);
+  }
   void set_incarnation(node_id node, std::uint64_t incarnation) override;
   time_point last_busy_at(node_id node) const override;
 
@@ -50,7 +52,7 @@ class live_busy_heartbeat final : public busy_heartbeat {
     sockaddr_storage address{};
     socklen_t size = 0;             ///< 0: not known yet
     std::uint64_t incarnation = 0;  ///< that is believed
-    time_point incarnation_since;            ///< since then
+    time_point incarnation_since;   ///< since then
     bool has_contact = false;
     bool silence_logged = false;  ///< that it is not heard
     time_point last_busy_at;

@@ -23,16 +23,16 @@ std::string name_of(std::size_t code) {
 
 dns_counters::dns_counters(metrics& registry, const std::string& transport) {
   queries_total_ = registry.make_counter("understudy_dns_queries_total", "Packets from DNS clients",
-                                     {{"transport", transport}});
-  truncated_total_ = registry.make_counter("understudy_dns_truncated_total", "Answers that did not fit",
-                                       {{"transport", transport}});
+                                         {{"transport", transport}});
+  truncated_total_ = registry.make_counter("understudy_dns_truncated_total",
+                                           "Answers that did not fit", {{"transport", transport}});
   limited_total_ = registry.make_counter("understudy_dns_limited_total",
-                                     "Queries beyond the rate limit of their source");
+                                         "Queries beyond the rate limit of their source");
   for (std::size_t i = 0; i < code_count; ++i)
     if (auto name = name_of(i); !name.empty())
       codes_total_[i] =
           registry.make_counter("understudy_dns_responses_total", "Responses by their code",
-                            {{"transport", transport}, {"code", name}});
+                                {{"transport", transport}, {"code", name}});
 }
 
 void dns_counters::flush_counter(std::uint64_t& from, metrics::counter& registry) {

@@ -49,8 +49,9 @@ class tcp_responder {
       auto it = connections_.begin();
       for (std::size_t i = 1; i < poll_set_.size(); ++i, ++it) serve(*it, poll_set_[i].revents);
       if (poll_set_[0].revents != 0) accept_all();
-      connections_.remove_if(
-          [this](const connection& c) { return c.closed || now_ - c.last_active > options_.idle_timeout; });
+      connections_.remove_if([this](const connection& c) {
+        return c.closed || now_ - c.last_active > options_.idle_timeout;
+      });
       counters_.flush();
     }
   }
@@ -74,9 +75,10 @@ class tcp_responder {
       int on = 1;
       (void)::setsockopt(accepted.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
       if (connections_.size() >= options_.connections_max)
-        connections_.erase(std::min_element(
-            connections_.begin(), connections_.end(),
-            [](const connection& a, const connection& b) { return a.last_active < b.last_active; }));
+        connections_.erase(std::min_element(connections_.begin(), connections_.end(),
+                                            [](const connection& a, const connection& b) {
+                                              return a.last_active < b.last_active;
+                                            }));
       connections_.push_back({std::move(accepted), now_, {}, {}});
     }
   }
@@ -107,7 +109,8 @@ class tcp_responder {
   void answer(connection& c, dns::packet_bytes query) {
     counters_.count_query();
     const auto table = answers_->get();
-    const auto summary = dns::respond(table.get(), query, dns::transport::tcp, rotation_, response_);
+    const auto summary =
+        dns::respond(table.get(), query, dns::transport::tcp, rotation_, response_);
     if (summary.size == 0) {
       c.closed = true;
       return;
@@ -140,16 +143,17 @@ class tcp_responder {
 
 }  // namespace
 
-result<std::unique_ptr<dns_tcp>> dns_tcp::open(const endpoint& address, const dns_tcp_options& options,
-                                               std::shared_ptr<const dns::answer_table_holder> answers,
-                                               std::shared_ptr<metrics> registry) {
+result<std::unique_ptr<dns_tcp>> dns_tcp::open(
+    const endpoint& address, const dns_tcp_options& options,
+    std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry) {
   auto bound = listen_on(address, "dns (TCP)");
   if (!bound) return bound.error();
   std::unique_ptr<dns_tcp> server{new dns_tcp{std::move(*bound)}};
-  auto responder =
-      std::make_unique<tcp_responder>(server->listener_.get(), options, std::move(answers), *registry);
-  server->thread_ = std::thread{
-      [self = server.get(), responder = std::move(responder), registry] { responder->run(self->stopping_); }};
+  auto responder = std::make_unique<tcp_responder>(server->listener_.get(), options,
+                                                   std::move(answers), *registry);
+  server->thread_ = std::thread{[self = server.get(), responder = std::move(responder), registry] {
+    responder->run(self->stopping_);
+  }};
   return server;
 }
 

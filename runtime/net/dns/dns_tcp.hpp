@@ -7,6 +7,7 @@
 /// no whole query and takes no answer for that long is closed.
 
 #include <understudy/config.hpp>
+
 #include "runtime/dns/answer_table.hpp"
 #include "runtime/net/dns/dns_counters.hpp"
 #include "runtime/net/socket.hpp"
@@ -25,9 +26,9 @@ struct dns_tcp_options {
 
 class dns_tcp {
  public:
-  static result<std::unique_ptr<dns_tcp>> open(const endpoint& address, const dns_tcp_options& options,
-                                               std::shared_ptr<const dns::answer_table_holder> answers,
-                                               std::shared_ptr<metrics> registry);
+  static result<std::unique_ptr<dns_tcp>> open(
+      const endpoint& address, const dns_tcp_options& options,
+      std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry);
   ~dns_tcp();
   dns_tcp(const dns_tcp&) = delete;
   dns_tcp& operator=(const dns_tcp&) = delete;

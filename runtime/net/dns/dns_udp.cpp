@@ -107,7 +107,7 @@ class datagram_batch {
 
 struct udp_responder {
   udp_responder(int descriptor, const dns_udp_options& options,
-            std::shared_ptr<const dns::answer_table_holder> from, metrics& registry)
+                std::shared_ptr<const dns::answer_table_holder> from, metrics& registry)
       : socket(descriptor),
         settings(options),
         answers(std::move(from)),
@@ -135,7 +135,8 @@ struct udp_responder {
     const auto summary =
         action == dns::limit_action::truncate
             ? dns::respond_truncated(datagrams.query(i), datagrams.response_buffer(i))
-            : dns::respond(table, datagrams.query(i), dns::transport::udp, rotation, datagrams.response_buffer(i));
+            : dns::respond(table, datagrams.query(i), dns::transport::udp, rotation,
+                           datagrams.response_buffer(i));
     if (summary.size == 0) return;
     counters.count_response(summary);
     datagrams.respond(i, summary.size);
@@ -147,7 +148,7 @@ struct udp_responder {
       if (count == 0) continue;
       const auto table = answers->get();
       const auto now = limiter.is_enabled() ? std::chrono::steady_clock::now()
-                                        : std::chrono::steady_clock::time_point{};
+                                            : std::chrono::steady_clock::time_point{};
       for (unsigned i = 0; i < count; ++i) answer(i, table.get(), check_rate(i, now));
       datagrams.send(socket);
       counters.flush();
@@ -170,17 +171,18 @@ status configure(int socket, const endpoint& address) {
 
 }  // namespace
 
-result<std::unique_ptr<dns_udp>> dns_udp::open(const endpoint& address, const dns_udp_options& options,
-                                               std::shared_ptr<const dns::answer_table_holder> answers,
-                                               std::shared_ptr<metrics> registry) {
+result<std::unique_ptr<dns_udp>> dns_udp::open(
+    const endpoint& address, const dns_udp_options& options,
+    std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry) {
   auto bound = bind_datagrams(address, "dns (UDP)");
   if (!bound) return bound.error();
   if (auto ready = configure(bound->get(), address); !ready) return ready.error();
   std::unique_ptr<dns_udp> server{new dns_udp{std::move(*bound)}};
-  auto worker =
-      std::make_unique<udp_responder>(server->socket_.get(), options, std::move(answers), *registry);
-  server->thread_ = std::thread{
-      [self = server.get(), worker = std::move(worker), registry] { worker->run(self->stopping_); }};
+  auto worker = std::make_unique<udp_responder>(server->socket_.get(), options, std::move(answers),
+                                                *registry);
+  server->thread_ = std::thread{[self = server.get(), worker = std::move(worker), registry] {
+    worker->run(self->stopping_);
+  }};
   return server;
 }
 

@@ -6,6 +6,7 @@
 /// Sources on loopback cannot be forged from outside and are not limited unless told so.
 
 #include <understudy/config.hpp>
+
 #include "runtime/dns/answer_table.hpp"
 #include "runtime/net/dns/dns_counters.hpp"
 #include "runtime/net/socket.hpp"
@@ -24,9 +25,9 @@ struct dns_udp_options {
 class dns_udp {
  public:
   /// Takes the port and starts answering. Errors are one line for a person.
-  static result<std::unique_ptr<dns_udp>> open(const endpoint& address, const dns_udp_options& options,
-                                               std::shared_ptr<const dns::answer_table_holder> answers,
-                                               std::shared_ptr<metrics> registry);
+  static result<std::unique_ptr<dns_udp>> open(
+      const endpoint& address, const dns_udp_options& options,
+      std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry);
   ~dns_udp();
   dns_udp(const dns_udp&) = delete;
   dns_udp& operator=(const dns_udp&) = delete;

@@ -36,7 +36,8 @@ owned_socket connect_within(const endpoint& address, steady_clock::time_point de
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
-  if (::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found) != 0)
+  if (::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found) !=
+      0)
     return {};
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> addresses{found, ::freeaddrinfo};
   for (const auto* candidate = found; candidate != nullptr; candidate = candidate->ai_next) {
@@ -82,7 +83,8 @@ result<http_response> http_call(const endpoint& address, const http_request& req
   if (!s) return failure{errc::unreachable, "nothing listens at " + to_string(address)};
   send_within(s, serialize_http(request, to_string(address)), started_at + timeout);
   auto response = read_response(receive_within(s, started_at + timeout));
-  if (!response) return failure{errc::io_failed, "no answer from " + to_string(address) + " in time"};
+  if (!response)
+    return failure{errc::io_failed, "no answer from " + to_string(address) + " in time"};
   return std::move(*response);
 }
 

@@ -3,6 +3,7 @@
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
+
 #include "runtime/net/http/message.hpp"
 
 #include <chrono>

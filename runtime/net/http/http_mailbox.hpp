@@ -2,8 +2,8 @@
 /// Lets other threads answer requests, although only the server's thread touches the connections.
 /// Used only inside http_server.
 
-#include "runtime/net/http/request_reader.hpp"
 #include "runtime/net/http/http_server.hpp"
+#include "runtime/net/http/request_reader.hpp"
 #include "runtime/net/socket.hpp"
 
 #include <chrono>

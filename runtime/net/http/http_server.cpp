@@ -1,7 +1,7 @@
 #include "runtime/net/http/http_server.hpp"
 
-#include "runtime/net/http/origin_check.hpp"
 #include "runtime/net/http/http_mailbox.hpp"
+#include "runtime/net/http/origin_check.hpp"
 
 #include <algorithm>
 #include <array>
@@ -29,15 +29,16 @@ bool is_probe(const std::string& path) {
 
 class http_loop {
  public:
-  http_loop(int listener, const std::vector<std::string>& names, const http_server::handler& on_request,
-            http_mailbox& mailbox)
+  http_loop(int listener, const std::vector<std::string>& names,
+            const http_server::handler& on_request, http_mailbox& mailbox)
       : listener_(listener), names_(names), answer_(on_request), mailbox_(mailbox) {}
 
   /// Until `ending`, and then until what was being answered is.
   void run(const std::atomic<bool>& ending) {
     while (!ending) poll_once(true);
     const auto last = steady_clock::now() + shutdown_timeout;
-    std::erase_if(connections_, [](const auto& each) { return each.second.state == phase::reading; });
+    std::erase_if(connections_,
+                  [](const auto& each) { return each.second.state == phase::reading; });
     while (!idle() && steady_clock::now() < last) poll_once(false);
   }
 
@@ -62,14 +63,16 @@ class http_loop {
     for (auto& [id, c] : connections_)
       if (now_ >= c.deadline) expire(c);
     if (accepting && watched_[1].revents != 0) accept_all();
-    std::erase_if(connections_, [](const auto& each) { return each.second.state == phase::closed; });
+    std::erase_if(connections_,
+                  [](const auto& each) { return each.second.state == phase::closed; });
     keep_bounds();
   }
 
   void wait(bool accepting) {
     auto until = steady_clock::now() + poll_timeout;
     const bool paused = steady_clock::now() < accept_again_;
-    watched_ = {{mailbox_.wakeup_descriptor(), POLLIN, 0}, {accepting && !paused ? listener_ : -1, POLLIN, 0}};
+    watched_ = {{mailbox_.wakeup_descriptor(), POLLIN, 0},
+                {accepting && !paused ? listener_ : -1, POLLIN, 0}};
     if (paused) until = accept_again_;
     served_.clear();
     for (const auto& [id, c] : connections_) {
@@ -137,7 +140,7 @@ class http_loop {
       return c.respond(http_error(403, reason));
     if (!may_wait(request))
       return c.respond({503, R"({"outcome":"rejected","reason":"overloaded",)"
-                            R"("text":"too many requests wait at this node"})"});
+                             R"("text":"too many requests wait at this node"})"});
     c.body_size = request.body.size();
     c.state = phase::waiting;
     c.deadline = steady_clock::time_point::max();
@@ -187,8 +190,8 @@ class http_loop {
   }
 
   bool idle() const {
-    return std::ranges::all_of(connections_,
-                               [](const auto& each) { return each.second.state == phase::closing; });
+    return std::ranges::all_of(
+        connections_, [](const auto& each) { return each.second.state == phase::closing; });
   }
 
   /// The newest is never closed for what it holds: one large answer must be possible.

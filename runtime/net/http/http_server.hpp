@@ -13,11 +13,12 @@
 /// Refused with 403: what a page of another site may have sent from an operator's browser. That is
 /// a request whose Origin is not the Host, or whose Host is none of this server's names: a name
 /// that leads here may belong to anybody (DNS rebinding). IP addresses and names without a dot are
-/// always its own. Balancers and monitors, which use names of their own, may ask for /healthz, /readyz and
-/// /metrics under any name.
+/// always its own. Balancers and monitors, which use names of their own, may ask for /healthz,
+/// /readyz and /metrics under any name.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
+
 #include "runtime/net/http/message.hpp"
 
 #include <chrono>

@@ -9,7 +9,8 @@ void frame_stager::add(frame next) {
   const auto has_same_receiver = [&next](const staged_frame& earlier) {
     return earlier.content.head().to == next.head().to;
   };
-  const bool must_wait = !next.head().may_overtake && std::ranges::any_of(large_, has_same_receiver);
+  const bool must_wait =
+      !next.head().may_overtake && std::ranges::any_of(large_, has_same_receiver);
   auto& queue = must_wait || next.size() > fragment_bytes ? large_ : small_;
   queue.push_back({std::move(next), ++last_sequence_});
 }

@@ -1,7 +1,8 @@
 #include "runtime/net/links/link_broker.hpp"
 
-#include "runtime/cluster/node_status.hpp"
 #include <understudy/actor.hpp>
+
+#include "runtime/cluster/node_status.hpp"
 
 #include <sys/socket.h>
 
@@ -201,7 +202,8 @@ void link_broker::start_handshake_timer(const link_connection& connection) {
     if (!pending || pending->serial != serial || pending->peer != nullptr) return;
     const auto* dialed = pending->dialed;
     if (dialed != nullptr &&
-        node_->ports.clock->now() - setup_->heartbeat->last_busy_at(dialed->id()) < handshake_timeout)
+        node_->ports.clock->now() - setup_->heartbeat->last_busy_at(dialed->id()) <
+            handshake_timeout)
       return start_handshake_timer(*pending);
     disconnect(pending);
   });
@@ -261,8 +263,7 @@ void link_broker::establish(const link_connection_ptr& connection, link_peer& ot
   else
     setup_->heartbeat->on_link_up(other.id(), connection->descriptor());
   // A peer opens a new connection only if the previous connection is dead.
-  if (auto previous = other.attach(connection))
-    disconnect(std::move(previous));
+  if (auto previous = other.attach(connection)) disconnect(std::move(previous));
   admission_->on_link_up(other.id(), received, connection->remote_address);
   ack_writes(connection->handle, true);
   node_->ports.log->write(severity::info, "link_up", {{"peer", other.name()}});

@@ -15,13 +15,13 @@
 /// Bounds: unauthenticated connections (without a valid Hello) are limited in number, bytes and
 /// time. Invalid input from a peer is counted and logged, and at worst closes the connection.
 
+#include "runtime/cluster/cluster_id_actor.hpp"
 #include "runtime/cluster/node_discovered.hpp"
+#include "runtime/net/datagrams/live_busy_heartbeat.hpp"
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/links/link_network.hpp"
 #include "runtime/net/links/link_peer.hpp"
 #include "runtime/net/links/peer_admission.hpp"
-#include "runtime/net/datagrams/live_busy_heartbeat.hpp"
-#include "runtime/cluster/cluster_id_actor.hpp"
 
 #include <caf/io/broker.hpp>
 
@@ -44,10 +44,12 @@ struct link_setup {
   node_ptr node;
   link_config limits;
   std::shared_ptr<link_network> network;
-  std::shared_ptr<live_busy_heartbeat> heartbeat;  ///< Learns the addresses of the peers from the broker.
+  std::shared_ptr<live_busy_heartbeat>
+      heartbeat;  ///< Learns the addresses of the peers from the broker.
   owned_socket listener;
-  endpoint address;                           ///< The address of this node.
-  std::map<node_id, endpoint> peer_addresses = {};  ///< The configured addresses of the other nodes.
+  endpoint address;  ///< The address of this node.
+  std::map<node_id, endpoint> peer_addresses =
+      {};  ///< The configured addresses of the other nodes.
   /// Starts a TCP connect, which ends with a dial_ended message to `broker`. The broker runs at
   /// most one connect per node at a time.
   std::function<void(node_id, const caf::actor& broker)> dial;

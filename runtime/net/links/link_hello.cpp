@@ -16,7 +16,8 @@ std::string truncated_text(capnp::Text::Reader text, std::size_t length_max = na
 
 }  // namespace
 
-frame make_hello(const node_context& self, const endpoint& address, std::string_view expected_node) {
+frame make_hello(const node_context& self, const endpoint& address,
+                 std::string_view expected_node) {
   return make_frame<message::Hello>({0, {self.id, {}}, {}, {}}, [&](message::Hello::Builder hello) {
     hello.setVersion(link_version);
     hello.setCluster(self.cluster);
@@ -29,11 +30,11 @@ frame make_hello(const node_context& self, const endpoint& address, std::string_
 }
 
 frame make_rejection(const node_context& self, const link_rejection& rejection) {
-  return make_frame<message::HelloRejected>({0, {self.id, {}}, {}, {}},
-                                      [&](message::HelloRejected::Builder body) {
-                                        body.setReason(rejection.reason);
-                                        body.setForeignCluster(!rejection.foreign_node.is_none());
-                                      });
+  return make_frame<message::HelloRejected>(
+      {0, {self.id, {}}, {}, {}}, [&](message::HelloRejected::Builder body) {
+        body.setReason(rejection.reason);
+        body.setForeignCluster(!rejection.foreign_node.is_none());
+      });
 }
 
 std::optional<hello> read_hello(const frame& f) {
@@ -60,14 +61,14 @@ std::optional<link_rejection> read_rejection(const frame& f) {
     opened_frame opened{f};
     auto body = opened.body<message::HelloRejected>();
     return link_rejection{truncated_text(body.getReason(), reason_length_max),
-                        body.getForeignCluster() ? f.head().from.node : node_id{}};
+                          body.getForeignCluster() ? f.head().from.node : node_id{}};
   } catch (const kj::Exception&) {
     return std::nullopt;
   }
 }
 
-link_rejection check_hello(const node_context& self, const hello& handshake, std::string_view dialled,
-                     const endpoint* expected_address) {
+link_rejection check_hello(const node_context& self, const hello& handshake,
+                           std::string_view dialled, const endpoint* expected_address) {
   if (handshake.version < link_version)
     return {"protocol version " + std::to_string(handshake.version) + " is too old"};
   if (handshake.cluster != self.cluster)
@@ -80,9 +81,10 @@ link_rejection check_hello(const node_context& self, const hello& handshake, std
   if (expected_address == nullptr)
     return {"node '" + handshake.node + "' is no member of cluster '" + self.cluster + "'"};
   // Whoever was dialled is where this node has it.
-  auto reason =
-      rules::check_same_cluster(self.cluster, {self.name, self.identity->id(), {}},
-                      {handshake.node, handshake.id, dialled.empty() ? handshake.address : std::string{}}, *expected_address);
+  auto reason = rules::check_same_cluster(
+      self.cluster, {self.name, self.identity->id(), {}},
+      {handshake.node, handshake.id, dialled.empty() ? handshake.address : std::string{}},
+      *expected_address);
   if (reason.empty()) return {};
   return {std::move(reason), node_id_of(handshake.node)};
 }

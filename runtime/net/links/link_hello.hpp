@@ -4,8 +4,9 @@
 /// The dialling side sends Hello and waits; the accepting side answers Hello, or Refused and
 /// closes. Before a valid Hello nothing else is accepted.
 
-#include "messages/frame.hpp"
 #include <understudy/config.hpp>
+
+#include "messages/frame.hpp"
 #include "runtime/node/context.hpp"
 
 #include <optional>
@@ -51,8 +52,8 @@ std::optional<link_rejection> read_rejection(const frame& f);
 /// Why this node does not talk to who says `h`. `dialled`: the node that this side wanted to reach,
 /// empty on the accepting side. `known_at`: where this node reaches one of that name; null: the
 /// cluster has none.
-link_rejection check_hello(const node_context& self, const hello& handshake, std::string_view dialled,
-                     const endpoint* expected_address);
+link_rejection check_hello(const node_context& self, const hello& handshake,
+                           std::string_view dialled, const endpoint* expected_address);
 
 /// Of each pair one node dials, so that there is one connection. The other one only knocks.
 inline bool should_dial(std::string_view self, std::string_view other) {

@@ -4,12 +4,10 @@
 
 namespace understudy {
 
-link_network::link_network(const std::vector<peer>& nodes, node_id self,
-                           const link_config& limits)
+link_network::link_network(const std::vector<peer>& nodes, node_id self, const link_config& limits)
     : bytes_max_(limits.max_inflight), frame_max_(limits.max_frame) {
   for (const auto& node : nodes)
-    if (node.id != self)
-      outboxes_.emplace(node.id, std::make_unique<outbox>(limits.max_inflight));
+    if (node.id != self) outboxes_.emplace(node.id, std::make_unique<outbox>(limits.max_inflight));
 }
 
 outbox* link_network::find(node_id node) const {

@@ -3,6 +3,7 @@
 /// per batch. Thread-safe.
 
 #include <understudy/config.hpp>
+
 #include "runtime/net/links/outbox.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/network.hpp"

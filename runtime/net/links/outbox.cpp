@@ -25,7 +25,8 @@ errc outbox::push(const frame& f) {
   const bool has_priority = is_urgent(f);
   std::lock_guard lock{mutex_};
   if (!open_) return errc::unreachable;
-  if (has_priority ? urgent_.size() >= urgent_max : inflight_bytes_ + size > bytes_max_) return errc::overloaded;
+  if (has_priority ? urgent_.size() >= urgent_max : inflight_bytes_ + size > bytes_max_)
+    return errc::overloaded;
   inflight_bytes_ += size;
   (has_priority ? urgent_ : queued_).push_back(f);
   return errc::none;

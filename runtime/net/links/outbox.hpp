@@ -6,6 +6,7 @@
 /// few): a full queue must not make this node look dead.
 
 #include <understudy/error.hpp>
+
 #include "runtime/net/links/frame_stager.hpp"
 
 #include <deque>

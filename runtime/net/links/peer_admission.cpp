@@ -25,7 +25,7 @@ peer_admission::peer_admission(node_ptr node, std::map<node_id, endpoint> addres
                                                "Connections that did not become links")) {}
 
 link_rejection peer_admission::check(hello received, const std::string& remote_address,
-                                   std::string_view dialed) {
+                                     std::string_view dialed) {
   const auto sender = node_id_of(received.node);
   const auto address = addresses_.find(sender);
   const auto* expected = address == addresses_.end() ? nullptr : &address->second;
@@ -60,7 +60,8 @@ bool peer_admission::is_clone(const peer_history& linked, const hello& received,
 /// configured address.
 bool peer_admission::tolerates_address(peer_history& history, const hello& received) {
   if (received.address == history.last_hello.address) return true;
-  if (!received.id.is_none() || !node_->identity->id().is_none() || !history.last_hello.node.empty())
+  if (!received.id.is_none() || !node_->identity->id().is_none() ||
+      !history.last_hello.node.empty())
     return false;
   // Behind NAT, every node announces an unexpected address. The delay lets a node with the expected
   // address connect first.
@@ -88,7 +89,8 @@ void peer_admission::report_rejection(const std::string& remote, std::string_vie
   count_rejection();
   const bool foreign = !reason.foreign_node.is_none();
   if (foreign)
-    node_->identity->record_foreign_node(reason.foreign_node, reason.reason, node_->ports.clock->now());
+    node_->identity->record_foreign_node(reason.foreign_node, reason.reason,
+                                         node_->ports.clock->now());
   if (!should_log(std::string{dialed} + reason.reason)) return;
   if (foreign)
     return node_->ports.log->write(

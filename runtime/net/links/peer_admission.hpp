@@ -2,8 +2,8 @@
 /// Admission control for links: decides whether a Hello may establish a link, and reports
 /// rejections.
 ///
-/// The stateless rules are in link_hello.hpp and runtime/cluster/cluster_identity.hpp. This class adds
-/// the rules that depend on earlier handshakes: detection of a cloned node, and tolerance of
+/// The stateless rules are in link_hello.hpp and runtime/cluster/cluster_identity.hpp. This class
+/// adds the rules that depend on earlier handshakes: detection of a cloned node, and tolerance of
 /// address translation. The class owns the expected address and the last accepted Hello of each
 /// peer. Each kind of rejection is logged once, and at most 64 kinds are logged.
 

@@ -11,17 +11,18 @@ namespace understudy {
 
 enum class fault_kind : std::uint8_t {
   // -- nodes: each of `nodes`
-  crash,     ///< power loss, then restart with the disk
-  kill,      ///< the process dies, then restarts; unsynced writes are in the page cache
-  stop,      ///< asked to end in order; killed at the fault's end if it has not; then restarts
-  upgrade,   ///< as stop; restarts with the program that node::upgrade_to() gave, if it did
-  replace,   ///< power loss, then restart with an empty disk
+  crash,    ///< power loss, then restart with the disk
+  kill,     ///< the process dies, then restarts; unsynced writes are in the page cache
+  stop,     ///< asked to end in order; killed at the fault's end if it has not; then restarts
+  upgrade,  ///< as stop; restarts with the program that node::upgrade_to() gave, if it did
+  replace,  ///< power loss, then restart with an empty disk
   restore_backup,  ///< power loss at the fault's end, then restart on copies of the files of its
-             ///< beginning
-  disk_rollback,    ///< the same, but it is the disk that is as it was: no file shows that it is a copy
-  clone,     ///< power loss of nodes[1], then restart on copies of the files of nodes[0]
-  pause,     ///< nothing of the node is scheduled
-  stall,      ///< its loop is at one long piece of work, and its pulse says so
+                   ///< beginning
+  disk_rollback,   ///< the same, but it is the disk that is as it was: no file shows that it is a
+                   ///< copy
+  clone,           ///< power loss of nodes[1], then restart on copies of the files of nodes[0]
+  pause,           ///< nothing of the node is scheduled
+  stall,           ///< its loop is at one long piece of work, and its pulse says so
   // -- links
   partition,          ///< `nodes` cut off from all others, both ways
   partition_one_way,  ///< frames from `nodes` to all others are lost
@@ -50,7 +51,8 @@ enum class fault_kind : std::uint8_t {
   clock_jump,   ///< the wall clock jumps by `amount` milliseconds (stays)
   clock_drift,  ///< runs `amount` ppm fast
   // -- addresses
-  change_address,      ///< killed, and started at another address: who has to dial it finds nobody there
+  change_address,   ///< killed, and started at another address: who has to dial it finds nobody
+                    ///< there
   foreign_cluster,  ///< another cluster of the same name has the address of nodes[0]
 };
 

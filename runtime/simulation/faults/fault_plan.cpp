@@ -26,7 +26,8 @@ struct intensity_profile {
   double jump_ms_max;
   double drift_ppm_max;
   double leader_probability;  ///< of the faults that strike nodes, how many strike the leader
-  double all_nodes_probability;    ///< of those that may strike any number of nodes, how many strike all
+  double
+      all_nodes_probability;  ///< of those that may strike any number of nodes, how many strike all
 };
 
 intensity_profile profile_of(intensity level) {
@@ -43,14 +44,17 @@ intensity_profile profile_of(intensity level) {
 
 intensity_profile profile_of(const generator_options& generator) {
   auto profile = profile_of(generator.level);
-  const auto apply_bounds = [](auto& low, auto& high, auto low_given, auto high_given, duration minimum) {
+  const auto apply_bounds = [](auto& low, auto& high, auto low_given, auto high_given,
+                               duration minimum) {
     // One bound given may lie beyond the other as the intensity has it.
     high = std::max(high_given.value_or(std::max(high, low_given.value_or(high))), minimum);
     low = std::clamp(low_given.value_or(low), minimum, high);
   };
   // A gap of nothing would make faults without end at one moment.
-  apply_bounds(profile.gap_min, profile.gap_max, generator.gap_min, generator.gap_max, milliseconds{1});
-  apply_bounds(profile.lasts_min, profile.lasts_max, generator.lasts_min, generator.lasts_max, duration{0});
+  apply_bounds(profile.gap_min, profile.gap_max, generator.gap_min, generator.gap_max,
+               milliseconds{1});
+  apply_bounds(profile.lasts_min, profile.lasts_max, generator.lasts_min, generator.lasts_max,
+               duration{0});
   return profile;
 }
 
@@ -83,7 +87,7 @@ class kind_sampler {
 
 /// `count` different nodes, in the order drawn.
 std::vector<std::string> sample_nodes(sim::random_stream& random, std::vector<std::string> nodes,
-                                std::size_t count) {
+                                      std::size_t count) {
   count = std::min(count, nodes.size());
   for (std::size_t i = 0; i < count; ++i)
     std::swap(nodes[i], nodes[random.between(i, nodes.size() - 1)]);
@@ -91,7 +95,8 @@ std::vector<std::string> sample_nodes(sim::random_stream& random, std::vector<st
   return nodes;
 }
 
-double random_amount(sim::random_stream& random, fault_kind kind, const intensity_profile& profile) {
+double random_amount(sim::random_stream& random, fault_kind kind,
+                     const intensity_profile& profile) {
   const auto fraction = static_cast<double>(random.between(1, 1000)) / 1000;
   const auto sign = random.bernoulli(0.5) ? 1.0 : -1.0;
   switch (kind) {
@@ -118,7 +123,7 @@ double random_amount(sim::random_stream& random, fault_kind kind, const intensit
 }
 
 std::vector<std::string> random_targets(sim::random_stream& random, fault_kind kind,
-                                 const std::vector<std::string>& nodes, intensity level) {
+                                        const std::vector<std::string>& nodes, intensity level) {
   const auto& traits = traits_of(kind);
   const auto is_partition = kind == fault_kind::partition || kind == fault_kind::partition_one_way;
   if (is_partition && level != intensity::calm && nodes.size() > 2)
@@ -127,13 +132,14 @@ std::vector<std::string> random_targets(sim::random_stream& random, fault_kind k
 }
 
 std::vector<std::string> choose_targets(sim::random_stream& random, fault_kind kind,
-                                    const std::vector<std::string>& nodes, intensity level,
-                                    const intensity_profile& profile) {
+                                        const std::vector<std::string>& nodes, intensity level,
+                                        const intensity_profile& profile) {
   const auto& traits = traits_of(kind);
   if (traits.nodes_max == 0) return {};
   if (kind == fault_kind::partition_ring) return sample_nodes(random, nodes, nodes.size());
   const auto is_partition = kind == fault_kind::partition || kind == fault_kind::partition_one_way;
-  if (traits.nodes_max > nodes.size() && !is_partition && random.bernoulli(profile.all_nodes_probability))
+  if (traits.nodes_max > nodes.size() && !is_partition &&
+      random.bernoulli(profile.all_nodes_probability))
     return sample_nodes(random, nodes, nodes.size());
   auto targets = random_targets(random, kind, nodes, level);
   if (!targets.empty() && random.bernoulli(profile.leader_probability))
@@ -181,20 +187,20 @@ fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& n
   for (;;) {
     start += random.between(profile.gap_min, profile.gap_max);
     if (start >= generator.length) return plan;
-    fault f{start, random.between(profile.lasts_min, profile.lasts_max), kinds.sample(random), {}, 0};
+    fault f{
+        start, random.between(profile.lasts_min, profile.lasts_max), kinds.sample(random), {}, 0};
     f.nodes = choose_targets(random, f.kind, nodes, generator.level, profile);
     f.amount = random_amount(random, f.kind, profile);
     if (f.nodes.size() >= traits_of(f.kind).nodes_min) plan.faults.push_back(std::move(f));
   }
 }
 
-fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes, intensity level,
-                           duration length) {
+fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes,
+                           intensity level, duration length) {
   return make_fault_plan(seed, nodes, {.level = level, .length = length});
 }
 
-fault_plan expand_plan(fault_plan plan, std::uint64_t seed,
-                          const std::vector<std::string>& nodes) {
+fault_plan expand_plan(fault_plan plan, std::uint64_t seed, const std::vector<std::string>& nodes) {
   if (!plan.generate) return plan;
   const auto generated = make_fault_plan(seed, nodes, *plan.generate);
   plan.faults.insert(plan.faults.end(), generated.faults.begin(), generated.faults.end());

@@ -61,10 +61,9 @@ std::string to_string(const fault_plan& plan);
 /// The same arguments give the same plan: faults by time, no recipe.
 fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes,
                            const generator_options& generator);
-fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes, intensity level,
-                           duration length);
+fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes,
+                           intensity level, duration length);
 /// The plan with what its recipe gives, and no recipe any more.
-fault_plan expand_plan(fault_plan plan, std::uint64_t seed,
-                          const std::vector<std::string>& nodes);
+fault_plan expand_plan(fault_plan plan, std::uint64_t seed, const std::vector<std::string>& nodes);
 
 }  // namespace understudy

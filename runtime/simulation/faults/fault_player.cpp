@@ -76,11 +76,14 @@ undo_action change_address(world& sim, node& target, duration length) {
 
 undo_action inject_disk_fault(disk_image& disk, const fault& f) {
   switch (f.kind) {
-    case fault_kind::slow_disk: disk.set_slowdown(f.amount); return [&disk] { disk.set_slowdown(1); };
+    case fault_kind::slow_disk:
+      disk.set_slowdown(f.amount);
+      return [&disk] { disk.set_slowdown(1); };
     case fault_kind::hang_disk: disk.hang(); return [&disk] { disk.unhang(); };
     case fault_kind::full_disk:
       // A capacity of 0 is none.
-      disk.capacity(std::max<std::uint64_t>(disk.used_bytes() + static_cast<std::uint64_t>(f.amount), 1));
+      disk.capacity(
+          std::max<std::uint64_t>(disk.used_bytes() + static_cast<std::uint64_t>(f.amount), 1));
       return [&disk] { disk.capacity(0); };
     case fault_kind::fail_writes:
       disk.fail_writes(f.amount);
@@ -124,7 +127,8 @@ undo_action inject_on_nodes(world& sim, const fault& f) {
     return clone_disk(sim, sim.find(f.nodes[0]), sim.find(f.nodes[1]));
   std::vector<undo_action> undo_actions;
   for (const auto& name : f.nodes)
-    if (auto undo = inject_node_fault(sim, sim.find(name), f)) undo_actions.push_back(std::move(undo));
+    if (auto undo = inject_node_fault(sim, sim.find(name), f))
+      undo_actions.push_back(std::move(undo));
   if (undo_actions.empty()) return {};
   return [undo_actions = std::move(undo_actions)] {
     for (const auto& undo : undo_actions) undo();
@@ -228,7 +232,8 @@ void schedule_fault(world& sim, const fault& f) {
     if (generation != sim.plan_generation) return;
     const auto resolved = resolve_targets(sim, f);
     sim.log_event("fault: " + to_string(resolved));
-    if (resolved.nodes.size() < traits_of(f.kind).nodes_min) return;  // a link from the leader to itself
+    if (resolved.nodes.size() < traits_of(f.kind).nodes_min)
+      return;  // a link from the leader to itself
     auto undo = inject_fault(sim, resolved);
     if (!undo) return;
     sim.schedule_call(f.lasts, [&sim, undo = std::move(undo), generation] {

@@ -21,12 +21,15 @@ bool accepts_handshake(const node& acceptor, const node& dialer) {
   const auto dialer_cluster = dialer_context->identity->id();
   const bool both_ids_known = !acceptor_cluster.is_none() && !dialer_cluster.is_none();
   if (both_ids_known ? acceptor_cluster == dialer_cluster : !dialer.foreign()) return true;
-  const auto reason = rules::check_same_cluster(acceptor_context->cluster, {acceptor_context->name, acceptor_cluster, {}},
-                                   {dialer_context->name, dialer_cluster, to_string(address_of(dialer.name()))},
-                                   address_of(dialer_context->name));
+  const auto reason = rules::check_same_cluster(
+      acceptor_context->cluster, {acceptor_context->name, acceptor_cluster, {}},
+      {dialer_context->name, dialer_cluster, to_string(address_of(dialer.name()))},
+      address_of(dialer_context->name));
   if (reason.empty()) return true;
-  acceptor_context->identity->record_foreign_node(dialer_context->id, reason, acceptor_context->ports.clock->now());
-  dialer_context->identity->record_foreign_node(acceptor_context->id, reason, dialer_context->ports.clock->now());
+  acceptor_context->identity->record_foreign_node(dialer_context->id, reason,
+                                                  acceptor_context->ports.clock->now());
+  dialer_context->identity->record_foreign_node(acceptor_context->id, reason,
+                                                dialer_context->ports.clock->now());
   return false;
 }
 
@@ -39,7 +42,7 @@ void foreign_cluster::start(const node& target) {
     auto* foreign_node = find_node(node_id_of(name), target);
     if (foreign_node == nullptr) {
       foreign_node = &world_.add_foreign_node("strange-" + name + "-to-" + target.name(),
-                                   world_.find(name).program(), {name, target.name()});
+                                              world_.find(name).program(), {name, target.name()});
       nodes_.push_back(foreign_node);
     }
     foreign_node->start();
@@ -59,8 +62,10 @@ node* foreign_cluster::find_node(node_id id, const node& target) const {
 /// The stranger that has the link of the member with this id.
 node* foreign_cluster::accepted_node(const node& acceptor, node_id id) const {
   auto* other = find_node(id, acceptor);
-  return other != nullptr && other->running() && acceptor.running() && accepts_handshake(acceptor, *other) ? other
-                                                                                   : nullptr;
+  return other != nullptr && other->running() && acceptor.running() &&
+                 accepts_handshake(acceptor, *other)
+             ? other
+             : nullptr;
 }
 
 node* foreign_cluster::resolve_receiver(const node& from, node_id to) const {
@@ -69,7 +74,9 @@ node* foreign_cluster::resolve_receiver(const node& from, node_id to) const {
   if (nodes_.empty()) return accepts_handshake(*member, from) ? member : nullptr;
   if (!from.foreign()) {
     if (auto* foreign_node = accepted_node(from, to)) return foreign_node;
-    return accepted_node(*member, from.id()) == nullptr && accepts_handshake(*member, from) ? member : nullptr;
+    return accepted_node(*member, from.id()) == nullptr && accepts_handshake(*member, from)
+               ? member
+               : nullptr;
   }
   if (member->name() == from.foreign()->target_node)
     return accepted_node(*member, from.id()) != nullptr ? member : nullptr;

@@ -41,7 +41,8 @@ std::optional<duration> parse_duration(std::string_view text) {
   }
   constexpr std::int64_t ns_max = parsed_duration_max.count();
   const auto* suffix = std::ranges::find(units, text, &unit::name);
-  if (suffix == units.end() || whole > static_cast<std::uint64_t>(ns_max / suffix->ns)) return std::nullopt;
+  if (suffix == units.end() || whole > static_cast<std::uint64_t>(ns_max / suffix->ns))
+    return std::nullopt;
   const auto scaled = (wide{whole} * scale + fraction) * suffix->ns;
   if (scaled % scale != 0 || scaled / scale > ns_max) return std::nullopt;
   return duration{static_cast<std::int64_t>(scaled / scale)};
@@ -51,7 +52,7 @@ std::string format_duration(duration d) {
   const auto ns = d.count();
   // In seconds and below: hours and minutes would make plans hard to compare.
   const auto* suffix = std::find_if(units.begin() + 2, units.end() - 1,
-                                [&](const unit& u) { return ns % u.ns == 0; });
+                                    [&](const unit& u) { return ns % u.ns == 0; });
   return std::to_string(ns / suffix->ns) + std::string{suffix->name};
 }
 

@@ -17,8 +17,8 @@ namespace {
 duration read_duration(const toml_reader& reader, const char* key) {
   const auto text = reader.string(key);
   if (const auto parsed = parse_duration(text)) return *parsed;
-  reader.fail(key,
-            "must be a duration of at most 10000h, as \"1.25s\" or \"300ms\", is \"" + text + "\"");
+  reader.fail(
+      key, "must be a duration of at most 10000h, as \"1.25s\" or \"300ms\", is \"" + text + "\"");
 }
 
 void read_duration(const toml_reader& reader, const char* key, std::optional<duration>& out) {
@@ -30,9 +30,9 @@ const fault_traits& read_kind(const toml_reader& reader, const char* key, const 
   std::vector<std::string> known;
   for (const auto& each : all_fault_kinds()) known.emplace_back(each.name);
   const auto suggestion = closest_match(name, known);
-  reader.fail(key,
-            "\"" + name + "\" is no kind of fault; " +
-                (suggestion.empty() ? "known are " + join_with_or(known) : "did you mean " + suggestion + "?"));
+  reader.fail(key, "\"" + name + "\" is no kind of fault; " +
+                       (suggestion.empty() ? "known are " + join_with_or(known)
+                                           : "did you mean " + suggestion + "?"));
 }
 
 std::string format_node_count(std::size_t nodes) {
@@ -42,15 +42,16 @@ std::string format_node_count(std::size_t nodes) {
 void check_nodes(const toml_reader& reader, const fault_traits& kind,
                  const std::vector<std::string>& nodes) {
   const auto fail_count = [&](const std::string& expected) {
-    reader.fail("nodes",
-              std::string{kind.name} + " takes " + expected + ", has " + format_node_count(nodes.size()));
+    reader.fail("nodes", std::string{kind.name} + " takes " + expected + ", has " +
+                             format_node_count(nodes.size()));
   };
   if (nodes.size() < kind.nodes_min && kind.nodes_max > kind.nodes_min)
     fail_count("at least " + format_node_count(kind.nodes_min));
   if (nodes.size() < kind.nodes_min || nodes.size() > kind.nodes_max)
     fail_count(format_node_count(kind.nodes_max));
   for (auto it = nodes.begin(); it != nodes.end(); ++it)
-    if (std::find(nodes.begin(), it, *it) != it) reader.fail("nodes", "names \"" + *it + "\" twice");
+    if (std::find(nodes.begin(), it, *it) != it)
+      reader.fail("nodes", "names \"" + *it + "\" twice");
 }
 
 double read_amount(const toml_reader& reader, const fault_traits& kind) {
@@ -58,7 +59,8 @@ double read_amount(const toml_reader& reader, const fault_traits& kind) {
     if (reader.has("amount")) reader.fail("amount", std::string{kind.name} + " takes no amount");
     return 0;
   }
-  if (!reader.has("amount")) reader.fail("amount", "missing; " + std::string{kind.name} + " needs one");
+  if (!reader.has("amount"))
+    reader.fail("amount", "missing; " + std::string{kind.name} + " needs one");
   return reader.number_or("amount", kind.amount_min, kind.amount_max, 0);
 }
 
@@ -73,12 +75,13 @@ fault read_fault(const toml_reader& reader) {
 }
 
 generator_options read_generator(const toml_reader& reader) {
-  reader.allow_only({"intensity", "length", "gap_min", "gap_max", "lasts_min", "lasts_max", "weights"});
+  reader.allow_only(
+      {"intensity", "length", "gap_min", "gap_max", "lasts_min", "lasts_max", "weights"});
   const auto level = reader.choice_or("intensity", {"calm", "rough", "brutal"}, "rough");
   generator_options generator{.level = level == "calm"    ? intensity::calm
-                            : level == "rough" ? intensity::rough
-                                             : intensity::brutal,
-                     .length = read_duration(reader, "length")};
+                                       : level == "rough" ? intensity::rough
+                                                          : intensity::brutal,
+                              .length = read_duration(reader, "length")};
   read_duration(reader, "gap_min", generator.gap_min);
   read_duration(reader, "gap_max", generator.gap_max);
   read_duration(reader, "lasts_min", generator.lasts_min);
@@ -143,7 +146,8 @@ std::string format_toml(const fault& f) {
 std::string format_toml(const generator_options& generator) {
   auto text = "\n[generate]\nintensity = " + toml_string(to_string(generator.level)) + "\n" +
               toml_line("length", generator.length) + toml_line("gap_min", generator.gap_min) +
-              toml_line("gap_max", generator.gap_max) + toml_line("lasts_min", generator.lasts_min) +
+              toml_line("gap_max", generator.gap_max) +
+              toml_line("lasts_min", generator.lasts_min) +
               toml_line("lasts_max", generator.lasts_max);
   if (generator.weights.empty()) return text;
   text += "\n[generate.weights]\n";

@@ -28,6 +28,7 @@
 /// Errors: invalid_config, one line naming file, line and key.
 
 #include <understudy/error.hpp>
+
 #include "runtime/simulation/faults/fault_plan.hpp"
 
 #include <string>

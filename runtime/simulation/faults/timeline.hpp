@@ -12,7 +12,7 @@
 namespace understudy::sim {
 
 struct timeline_entry {
-  duration time;       ///< virtual time
+  duration time;     ///< virtual time
   std::string node;  ///< empty: the simulation itself (faults, phases)
   severity level;
   std::string message;  ///< the log's name and its fields as name=value

@@ -31,7 +31,8 @@ void disk_image::heal() {
 
 void disk_image::lose_unsynced() {
   ++boot_id_;
-  const auto kept_count = pending_changes_.empty() ? 0 : random_.between(0, pending_changes_.size());
+  const auto kept_count =
+      pending_changes_.empty() ? 0 : random_.between(0, pending_changes_.size());
   for (std::size_t i = 0; i < kept_count; ++i) apply(durable_, pending_changes_[i]);
   remove_orphans();
   pending_changes_.clear();
@@ -187,7 +188,8 @@ void disk_image::apply(tree& entries, const directory_change& c) {
   if (c.content) return;
   // A directory takes along what is in it.
   const auto prefix = c.path + "/";
-  for (auto it = entries.lower_bound(prefix); it != entries.end() && it->first.starts_with(prefix);) {
+  for (auto it = entries.lower_bound(prefix);
+       it != entries.end() && it->first.starts_with(prefix);) {
     entries[c.to + "/" + it->first.substr(prefix.size())] = it->second;
     it = entries.erase(it);
   }
@@ -232,7 +234,8 @@ status disk_image::write(stored_file& f, std::uint64_t offset, std::span<const s
   const auto full = f.linked && end > old_size && end - old_size > free_bytes();
   const auto failed = random_.bernoulli(fail_writes_);
   if (full)
-    written_bytes = static_cast<std::size_t>(old_size + free_bytes() > offset ? old_size + free_bytes() - offset : 0);
+    written_bytes = static_cast<std::size_t>(
+        old_size + free_bytes() > offset ? old_size + free_bytes() - offset : 0);
   else if (failed)
     written_bytes = static_cast<std::size_t>(random_.between(0, bytes.size()));
   if (written_bytes > 0) f.write(offset, bytes.first(written_bytes));

@@ -112,7 +112,8 @@ class disk_port final : public understudy::disk {
     return disk->make_directory(normalize_path(directory));
   }
   status rename(const std::string& from, const std::string& to) override {
-    if (!is_inside_data_directory(from) || !is_inside_data_directory(to)) return outside_error(from);
+    if (!is_inside_data_directory(from) || !is_inside_data_directory(to))
+      return outside_error(from);
     auto* disk = access_->begin_operation();
     if (disk == nullptr) return power_lost_error();
     return disk->rename(normalize_path(from), normalize_path(to));

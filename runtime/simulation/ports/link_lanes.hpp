@@ -21,9 +21,9 @@ class link_lanes {
   /// that go to the same actor and may not overtake.
   frame_lane& lane_for(const frame& f, std::size_t small_max, duration now) {
     std::erase_if(in_flight_, [now](const auto& each) { return each.arrival <= now; });
-    const bool must_wait = !f.head().may_overtake && std::ranges::any_of(in_flight_, [&](auto& each) {
-      return each.to == f.head().to;
-    });
+    const bool must_wait =
+        !f.head().may_overtake &&
+        std::ranges::any_of(in_flight_, [&](auto& each) { return each.to == f.head().to; });
     return f.size() > small_max || must_wait ? large_ : small_;
   }
   bool is_large(const frame_lane& lane) const { return &lane == &large_; }

@@ -11,16 +11,20 @@ namespace {
 
 class busy_heartbeat_port final : public understudy::busy_heartbeat {
  public:
-  explicit busy_heartbeat_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
+  explicit busy_heartbeat_port(std::shared_ptr<incarnation> process)
+      : incarnation_(std::move(process)) {}
 
-  void set_incarnation(node_id node, std::uint64_t incarnation) override { known_incarnations_[node] = incarnation; }
+  void set_incarnation(node_id node, std::uint64_t incarnation) override {
+    known_incarnations_[node] = incarnation;
+  }
 
   time_point last_busy_at(node_id id) const override {
     const auto known = known_incarnations_.find(id);
     if (!incarnation_->alive || known == known_incarnations_.end()) return {};
     auto& sim = *incarnation_->sim;
     const auto* other = sim.find(id);
-    if (other == nullptr || !other->running() || sim.network().is_cut(other->index(), incarnation_->node_index))
+    if (other == nullptr || !other->running() ||
+        sim.network().is_cut(other->index(), incarnation_->node_index))
       return {};
     if (other->context()->incarnation != known->second) return {};
     const auto last_busy = other->last_busy_heartbeat();
@@ -34,7 +38,8 @@ class busy_heartbeat_port final : public understudy::busy_heartbeat {
 
 }  // namespace
 
-std::shared_ptr<understudy::busy_heartbeat> make_busy_heartbeat_port(std::shared_ptr<incarnation> process) {
+std::shared_ptr<understudy::busy_heartbeat> make_busy_heartbeat_port(
+    std::shared_ptr<incarnation> process) {
   return std::make_shared<busy_heartbeat_port>(std::move(process));
 }
 

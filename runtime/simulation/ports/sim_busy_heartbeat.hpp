@@ -10,6 +10,7 @@ namespace understudy::sim {
 
 class incarnation;
 
-std::shared_ptr<understudy::busy_heartbeat> make_busy_heartbeat_port(std::shared_ptr<incarnation> process);
+std::shared_ptr<understudy::busy_heartbeat> make_busy_heartbeat_port(
+    std::shared_ptr<incarnation> process);
 
 }  // namespace understudy::sim

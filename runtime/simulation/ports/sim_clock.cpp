@@ -17,7 +17,9 @@ class clock_port final : public understudy::clock {
  public:
   explicit clock_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
 
-  time_point now() const override { return incarnation_->alive ? incarnation_->clock->now() : incarnation_->died_at; }
+  time_point now() const override {
+    return incarnation_->alive ? incarnation_->clock->now() : incarnation_->died_at;
+  }
   std::int64_t wall_ms() const override {
     return incarnation_->alive ? incarnation_->clock->wall_ms() : wall_start_ms;
   }

@@ -30,7 +30,7 @@ using disk_backup = std::map<std::string, std::shared_ptr<const stored_file>>;
 struct disk_stats {
   std::uint64_t writes = 0;
   std::uint64_t syncs = 0;
-  std::uint64_t errors = 0;  ///< injected: write, sync, read, full
+  std::uint64_t errors = 0;       ///< injected: write, sync, read, full
   std::uint64_t torn_writes = 0;  ///< at power losses
 };
 

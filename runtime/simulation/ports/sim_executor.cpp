@@ -18,9 +18,9 @@ struct service_time {
 };
 // A synced append of the measured disk takes 150 to 200 us, one in fifty far longer.
 constexpr service_time service_times[lane_count] = {{microseconds{120}, microseconds{280}},
-                                                {microseconds{120}, microseconds{280}},
-                                                {microseconds{100}, microseconds{1500}},
-                                                {microseconds{100}, microseconds{3000}}};
+                                                    {microseconds{120}, microseconds{280}},
+                                                    {microseconds{100}, microseconds{1500}},
+                                                    {microseconds{100}, microseconds{3000}}};
 constexpr double slow_probability = 0.02;
 constexpr int slow_factor = 12;
 
@@ -32,8 +32,8 @@ std::uint64_t operations_before_crash(random_stream& random) {
 
 }  // namespace
 
-void executor_port::run(understudy::lane target_lane, std::function<void()> work, caf::actor receiver,
-                        task callback) {
+void executor_port::run(understudy::lane target_lane, std::function<void()> work,
+                        caf::actor receiver, task callback) {
   if (!incarnation_->alive) return;
   auto index = static_cast<std::size_t>(target_lane);
   auto& jobs = lanes_[index].jobs;
@@ -41,8 +41,8 @@ void executor_port::run(understudy::lane target_lane, std::function<void()> work
   if (jobs.size() == 1) start_job(index);
 }
 
-void executor_port::try_run_inline(understudy::lane target_lane, std::function<void()> work, caf::actor receiver,
-                              task callback) {
+void executor_port::try_run_inline(understudy::lane target_lane, std::function<void()> work,
+                                   caf::actor receiver, task callback) {
   if (!incarnation_->alive) return;
   const bool idle = lanes_[static_cast<std::size_t>(target_lane)].jobs.empty() && !image_.hanging();
   if (!idle || random_.bernoulli(0.5))
@@ -55,7 +55,8 @@ void executor_port::start_job(std::size_t lane_index) {
   auto length = random_.between(service_times[lane_index].min, service_times[lane_index].max);
   if (random_.bernoulli(slow_probability)) length *= slow_factor;
   auto slowed = static_cast<double>(length.count()) * image_.slowdown();
-  incarnation_->sim->schedule_disk_job(*incarnation_, lane_index, duration{static_cast<std::int64_t>(slowed)});
+  incarnation_->sim->schedule_disk_job(*incarnation_, lane_index,
+                                       duration{static_cast<std::int64_t>(slowed)});
 }
 
 void executor_port::finish_job(std::size_t lane_index) {

@@ -22,10 +22,11 @@ class executor_port final : public understudy::executor {
   executor_port(std::shared_ptr<incarnation> process, random_stream& random, disk_image& image)
       : incarnation_(std::move(process)), random_(random), image_(image) {}
 
-  void run(understudy::lane target_lane, std::function<void()> job, caf::actor receiver, task callback) override;
+  void run(understudy::lane target_lane, std::function<void()> job, caf::actor receiver,
+           task callback) override;
   /// At once half of the times that the lane is idle and the disk answers, else as run().
   void try_run_inline(understudy::lane target_lane, std::function<void()> job, caf::actor receiver,
-                 task callback) override;
+                      task callback) override;
 
   // -- for the world
   /// The first job of the lane ends now.

@@ -32,7 +32,8 @@ void sparse_bytes::resize(std::uint64_t size) {
 
 std::size_t sparse_bytes::read(std::uint64_t offset, std::span<std::byte> buffer) const {
   if (offset >= size_) return 0;
-  const auto count = static_cast<std::size_t>(std::min<std::uint64_t>(buffer.size(), size_ - offset));
+  const auto count =
+      static_cast<std::size_t>(std::min<std::uint64_t>(buffer.size(), size_ - offset));
   for (std::size_t done = 0; done < count;) {
     const auto position = offset + done;
     const auto in_page = static_cast<std::size_t>(position % page_bytes);

@@ -48,7 +48,7 @@ struct stored_file {
   sparse_bytes durable;
   sparse_bytes current;
   std::vector<change> pending;
-  bool linked = false;     ///< has a name, so that it counts as used space
+  bool linked = false;        ///< has a name, so that it counts as used space
   std::uint64_t file_id = 0;  ///< no other file has this number, a copy neither
 
   void write(std::uint64_t offset, std::span<const std::byte> bytes);

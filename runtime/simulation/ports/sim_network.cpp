@@ -1,7 +1,8 @@
 #include "runtime/simulation/ports/sim_network.hpp"
 
-#include "messages/wire.hpp"
 #include <understudy/actor.hpp>
+
+#include "messages/wire.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/ports/link_lanes.hpp"
 #include "runtime/simulation/world.hpp"
@@ -92,7 +93,7 @@ void sim_network::grow(std::size_t nodes) {
       }
       // Named by the nodes, so that a further node shifts no other link's chance.
       slot = std::make_unique<link>(world_.seeds().stream("link/" + world_.nodes()[from]->name() +
-                                                           "/" + world_.nodes()[to]->name()));
+                                                          "/" + world_.nodes()[to]->name()));
       slot->rules = defaults_;
     }
   }
@@ -276,17 +277,19 @@ errc sim_network::send(std::size_t from, node_id to, const frame& f) {
   return errc::none;
 }
 
-void sim_network::schedule_delivery(link& l, std::size_t from, std::size_t to, const frame& f, bool in_order) {
+void sim_network::schedule_delivery(link& l, std::size_t from, std::size_t to, const frame& f,
+                                    bool in_order) {
   const auto latency = travel_time(l, f, in_order);
   const auto damaged = l.random.bernoulli(with_burst(burst_kind::corrupt, l.rules.corrupt));
   l.inflight_bytes += f.size();
-  notify_observer(from, to, f, latency, damaged ? frame_event::outcome::damaged : frame_event::outcome::delivered);
-  world_.schedule_frame(static_cast<std::uint32_t>(from), static_cast<std::uint32_t>(to), latency, f,
-                        damaged);
+  notify_observer(from, to, f, latency,
+                  damaged ? frame_event::outcome::damaged : frame_event::outcome::delivered);
+  world_.schedule_frame(static_cast<std::uint32_t>(from), static_cast<std::uint32_t>(to), latency,
+                        f, damaged);
 }
 
-void sim_network::notify_observer(std::size_t from, std::size_t to, const frame& f, duration latency,
-                  frame_event::outcome result) const {
+void sim_network::notify_observer(std::size_t from, std::size_t to, const frame& f,
+                                  duration latency, frame_event::outcome result) const {
   if (!observer_) return;
   observer_({from, to, f.type(), f.size(), world_.now(), world_.now() + latency, result});
 }
@@ -299,7 +302,8 @@ duration sim_network::queueing_delay(const link& l, frame_lane& lane, std::size_
            duration{static_cast<std::int64_t>(seconds * 1e9)};
   };
   auto departure = now;
-  if (l.rules.bytes_per_second > 0) departure = departure_at_rate(static_cast<double>(l.rules.bytes_per_second));
+  if (l.rules.bytes_per_second > 0)
+    departure = departure_at_rate(static_cast<double>(l.rules.bytes_per_second));
   if (const auto rate = burst_amount(burst_kind::throttle); rate > 0) {
     const auto burst_end = bursts_[static_cast<std::size_t>(burst_kind::throttle)].until;
     departure = std::max(departure, std::min(departure_at_rate(rate), burst_end));
@@ -326,7 +330,8 @@ duration sim_network::propagation_delay(link& l) const {
 duration sim_network::travel_time(link& l, const frame& f, bool in_order) {
   const auto now = world_.now();
   const auto hold_threshold = burst_amount(burst_kind::hold_large);
-  auto& lane = l.lanes.lane_for(f, hold_threshold > 0 ? static_cast<std::size_t>(hold_threshold) : small_bytes_max, now);
+  auto& lane = l.lanes.lane_for(
+      f, hold_threshold > 0 ? static_cast<std::size_t>(hold_threshold) : small_bytes_max, now);
   const auto departure = now + queueing_delay(l, lane, f.size());
   // What leaves its order falls behind frames sent up to a few delays later.
   const auto factor = in_order ? 1 : static_cast<int>(l.random.between(1, 4));

@@ -5,11 +5,11 @@
 /// bytes with their wire header are damaged and go through wire_reader, so that it is the
 /// checksum that must catch it.
 /// Order: as over links, frames arrive in the order sent, but for the fraction that reorder() lets
-/// go, and for those that pass a large one (runtime/net/links/frame_stager.hpp). A frame on its way arrives at whichever incarnation of the receiver is
-/// up then; what a crashed node had sent still arrives.
-/// A cut loses frames silently, also those on their way. To a node that is down send() answers
-/// unreachable, beyond 64 MiB on their way overloaded.
-/// Rules stay until they are set anew or healed; bursts come on top and end by themselves.
+/// go, and for those that pass a large one (runtime/net/links/frame_stager.hpp). A frame on its way
+/// arrives at whichever incarnation of the receiver is up then; what a crashed node had sent still
+/// arrives. A cut loses frames silently, also those on their way. To a node that is down send()
+/// answers unreachable, beyond 64 MiB on their way overloaded. Rules stay until they are set anew
+/// or healed; bursts come on top and end by themselves.
 
 #include "messages/frame.hpp"
 #include "runtime/node/context.hpp"
@@ -49,10 +49,10 @@ struct link_stats {
   std::uint64_t cut = 0;
   std::uint64_t duplicated = 0;
   std::uint64_t corrupted = 0;  ///< damaged on arrival: every one is in `caught`, or the run fails
-  std::uint64_t corruption_detected = 0;     ///< refused by checksum or decoder
+  std::uint64_t corruption_detected = 0;  ///< refused by checksum or decoder
   std::uint64_t receiver_down = 0;
   std::uint64_t no_receiver = 0;  ///< no actor under the key
-  std::uint64_t rejected = 0;      ///< overloaded or unreachable at send()
+  std::uint64_t rejected = 0;     ///< overloaded or unreachable at send()
 
   link_stats& operator+=(const link_stats& other);
 };
@@ -110,7 +110,7 @@ class sim_network {
     duplicate,
     reorder,
     corrupt,
-    throttle,  ///< bytes a second; what waits at its end leaves at once
+    throttle,    ///< bytes a second; what waits at its end leaves at once
     hold_large,  ///< frames of more bytes count as large, and wait until its end
   };
   static constexpr std::size_t burst_kind_count = 9;
@@ -148,7 +148,7 @@ class sim_network {
   bool is_cut(const link& l) const;
   void schedule_delivery(link& l, std::size_t from, std::size_t to, const frame& f, bool in_order);
   void notify_observer(std::size_t from, std::size_t to, const frame& f, duration latency,
-            frame_event::outcome result) const;
+                       frame_event::outcome result) const;
   duration travel_time(link& l, const frame& f, bool in_order);
   duration queueing_delay(const link& l, frame_lane& lane, std::size_t bytes) const;
   duration propagation_delay(link& l) const;

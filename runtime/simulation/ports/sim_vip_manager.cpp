@@ -23,7 +23,10 @@ const std::vector<ip_prefix>& simulated_addresses() {
 class sim_vip_manager final : public vip_manager {
  public:
   sim_vip_manager(vip_tracker& tracker, const node_ptr& node)
-      : tracker_(tracker), node_(node->name), incarnation_(node->incarnation), ports_(node->ports) {}
+      : tracker_(tracker),
+        node_(node->name),
+        incarnation_(node->incarnation),
+        ports_(node->ports) {}
 
   void watch(caf::actor watcher, event_callback f) override {
     watcher_ = std::move(watcher);
@@ -66,7 +69,8 @@ class sim_vip_manager final : public vip_manager {
   void probe(duration wait, caf::actor receiver, probe_callback callback) override {
     ports_.clock->after(wait, std::move(receiver), task{[this, callback = std::move(callback)] {
                           std::vector<hardware_address> found;
-                          if (tracker_.conflicting_host) found.push_back(*tracker_.conflicting_host);
+                          if (tracker_.conflicting_host)
+                            found.push_back(*tracker_.conflicting_host);
                           callback(found);
                         }});
   }
@@ -144,7 +148,8 @@ std::vector<vip_tracker::overlap> vip_tracker::overlaps() const {
   for (const auto& first : holds_)
     for (const auto& second : holds_) {
       if (first.node >= second.node) continue;
-      const auto length = std::min({first.to, second.to, now()}) - std::max(first.from, second.from);
+      const auto length =
+          std::min({first.to, second.to, now()}) - std::max(first.from, second.from);
       if (length > duration{0}) sums[{first.node, second.node}] += length;
     }
   std::vector<overlap> found;

@@ -17,8 +17,9 @@
 /// in memory, and the log tries again by itself. So who sees full() stops appending.
 /// Source: Ongaro's thesis 3.5, 3.8; segments as LogCabin and Kafka keep them.
 
-#include "messages/ids.hpp"
 #include <understudy/error.hpp>
+
+#include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
 #include "runtime/ports/disk.hpp"
 #include "runtime/ports/executor.hpp"

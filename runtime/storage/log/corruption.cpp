@@ -11,7 +11,8 @@ status quarantine_directory(disk& storage, const std::string& directory) {
   if (!old_files) return old_files.error();
   for (const auto& file : *old_files)
     if (auto removed = storage.remove(quarantine_path + "/" + file); !removed) return removed;
-  if (auto removed = storage.remove(quarantine_path); !removed && removed.error().code != errc::not_found)
+  if (auto removed = storage.remove(quarantine_path);
+      !removed && removed.error().code != errc::not_found)
     return removed;
   auto moved = storage.rename(directory, quarantine_path);
   if (!moved && moved.error().code != errc::not_found) return moved;
@@ -19,8 +20,8 @@ status quarantine_directory(disk& storage, const std::string& directory) {
 }
 
 result<std::optional<std::vector<entry_bytes>>> salvage_entries(disk& storage,
-                                                                 const std::string& directory,
-                                                                 std::size_t segment_position) {
+                                                                const std::string& directory,
+                                                                std::size_t segment_position) {
   auto files = list_segments(storage, directory);
   if (!files) return files.error();
   if (segment_position >= files->size()) return std::optional<std::vector<entry_bytes>>{};

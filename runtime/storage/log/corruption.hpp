@@ -5,8 +5,8 @@
 /// Damage counts only when it is found twice at the same place. A memory or a bus that errs now and
 /// then is no reason to give up what the disk holds.
 
-#include "runtime/storage/log/change_log.hpp"
 #include "runtime/ports/disk.hpp"
+#include "runtime/storage/log/change_log.hpp"
 
 #include <optional>
 #include <string>
@@ -38,7 +38,7 @@ status quarantine_directory(disk& storage, const std::string& directory);
 /// The entries in a file of a damaged log that can still be read, in their order. `which`: of the
 /// log's files, 0 is the oldest; nullopt: there are no more.
 result<std::optional<std::vector<entry_bytes>>> salvage_entries(disk& storage,
-                                                                 const std::string& directory,
-                                                                 std::size_t segment_position);
+                                                                const std::string& directory,
+                                                                std::size_t segment_position);
 
 }  // namespace understudy

@@ -46,7 +46,8 @@ std::vector<log_entry> entry_cache::read(log_index first, std::size_t bytes_max)
   std::vector<log_entry> entries;
   if (!contains(first)) return entries;
   std::size_t bytes = 0;
-  for (auto position = first.value - entries_.front().index.value; position < entries_.size(); ++position) {
+  for (auto position = first.value - entries_.front().index.value; position < entries_.size();
+       ++position) {
     bytes += entries_[position].bytes->size();
     if (bytes > bytes_max && !entries.empty()) break;
     entries.push_back(entries_[position]);

@@ -96,7 +96,7 @@ entry_location entry_locations::at(log_index index) const {
 }
 
 std::vector<std::uint64_t> entry_locations::segment_offsets(log_index first,
-                                                    std::uint64_t bytes_max) const {
+                                                            std::uint64_t bytes_max) const {
   auto run = run_of(first);
   auto end = std::next(run) == runs_.end() ? last().next() : std::next(run)->first;
   auto start = offset_of(first);

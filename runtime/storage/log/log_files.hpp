@@ -6,6 +6,7 @@
 /// opens the directory anew is alone with it.
 
 #include <understudy/error.hpp>
+
 #include "runtime/ports/disk.hpp"
 
 #include <memory>

@@ -26,7 +26,8 @@ log_record to_record(const pending_record& pending) {
 
 /// Written from where it lies: a copy of it would cost more than a write of its own.
 bool is_large(const pending_record& record) {
-  return record.bytes && record.bytes->size() >= large_payload_bytes && record.bytes->size() % 8 == 0;
+  return record.bytes && record.bytes->size() >= large_payload_bytes &&
+         record.bytes->size() % 8 == 0;
 }
 
 status sync_segment(log_files& files, file& target) {
@@ -40,7 +41,9 @@ status sync_segment(log_files& files, file& target) {
 
 log_entry to_entry(const log_record& record) {
   const auto* bytes = reinterpret_cast<const char*>(record.payload.data());
-  return {{record.index}, record.epoch, std::make_shared<const std::string>(bytes, record.payload.size())};
+  return {{record.index},
+          record.epoch,
+          std::make_shared<const std::string>(bytes, record.payload.size())};
 }
 
 std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std::string directory) {

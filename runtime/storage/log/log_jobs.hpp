@@ -37,7 +37,8 @@ struct pending_record {
 /// buffers.
 struct write_job {
   std::shared_ptr<log_files> files;
-  std::shared_ptr<file> previous_segment;  ///< to be synced before: the segment that is full, or null
+  std::shared_ptr<file>
+      previous_segment;  ///< to be synced before: the segment that is full, or null
   std::shared_ptr<file> target;
   bool sync = true;
   std::uint64_t seed = 0;
@@ -53,7 +54,7 @@ struct write_job {
   void encode();
   status write();
 
-  std::vector<std::byte> buffer_;                  ///< all but large payloads
+  std::vector<std::byte> buffer_;                   ///< all but large payloads
   std::vector<std::span<const std::byte>> slices_;  ///< of the group, one after another
 };
 

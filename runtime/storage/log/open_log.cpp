@@ -19,9 +19,11 @@ bool same_content(const recovered_log& first, const recovered_log& second) {
 /// wrongly must not cut the log.
 result<recovered_log> scan_and_verify(const log_files& files, unsynced_tail tail_state) {
   auto recovered = scan_log(*files.storage, files.directory, tail_state);
-  if (!recovered || (tail_state != unsynced_tail::lost && !recovered->has_torn_tail)) return recovered;
+  if (!recovered || (tail_state != unsynced_tail::lost && !recovered->has_torn_tail))
+    return recovered;
   auto rescanned = scan_log(*files.storage, files.directory, tail_state);
-  if (rescanned && !same_content(*recovered, *rescanned)) return inconsistent_reads_error(files.directory);
+  if (rescanned && !same_content(*recovered, *rescanned))
+    return inconsistent_reads_error(files.directory);
   return rescanned;
 }
 
@@ -33,10 +35,12 @@ result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> sto
                                                        std::string directory, log_options options) {
   // From here on no job of a former log of this directory touches it.
   auto files = acquire_directory(std::move(storage), std::move(directory));
-  if (auto created = make_log_directory(*files->storage, files->directory); !created) return created.error();
+  if (auto created = make_log_directory(*files->storage, files->directory); !created)
+    return created.error();
   auto recovered = scan_and_verify(*files, options.tail_state);
   if (!recovered) return recovered.error();
-  if (auto repaired = repair_log(*files->storage, files->directory, *recovered, options.tail_state); !repaired)
+  if (auto repaired = repair_log(*files->storage, files->directory, *recovered, options.tail_state);
+      !repaired)
     return repaired.error();
   auto log =
       std::make_unique<segmented_log>(std::move(files), std::move(jobs), std::move(time), options);

@@ -10,7 +10,8 @@ namespace understudy {
 namespace {
 
 constexpr std::uint64_t segment_magic = 0x474f4c5453444e55;  // "UNDSTLOG"
-constexpr std::uint64_t offset_multiplier = 0x9e3779b97f4a7c15;         // odd: distinct offsets stay distinct
+constexpr std::uint64_t offset_multiplier =
+    0x9e3779b97f4a7c15;  // odd: distinct offsets stay distinct
 
 template <class Number>
 void store_le(std::byte* to, Number value) {
@@ -26,8 +27,8 @@ Number load_le(const std::byte* from) {
 }
 
 std::uint32_t header_checksum(const std::byte* header, std::uint64_t seed, std::uint64_t offset) {
-  return static_cast<std::uint32_t>(
-      XXH3_64bits_withSeed(header + 4, record_header_bytes - 4, seed ^ (offset * offset_multiplier)));
+  return static_cast<std::uint32_t>(XXH3_64bits_withSeed(header + 4, record_header_bytes - 4,
+                                                         seed ^ (offset * offset_multiplier)));
 }
 
 std::uint64_t payload_hash(const std::byte* payload, std::size_t length) {

@@ -1,8 +1,8 @@
 #include "runtime/storage/log/recovery.hpp"
 
-#include "runtime/storage/log/corruption.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>
 
@@ -42,13 +42,14 @@ class log_builder {
       return done{};
     }
     if (log_index{record.index} == log_.epochs.last()) return done{};
-    return failure{errc::corrupted, "the segment continues after entry " + std::to_string(record.index) +
-                                        ", but the last one before it is " +
-                                        to_string(log_.epochs.last())};
+    return failure{errc::corrupted,
+                   "the segment continues after entry " + std::to_string(record.index) +
+                       ", but the last one before it is " + to_string(log_.epochs.last())};
   }
 
   status add_entry(const log_record& record, const entry_location& location) {
-    if (log_index{record.index} != log_.epochs.last().next() || record.epoch < log_.epochs.last_epoch())
+    if (log_index{record.index} != log_.epochs.last().next() ||
+        record.epoch < log_.epochs.last_epoch())
       return failure{errc::corrupted, "entry " + std::to_string(record.index) + " of epoch " +
                                           to_string(record.epoch) + " follows entry " +
                                           to_string(log_.epochs.last()) + " of epoch " +
@@ -66,7 +67,8 @@ status check_chain(const recovered_log& log, const std::string& directory,
                    const scanned_segment& next) {
   if (log.segments.empty()) {
     // Compaction removes whole files: one with a smaller number that holds no log is damaged.
-    if (log.unused_segments.empty() || log.unused_segments.front().number == next.header.number) return done{};
+    if (log.unused_segments.empty() || log.unused_segments.front().number == next.header.number)
+      return done{};
     return failure{errc::corrupted, path_in(directory, log.unused_segments.front()) +
                                         ": offset 0: the segment's header is damaged"};
   }
@@ -99,7 +101,8 @@ result<file_bytes> read_segment(disk& storage, const std::string& path, std::uin
   return bytes;
 }
 
-result<recovered_log> scan_log(disk& storage, const std::string& directory, unsynced_tail tail_state) {
+result<recovered_log> scan_log(disk& storage, const std::string& directory,
+                               unsynced_tail tail_state) {
   auto names = list_segments(storage, directory);
   if (!names) return names.error();
   recovered_log log;
@@ -155,11 +158,12 @@ namespace {
 /// Only records whose checksums are right are written back. Otherwise a bit that was read wrongly
 /// once would be wrong for good.
 bool verify_records(std::span<const std::byte> bytes, const recovered_segment& segment,
-                  std::uint64_t from) {
+                    std::uint64_t from) {
   const auto seed = segment.name.seed();
   auto offset = from;
   while (offset < segment.content.end) {
-    const auto record = decode_record(bytes.subspan(static_cast<std::size_t>(offset - from)), seed, offset);
+    const auto record =
+        decode_record(bytes.subspan(static_cast<std::size_t>(offset - from)), seed, offset);
     if (!record) return false;
     offset += record->total_bytes();
   }
@@ -169,7 +173,8 @@ bool verify_records(std::span<const std::byte> bytes, const recovered_segment& s
 status rewrite_tail(disk& storage, const std::string& path, const recovered_segment& segment,
                     std::uint64_t from) {
   const auto& content = segment.content;
-  coverage_mark(content.dirty_end > content.end ? coverage_point::torn_tail : coverage_point::tail_rewritten);
+  coverage_mark(content.dirty_end > content.end ? coverage_point::torn_tail
+                                                : coverage_point::tail_rewritten);
   auto opened = storage.open(path, open_mode::read_write);
   if (!opened) return opened.error();
   std::vector<std::byte> tail(static_cast<std::size_t>(content.dirty_end - from));

@@ -27,9 +27,9 @@ namespace understudy {
 struct scanned_segment {
   bool has_header = false;  ///< it has a valid header record
   segment_header header;
-  std::uint64_t end = 0;         ///< of its last valid record
+  std::uint64_t end = 0;                ///< of its last valid record
   std::uint64_t last_group_offset = 0;  ///< where the newest valid group begins
-  std::uint64_t dirty_end = 0;   ///< after it there are only zeros; more than `end`: a torn tail
+  std::uint64_t dirty_end = 0;  ///< after it there are only zeros; more than `end`: a torn tail
 };
 
 /// Called with each valid record, the header's first, and its offset in the file.

@@ -94,7 +94,8 @@ status make_log_directory(disk& storage, const std::string& directory) {
 }
 
 result<segment_file> create_segment(disk& storage, const std::string& directory,
-                                  const segment_name& name, std::uint64_t bytes, preallocation mode) {
+                                    const segment_name& name, std::uint64_t bytes,
+                                    preallocation mode) {
   auto path = path_in(directory, name);
   auto opened = storage.open(path, open_mode::create);
   if (!opened) return opened.error();
@@ -117,7 +118,8 @@ status extend_segment(segment_file& segment, std::uint64_t bytes, preallocation 
 
 std::uint32_t file_id_of(const file& handle) {
   const auto identity = handle.birth_time();
-  return identity == 0 ? 0 : static_cast<std::uint32_t>(XXH3_64bits(&identity, sizeof identity)) | 1;
+  return identity == 0 ? 0
+                       : static_cast<std::uint32_t>(XXH3_64bits(&identity, sizeof identity)) | 1;
 }
 
 bool is_copy(const file& handle, std::uint32_t recorded_id) {

@@ -55,7 +55,8 @@ enum class preallocation : unsigned char { zeroed, reserved };
 
 /// Makes and reserves a segment; its name is durable on return.
 result<segment_file> create_segment(disk& storage, const std::string& directory,
-                                  const segment_name& name, std::uint64_t bytes, preallocation mode);
+                                    const segment_name& name, std::uint64_t bytes,
+                                    preallocation mode);
 /// Reserves more space in a segment that holds no record yet.
 status extend_segment(segment_file& segment, std::uint64_t bytes, preallocation mode);
 

@@ -1,5 +1,5 @@
-#include "runtime/storage/log/recovery.hpp"
 #include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/recovery.hpp"
 
 #include <algorithm>
 #include <array>
@@ -37,7 +37,7 @@ std::optional<record_header> next_record(std::span<const std::byte> bytes, std::
 /// A group that begins after `end` was written only after everything before it was synced, or is
 /// as readable as that.
 bool has_later_group(std::span<const std::byte> bytes, std::uint64_t seed, std::uint64_t end,
-                         std::uint64_t dirty_end) {
+                     std::uint64_t dirty_end) {
   for (auto offset = end + 8; offset < dirty_end; offset += 8) {
     auto header = decode_record(bytes.subspan(offset), seed, offset);
     if (header && header->group_offset > end) return true;
@@ -75,7 +75,8 @@ result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const seg
     scanned.end += next->total_bytes();
   }
   scanned.dirty_end = std::max(scanned.end, end_of_content(bytes));
-  if (tail_state != unsynced_tail::lost && has_later_group(bytes, seed, scanned.end, scanned.dirty_end))
+  if (tail_state != unsynced_tail::lost &&
+      has_later_group(bytes, seed, scanned.end, scanned.dirty_end))
     return corrupted_at(path, scanned.end, "a damaged record is followed by later ones");
   return scanned;
 }

@@ -1,8 +1,8 @@
 #include "runtime/storage/log/segmented_log.hpp"
 
+#include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/coverage.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -29,7 +29,8 @@ result<log_index> replay_segment(const replay_source& segment, const entry_locat
   const auto start = locations.at(index).offset;
   auto bytes = read_segment(*segment.files.storage, path, start, segment.end);
   if (!bytes) return bytes.error();
-  for (; index <= last && locations.at(index).segment == segment.name.number; index = index.next()) {
+  for (; index <= last && locations.at(index).segment == segment.name.number;
+       index = index.next()) {
     const auto offset = locations.at(index).offset;
     if (offset - start > bytes->view().size())
       return failure{errc::io_failed, path + ": became shorter while it was read"};
@@ -70,7 +71,8 @@ segmented_log::segmented_log(std::shared_ptr<log_files> files, std::shared_ptr<e
   write_job_->files = files_;
   sync_job_->files = files_;
   preallocate_job_->files = files_;
-  preallocate_job_->mode = options_.sync_interval > duration{0} ? preallocation::reserved : preallocation::zeroed;
+  preallocate_job_->mode =
+      options_.sync_interval > duration{0} ? preallocation::reserved : preallocation::zeroed;
   remove_job_->files = files_;
 }
 
@@ -91,14 +93,16 @@ status segmented_log::start(recovered_log recovered) {
   }
   if (recovered.segments.empty()) return done{};
   const auto& newest = recovered.segments.back();
-  auto opened = files_->storage->open(path_in(files_->directory, newest.name), open_mode::read_write);
+  auto opened =
+      files_->storage->open(path_in(files_->directory, newest.name), open_mode::read_write);
   if (!opened) return opened.error();
   sealed_bytes_ -= newest.size;
   current_ = segment_file{newest.name, std::shared_ptr<file>{std::move(*opened)}, newest.size};
   current_end_ = newest.content.end;
   // A segment's header identifies the file that the header was written to. If this file is a copy,
   // continue in a new segment, so that a later restart can detect the next copy.
-  if (newest.content.header.file_id != file_id_of(*current_->handle)) current_->capacity = current_end_;
+  if (newest.content.header.file_id != file_id_of(*current_->handle))
+    current_->capacity = current_end_;
   return done{};
 }
 
@@ -140,7 +144,8 @@ void segmented_log::attach(caf::actor owner, callbacks handlers) {
 }
 
 std::uint64_t segmented_log::disk_bytes() const {
-  return sealed_bytes_ + (current_ ? segments_.back().bytes : 0) + (next_segment_ ? next_segment_->capacity : 0);
+  return sealed_bytes_ + (current_ ? segments_.back().bytes : 0) +
+         (next_segment_ ? next_segment_->capacity : 0);
 }
 
 void segmented_log::append(log_entry entry, log_index commit) {
@@ -181,7 +186,8 @@ void segmented_log::reset_after(log_index last, understudy::epoch epoch) {
   cache_.clear();
   durable_ = synced_ = writing_up_to_ = syncing_up_to_ = last;  // as durable as the snapshot is
   commit_ = std::max(commit_, last);
-  std::erase_if(pending_, [](const pending_record& record) { return record.kind != record_kind::vote; });
+  std::erase_if(pending_,
+                [](const pending_record& record) { return record.kind != record_kind::vote; });
   enqueue(record_kind::reset, last.value, epoch, last);
   last_truncation_ = last_operation_;
   write_next_group();
@@ -198,7 +204,8 @@ void segmented_log::compact(log_index up_to, const log_retention& retention) {
   while (segments_.size() > 1) {
     const auto& oldest = segments_.front();
     const auto end = locations_.first_after_segment(oldest.name.number).previous();
-    const bool retained = bytes - oldest.bytes < retention.bytes && now - oldest.filled_at < retention.age;
+    const bool retained =
+        bytes - oldest.bytes < retention.bytes && now - oldest.filled_at < retention.age;
     if (end > up_to || retained) break;
     compacted_through = std::max(compacted_through, end);
     bytes -= oldest.bytes;
@@ -214,7 +221,8 @@ void segmented_log::compact(log_index up_to, const log_retention& retention) {
 
 void segmented_log::store_vote(understudy::vote new_vote, std::function<void()> callback) {
   ensure(new_vote.epoch >= vote_.epoch, new_vote.epoch.value, vote_.epoch.value);
-  ensure(new_vote.epoch > vote_.epoch || vote_.candidate.is_none() || new_vote.candidate == vote_.candidate,
+  ensure(new_vote.epoch > vote_.epoch || vote_.candidate.is_none() ||
+             new_vote.candidate == vote_.candidate,
          new_vote.epoch.value, new_vote.candidate.value, vote_.candidate.value);
   vote_ = new_vote;
   if (mutant(bug::vote_not_durable)) return callback ? callback() : void();
@@ -223,8 +231,8 @@ void segmented_log::store_vote(understudy::vote new_vote, std::function<void()> 
   write_next_group();
 }
 
-void segmented_log::enqueue(record_kind kind, std::uint64_t index, understudy::epoch epoch, log_index commit,
-                         entry_bytes bytes) {
+void segmented_log::enqueue(record_kind kind, std::uint64_t index, understudy::epoch epoch,
+                            log_index commit, entry_bytes bytes) {
   if (failure_) return;
   pending_.push_back({kind, index, epoch, commit, std::move(bytes), ++last_operation_});
 }
@@ -255,9 +263,9 @@ void segmented_log::read(log_index first, std::size_t bytes_max,
     work = [job] { job->run(); };
   }
   executor_->run(lane::bulk, std::move(work), attachment_->owner,
-             bind_to_owner([job, callback = std::move(callback)](segmented_log& log) {
-               callback(log.drop_truncated(std::move(job->outcome)));
-             }));
+                 bind_to_owner([job, callback = std::move(callback)](segmented_log& log) {
+                   callback(log.drop_truncated(std::move(job->outcome)));
+                 }));
 }
 
 segmented_log::read_result segmented_log::drop_truncated(read_result read) const {
@@ -320,7 +328,8 @@ bool segmented_log::fits(std::uint64_t bytes) const {
 bool segmented_log::has_room(std::uint64_t bytes) const {
   if (!full_) return true;
   for (const auto& queued : pending_) bytes += queued.disk_bytes();
-  constexpr std::uint64_t vote_reserve_bytes = 4096;  // bytes reserved for votes while the disk is full
+  constexpr std::uint64_t vote_reserve_bytes =
+      4096;  // bytes reserved for votes while the disk is full
   return fits(bytes + vote_reserve_bytes);
 }
 
@@ -333,7 +342,7 @@ void segmented_log::roll_segment() {
   }
   segments_.push_back({next_segment_->name, next_segment_->capacity, {}});
   write_job_->header = segment_header{next_segment_->name.number, current_end_, grouped_vote_.epoch,
-                                  grouped_vote_.candidate};
+                                      grouped_vote_.candidate};
   current_ = std::move(*next_segment_);
   next_segment_.reset();
   current_end_ = 0;
@@ -348,15 +357,15 @@ void segmented_log::form_group() {
   write_job_->bytes = current_end_ - write_job_->offset;
   write_job_->sync = must_sync();
   writing_up_to_ = std::max(std::min(locations_.last(), last_index_surviving_truncation()),
-                              epochs_.first().previous());
+                            epochs_.first().previous());
   writing_ = true;
 }
 
 void segmented_log::take_pending_records() {
   auto end = current_end_;
   if (end == 0 && !pending_.empty()) {
-    write_job_->records.push_back(
-        {record_kind::segment, locations_.last().value, grouped_epoch_, grouped_commit_, nullptr, 0});
+    write_job_->records.push_back({record_kind::segment, locations_.last().value, grouped_epoch_,
+                                   grouped_commit_, nullptr, 0});
     end += segment_header_bytes;
   }
   while (!pending_.empty()) {
@@ -386,10 +395,10 @@ bool segmented_log::must_sync() const {
 void segmented_log::schedule_sync() {
   if (std::exchange(sync_timer_armed_, true)) return;
   clock_->after(options_.sync_interval, attachment_->owner, bind_to_owner([](segmented_log& log) {
-                 log.sync_timer_armed_ = false;
-                 log.sync_due_ = log.has_unsynced_data_;
-                 log.sync_if_due();
-               }));
+                  log.sync_timer_armed_ = false;
+                  log.sync_due_ = log.has_unsynced_data_;
+                  log.sync_if_due();
+                }));
 }
 
 /// Starts the interval sync if one is due. Waits for a running write, because that write may have
@@ -513,7 +522,8 @@ void segmented_log::on_prepare_done() {
     full_ = false;
     return write_next_group();
   }
-  if (preallocate_job_->outcome.error().code != errc::disk_full) return fail(preallocate_job_->outcome.error());
+  if (preallocate_job_->outcome.error().code != errc::disk_full)
+    return fail(preallocate_job_->outcome.error());
   full_ = true;
   schedule_preallocation_retry();
 }
@@ -521,9 +531,9 @@ void segmented_log::on_prepare_done() {
 void segmented_log::schedule_preallocation_retry() {
   retry_scheduled_ = true;
   clock_->after(disk_full_retry_interval, attachment_->owner, bind_to_owner([](segmented_log& log) {
-                 log.retry_scheduled_ = false;
-                 log.preallocate_segment();
-               }));
+                  log.retry_scheduled_ = false;
+                  log.preallocate_segment();
+                }));
 }
 
 void segmented_log::remove_obsolete_segments() {

@@ -45,7 +45,9 @@ class segmented_log final : public change_log {
   log_index first_index() const override { return epochs_.first(); }
   log_index last_index() const override { return epochs_.last(); }
   understudy::epoch last_epoch() const override { return epochs_.last_epoch(); }
-  std::optional<understudy::epoch> epoch_at(log_index index) const override { return epochs_.at(index); }
+  std::optional<understudy::epoch> epoch_at(log_index index) const override {
+    return epochs_.at(index);
+  }
   log_index durable_index() const override { return durable_; }
   log_index synced_index() const override { return synced_; }
   understudy::vote vote() const override { return vote_; }
@@ -92,8 +94,8 @@ class segmented_log final : public change_log {
       if (auto* log = attached->log.load(std::memory_order_acquire)) f(*log);
     }};
   }
-  void enqueue(record_kind kind, std::uint64_t index, understudy::epoch epoch, log_index commit = {},
-            entry_bytes bytes = {});
+  void enqueue(record_kind kind, std::uint64_t index, understudy::epoch epoch,
+               log_index commit = {}, entry_bytes bytes = {});
 
   void write_next_group();
   bool fits(std::uint64_t bytes) const;
@@ -122,9 +124,9 @@ class segmented_log final : public change_log {
   std::shared_ptr<clock> clock_;
   log_options options_;
   std::shared_ptr<attachment> attachment_;  ///< null before the first attach()
-  task write_done_task_;                   ///< created once per owner, reused for every group
+  task write_done_task_;                    ///< created once per owner, reused for every group
 
-  entry_epochs epochs_;  ///< of all appended entries
+  entry_epochs epochs_;        ///< of all appended entries
   entry_locations locations_;  ///< of the entries that were assigned to a group
   entry_cache cache_;
   understudy::vote vote_{};
@@ -135,7 +137,7 @@ class segmented_log final : public change_log {
   bool full_ = false;
 
   std::deque<used_segment> segments_;  ///< by number, the current one last
-  std::uint64_t sealed_bytes_ = 0;      ///< size of all but the current one
+  std::uint64_t sealed_bytes_ = 0;     ///< size of all but the current one
   std::optional<segment_file> current_;
   std::uint64_t current_end_ = 0;
   std::optional<segment_file> next_segment_;  ///< preallocated and still empty
@@ -144,14 +146,14 @@ class segmented_log final : public change_log {
 
   std::deque<pending_record> pending_;
   std::uint64_t last_operation_ = 0;          ///< number of the last requested operation
-  std::uint64_t operations_grouped_ = 0;  ///< last operation that was assigned to a group
-  std::uint64_t last_durable_operation_ = 0;     ///< last operation that was written
-  std::uint64_t last_truncation_ = 0;     ///< last operation that removed entries
+  std::uint64_t operations_grouped_ = 0;      ///< last operation that was assigned to a group
+  std::uint64_t last_durable_operation_ = 0;  ///< last operation that was written
+  std::uint64_t last_truncation_ = 0;         ///< last operation that removed entries
   std::deque<pending_vote> pending_votes_;
   understudy::vote grouped_vote_{};  ///< last grouped vote, for the next segment's header
   log_index grouped_commit_;
   understudy::epoch grouped_epoch_;  ///< of the entry places_.last()
-  bool has_unsynced_data_ = false;    ///< written records exist for which no sync has started
+  bool has_unsynced_data_ = false;   ///< written records exist for which no sync has started
   bool sync_timer_armed_ = false;
   bool sync_due_ = false;  ///< the sync starts once no write or sync is running
   bool syncing_ = false;

@@ -1,10 +1,11 @@
 #include "runtime/storage/loss_journal/conflict_list.hpp"
 
+#include <understudy/record.hpp>
+
 #include "messages/frame.hpp"
 #include "messages/text.hpp"
-#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/ports/whole_file.hpp"
-#include <understudy/record.hpp>
+#include "runtime/storage/log/segment_files.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -49,7 +50,8 @@ std::vector<conflict_list::record> conflict_counter::top_records(
   return records;
 }
 
-status write_conflict_list(disk& storage, const std::string& directory, const conflict_list& conflicts) {
+status write_conflict_list(disk& storage, const std::string& directory,
+                           const conflict_list& conflicts) {
   if (conflicts.empty()) {
     const auto removed = storage.remove(conflict_list_path(directory));
     return removed || removed.error().code == errc::not_found ? status{done{}} : removed;
@@ -81,8 +83,10 @@ result<conflict_list> read_conflict_list(disk& storage, const std::string& direc
     capnp::FlatArrayMessageReader reader{as_words(*bytes),
                                          reader_options(bytes->size() / sizeof(capnp::word))};
     const auto list = reader.getRoot<message::ConflictList>();
-    conflict_list conflicts{list.getUnresolvedCount(), {}, std::string{text_of(list.getResolvedVector())}};
-    if (checksum_of(conflicts.resolved_vector) != list.getResolvedVectorHash()) conflicts.resolved_vector.clear();
+    conflict_list conflicts{
+        list.getUnresolvedCount(), {}, std::string{text_of(list.getResolvedVector())}};
+    if (checksum_of(conflicts.resolved_vector) != list.getResolvedVectorHash())
+      conflicts.resolved_vector.clear();
     for (const auto each : list.getRecords())
       conflicts.records.push_back(
           {std::string{text_of(each.getKey())}, each.getConflicts(), each.getUnresolved()});

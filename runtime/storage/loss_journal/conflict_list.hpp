@@ -6,6 +6,7 @@
 /// `losses` finds it. Bounded: of many records those with few conflicts are forgotten.
 
 #include <understudy/error.hpp>
+
 #include "runtime/ports/disk.hpp"
 
 #include <cstddef>
@@ -21,10 +22,10 @@ struct conflict_list {
   struct record {
     std::string key;
     std::uint64_t conflicts = 0;  ///< at least
-    bool unresolved = false;       ///< it is not decided yet whose writes are lost
+    bool unresolved = false;      ///< it is not decided yet whose writes are lost
   };
   std::uint64_t unresolved_count = 0;  ///< all such records
-  std::vector<record> records;  ///< with the most conflicts, these first
+  std::vector<record> records;         ///< with the most conflicts, these first
   /// For the replica itself: up to which writes all is decided. People are not shown it.
   std::string resolved_vector = {};
 
@@ -45,7 +46,8 @@ class conflict_counter {
 };
 
 /// `directory`: of the loss journal, made when missing. An empty list: there is no file.
-status write_conflict_list(disk& storage, const std::string& directory, const conflict_list& conflicts);
+status write_conflict_list(disk& storage, const std::string& directory,
+                           const conflict_list& conflicts);
 /// Empty where there is none. Errors: corrupted; what the disk reports.
 result<conflict_list> read_conflict_list(disk& storage, const std::string& directory);
 

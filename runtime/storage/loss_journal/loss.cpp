@@ -1,8 +1,9 @@
 #include "runtime/storage/loss_journal/loss.hpp"
 
+#include <understudy/record.hpp>
+
 #include "messages/frame.hpp"
 #include "messages/text.hpp"
-#include <understudy/record.hpp>
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -42,7 +43,8 @@ loss_update read_update(message::LossUpdate::Reader from) {
 
 loss_state next_loss_state(loss_state current, loss_state update) {
   const bool recovered = current == loss_state::SURVIVED || current == loss_state::EXECUTED_AGAIN;
-  const bool is_replay_attempt = update == loss_state::REPLAYING || update == loss_state::REPLAY_REJECTED;
+  const bool is_replay_attempt =
+      update == loss_state::REPLAYING || update == loss_state::REPLAY_REJECTED;
   return recovered && is_replay_attempt ? current : update;
 }
 

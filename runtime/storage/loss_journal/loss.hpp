@@ -5,8 +5,9 @@
 /// A loss is named by the entry that was given up and its place in it: the same wherever it is
 /// noted, and however often. Marks say later what became of it. Times are wall clocks in ms.
 
-#include "messages/ids.hpp"
 #include <understudy/error.hpp>
+
+#include "messages/ids.hpp"
 #include "runtime/service/partition.hpp"
 
 #include <cstdint>
@@ -35,9 +36,9 @@ struct loss {
   loss_key key;
   loss_kind kind = loss_kind::ACKNOWLEDGED;
   std::string service;
-  partition_id partition;  ///< of the service
-  std::string origin_node;        ///< node that executed it
-  std::string node;        ///< node that notes it
+  partition_id partition;   ///< of the service
+  std::string origin_node;  ///< node that executed it
+  std::string node;         ///< node that notes it
   std::string reason;
   std::int64_t executed_at_ms = 0;
   std::int64_t lost_at_ms = 0;

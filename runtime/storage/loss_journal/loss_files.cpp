@@ -1,9 +1,9 @@
 #include "runtime/storage/loss_journal/loss_files.hpp"
 
 #include "runtime/bytes.hpp"
-#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/segment_files.hpp"
 
 #include <fmt/format.h>
 #include <xxhash.h>
@@ -57,8 +57,10 @@ std::string encode_file_header(const loss_file_header& header, const file& handl
   return bytes;
 }
 
-std::uint64_t record_checksum(std::string_view payload, std::uint64_t number, std::uint64_t offset) {
-  return XXH3_64bits_withSeed(payload.data(), payload.size(), number * loss_seed_multiplier ^ offset);
+std::uint64_t record_checksum(std::string_view payload, std::uint64_t number,
+                              std::uint64_t offset) {
+  return XXH3_64bits_withSeed(payload.data(), payload.size(),
+                              number * loss_seed_multiplier ^ offset);
 }
 
 /// One file in memory.
@@ -82,7 +84,8 @@ result<loss_file> read_file(disk& storage, const std::string& path, std::uint64_
   if (loaded.bytes.size() < loss_file_header_bytes || get_u64(data) != loss_magic) return loaded;
   if (const auto version = get_u32(data + 8); version > format_version)
     return newer_format_error(path, "written in format", version, format_version);
-  if (XXH3_64bits(data, loss_file_header_bytes - 8) != get_u64(data + loss_file_header_bytes - 8)) return loaded;
+  if (XXH3_64bits(data, loss_file_header_bytes - 8) != get_u64(data + loss_file_header_bytes - 8))
+    return loaded;
   const loss_file_header header{get_u64(data + 16), get_u64(data + 24), get_u64(data + 32)};
   if (header.number == number) loaded.header = header;
   loaded.is_copied = is_copy(**opened, get_u32(data + 12));
@@ -99,7 +102,8 @@ std::uint64_t visit_records(const loss_file& file, const loss_visitor& visit) {
     const std::size_t length = get_u32(rest.data());
     if (length > rest.size() - loss_record_header_bytes) return rest.size();
     const auto payload = rest.substr(loss_record_header_bytes, length);
-    const bool intact = get_u64(rest.data() + 8) == record_checksum(payload, file.header->number, offset);
+    const bool intact =
+        get_u64(rest.data() + 8) == record_checksum(payload, file.header->number, offset);
     if (!intact || !decode_loss_entry(payload, visit)) return rest.size();
     offset += loss_record_header_bytes + length;
   }
@@ -107,7 +111,7 @@ std::uint64_t visit_records(const loss_file& file, const loss_visitor& visit) {
 }
 
 result<std::vector<std::uint64_t>> list_file_numbers(disk& storage, const std::string& directory,
-                                              loss_file_kind kind) {
+                                                     loss_file_kind kind) {
   auto names = storage.list(directory);
   if (!names) return names.error();
   std::vector<std::uint64_t> numbers;
@@ -118,7 +122,7 @@ result<std::vector<std::uint64_t>> list_file_numbers(disk& storage, const std::s
 }
 
 status read_files_of_kind(disk& storage, const std::string& directory, loss_file_kind kind,
-                 const loss_visitor& visit, loss_files_summary& summary) {
+                          const loss_visitor& visit, loss_files_summary& summary) {
   auto numbers = list_file_numbers(storage, directory, kind);
   if (!numbers) return numbers.error();
   std::vector<loss_file> files;
@@ -134,7 +138,8 @@ status read_files_of_kind(disk& storage, const std::string& directory, loss_file
     files.push_back(std::move(*file));
   }
   for (const auto& file : files)
-    if (!file.header || file.header->number >= first) summary.unreadable_bytes += visit_records(file, visit);
+    if (!file.header || file.header->number >= first)
+      summary.unreadable_bytes += visit_records(file, visit);
   summary.dropped += dropped;
   return done{};
 }
@@ -142,17 +147,19 @@ status read_files_of_kind(disk& storage, const std::string& directory, loss_file
 }  // namespace
 
 result<loss_files_summary> read_loss_files(disk& storage, const std::string& directory,
-                                        const loss_visitor& visit) {
+                                           const loss_visitor& visit) {
   loss_files_summary summary;
   for (const auto kind : {loss_file_kind::losses, loss_file_kind::replays})
-    if (auto read = read_files_of_kind(storage, directory, kind, visit, summary); !read) return read.error();
+    if (auto read = read_files_of_kind(storage, directory, kind, visit, summary); !read)
+      return read.error();
   return summary;
 }
 
 status read_replays(disk& storage, const std::string& directory,
                     const std::function<void(const loss_update&)>& visit) {
   loss_files_summary summary;
-  return read_files_of_kind(storage, directory, loss_file_kind::replays, {[](const loss&) {}, visit}, summary);
+  return read_files_of_kind(storage, directory, loss_file_kind::replays,
+                            {[](const loss&) {}, visit}, summary);
 }
 
 /// Writes what verifies once more: the disk may have failed to sync it, and would not try again.
@@ -161,11 +168,14 @@ status loss_writer::resync_file(std::uint64_t number) {
   auto loaded = read_file(*disk_, path, number);
   if (!loaded) return loaded.error();
   if (!loaded->header) return done{};
-  const auto unreadable_bytes = visit_records(*loaded, {[](const loss&) {}, [](const loss_update&) {}});
-  const auto verified = std::string_view{loaded->bytes}.substr(0, loaded->bytes.size() - unreadable_bytes);
+  const auto unreadable_bytes =
+      visit_records(*loaded, {[](const loss&) {}, [](const loss_update&) {}});
+  const auto verified =
+      std::string_view{loaded->bytes}.substr(0, loaded->bytes.size() - unreadable_bytes);
   auto opened = disk_->open(path, open_mode::read_write);
   if (!opened) return opened.error();
-  if (auto written = (*opened)->write_at(0, std::as_bytes(std::span{verified})); !written) return written;
+  if (auto written = (*opened)->write_at(0, std::as_bytes(std::span{verified})); !written)
+    return written;
   return (*opened)->sync();
 }
 
@@ -273,7 +283,8 @@ status loss_writer::write(std::span<const std::string> entries) {
     put_u64(bytes, record_checksum(entry, current_number_, offset));
     bytes += entry;
   }
-  if (auto written = current_->write_at(end_offset_, std::as_bytes(std::span{bytes})); !written) return written;
+  if (auto written = current_->write_at(end_offset_, std::as_bytes(std::span{bytes})); !written)
+    return written;
   if (auto synced = current_->sync(); !synced) return synced;
   end_offset_ += bytes.size();
   return done{};

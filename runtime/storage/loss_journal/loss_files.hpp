@@ -14,8 +14,8 @@
 /// append) the oldest files go, and the losses in them are counted as dropped. Errors:
 /// newer_format, what the disk reports. Bytes whose checksum is wrong are counted and skipped.
 
-#include "runtime/storage/loss_journal/loss.hpp"
 #include "runtime/ports/disk.hpp"
+#include "runtime/storage/loss_journal/loss.hpp"
 
 #include <memory>
 #include <span>
@@ -26,15 +26,15 @@ enum class loss_file_kind : unsigned char { losses, replays };
 
 /// What all files of a directory say beside their entries.
 struct loss_files_summary {
-  std::uint64_t dropped = 0;     ///< losses, by the bound
+  std::uint64_t dropped = 0;           ///< losses, by the bound
   std::uint64_t unreadable_bytes = 0;  ///< bytes that do not verify
-  bool has_copied_file = false;           ///< a file is a copy: what was noted later may be missing
+  bool has_copied_file = false;        ///< a file is a copy: what was noted later may be missing
 };
 
 /// Visits every entry of a journal's directory: losses in the order they were noted, then replays.
 /// An empty or missing directory has none.
 result<loss_files_summary> read_loss_files(disk& storage, const std::string& directory,
-                                        const loss_visitor& visit);
+                                           const loss_visitor& visit);
 
 /// Visits only the marks of replays, which another process may be writing.
 status read_replays(disk& storage, const std::string& directory,

@@ -1,7 +1,7 @@
 #include "runtime/storage/loss_journal/loss_journal.hpp"
 
-#include "runtime/mutants.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -19,20 +19,22 @@ constexpr duration replay_poll_interval = 5s;
 
 }  // namespace
 
-result<std::unique_ptr<loss_journal>> loss_journal::open(const ports& node_ports, std::string directory,
+result<std::unique_ptr<loss_journal>> loss_journal::open(const ports& node_ports,
+                                                         std::string directory,
                                                          std::uint64_t bytes_max) {
   auto writer =
       std::make_shared<loss_writer>(node_ports.disk, directory, loss_file_kind::losses, bytes_max);
   if (auto opened = writer->open(); !opened) return opened.error();
   std::unique_ptr<loss_journal> journal{new loss_journal{node_ports, directory, std::move(writer)}};
-  auto summary = read_loss_files(*node_ports.disk, directory,
-                              {[&](const loss& record) { journal->track(record, true); },
-                               [&](const loss_update& update) { journal->set_state(update.key, update.state); }});
+  auto summary = read_loss_files(
+      *node_ports.disk, directory,
+      {[&](const loss& record) { journal->track(record, true); },
+       [&](const loss_update& update) { journal->set_state(update.key, update.state); }});
   if (!summary) return summary.error();
   journal->dropped_ = summary->dropped;
   if (summary->unreadable_bytes > 0)
     node_ports.log->write(severity::warning, "losses_unreadable",
-                    {{"directory", directory}, {"bytes", summary->unreadable_bytes}});
+                          {{"directory", directory}, {"bytes", summary->unreadable_bytes}});
   return journal;
 }
 
@@ -55,7 +57,8 @@ void loss_journal::attach(caf::actor owner, changed_callback on_changed) {
   schedule_replay_poll();
 }
 
-void loss_journal::submit(std::shared_ptr<append_job> job, std::function<void(loss_journal&)> callback) {
+void loss_journal::submit(std::shared_ptr<append_job> job,
+                          std::function<void(loss_journal&)> callback) {
   executor_->run(
       lane::log,
       [job, writer = writer_] {
@@ -79,7 +82,8 @@ void loss_journal::add(std::vector<loss> losses,
     if (!mutant(bug::journal_skipped)) job->entries.push_back(encode(record));
   }
   pending_appends_.push_back(job);
-  submit(job, [dependencies = pending_appends_, losses = std::move(losses), callback = std::move(callback)](auto& self) {
+  submit(job, [dependencies = pending_appends_, losses = std::move(losses),
+               callback = std::move(callback)](auto& self) {
     self.complete_appends(dependencies.back());
     self.notify_changed();
     for (const auto& each : dependencies)
@@ -89,7 +93,8 @@ void loss_journal::add(std::vector<loss> losses,
 }
 
 void loss_journal::complete_appends(const std::shared_ptr<append_job>& last) {
-  if (std::find(pending_appends_.begin(), pending_appends_.end(), last) == pending_appends_.end()) return;
+  if (std::find(pending_appends_.begin(), pending_appends_.end(), last) == pending_appends_.end())
+    return;
   for (bool more = true; more; pending_appends_.pop_front()) {
     const auto& job = pending_appends_.front();
     more = job != last;
@@ -108,7 +113,8 @@ bool loss_journal::contains(const loss_key& key) const {
 }
 
 bool loss_journal::track(const loss& record, bool durable) {
-  const tracked_loss tracked{record.kind, loss_state::LOST, record.session, record.sequence, durable};
+  const tracked_loss tracked{record.kind, loss_state::LOST, record.session, record.sequence,
+                             durable};
   if (!losses_.emplace(record.key, tracked).second) return false;
   update_counts(record.key, tracked, true);
   schedule_replay_poll();
@@ -141,7 +147,8 @@ void loss_journal::set_state(const loss_key& key, loss_state state) {
   if (it == losses_.end()) return;
   const bool was_lost = is_lost(it->second.state);
   it->second.state = next_loss_state(it->second.state, state);
-  if (const bool now_lost = is_lost(it->second.state); now_lost != was_lost) update_counts(key, it->second, now_lost);
+  if (const bool now_lost = is_lost(it->second.state); now_lost != was_lost)
+    update_counts(key, it->second, now_lost);
 }
 
 void loss_journal::record_update(const loss_key& key, loss_state state) {
@@ -166,7 +173,8 @@ void loss_journal::on_entry_survived(understudy::epoch epoch, log_index index) {
   if (lost_count_ != lost_before) publish_updates();
 }
 
-void loss_journal::on_request_executed(session_id session, request_sequence sequence, bool changed) {
+void loss_journal::on_request_executed(session_id session, request_sequence sequence,
+                                       bool changed) {
   const auto lost_before = lost_count_;
   for (auto it = by_request_.find({session, sequence}); it != by_request_.end();
        it = by_request_.find({session, sequence})) {
@@ -234,8 +242,9 @@ void loss_journal::write_updates() {
     self.writing_updates_ = false;
     if (!job->outcome) return self.schedule_update_retry();
     self.update_backoff_ = duration{0};
-    self.pending_updates_.erase(self.pending_updates_.begin(),
-                      self.pending_updates_.begin() + static_cast<std::ptrdiff_t>(job->entries.size()));
+    self.pending_updates_.erase(
+        self.pending_updates_.begin(),
+        self.pending_updates_.begin() + static_cast<std::ptrdiff_t>(job->entries.size()));
     self.write_updates();
   });
 }

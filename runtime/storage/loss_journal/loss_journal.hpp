@@ -14,8 +14,8 @@
 /// (loss_files.hpp).
 /// Errors: add() reports what the disk does; then nothing is noted.
 
-#include "runtime/storage/loss_journal/loss_files.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/storage/loss_journal/loss_files.hpp"
 
 #include <caf/actor.hpp>
 
@@ -112,11 +112,12 @@ class loss_journal {
   changed_callback on_changed_;
   std::map<loss_key, tracked_loss> losses_;
   std::multimap<request_id, loss_key> by_request_;  ///< those still lost
-  std::size_t lost_count_ = 0;                         ///< of both kinds
+  std::size_t lost_count_ = 0;                      ///< of both kinds
   std::size_t lost_acknowledged_ = 0;
   std::uint64_t dropped_ = 0;
-  std::deque<std::shared_ptr<append_job>> pending_appends_;  ///< losses on their way, in the lane's order
-  std::vector<loss_update> pending_updates_;                 ///< to be written
+  std::deque<std::shared_ptr<append_job>>
+      pending_appends_;                       ///< losses on their way, in the lane's order
+  std::vector<loss_update> pending_updates_;  ///< to be written
   bool writing_updates_ = false;
   duration update_backoff_{0};    ///< before they are tried again; 0: the last write succeeded
   bool retry_scheduled_ = false;  ///< one runs

@@ -54,7 +54,8 @@ failure to_failure(const rocksdb::Status& rocks_status, const std::string& path)
   if (rocks_status.IsNotSupported() || text.find("newer version of RocksDB") != std::string::npos)
     return {errc::newer_format, text + "; run the newer program"};
   if (rocks_status.IsNoSpace()) return {errc::disk_full, std::move(text)};
-  if (rocks_status.IsCorruption() || rocks_status.IsPathNotFound()) return {errc::corrupted, std::move(text)};
+  if (rocks_status.IsCorruption() || rocks_status.IsPathNotFound())
+    return {errc::corrupted, std::move(text)};
   return {errc::io_failed, std::move(text)};
 }
 
@@ -121,8 +122,9 @@ void database::report_corruption(const failure& error) const {
   std::lock_guard lock{corruption_mutex_};
   if (!reported_corruptions_.insert(error.text).second) return;
   const bool confirmed = has_line(suspected_corruption_path(path_), error.text);
-  std::ofstream{confirmed ? corruption_marker_path(path_) : suspected_corruption_path(path_), std::ios::app} << error.text
-                                                                                   << std::endl;
+  std::ofstream{confirmed ? corruption_marker_path(path_) : suspected_corruption_path(path_),
+                std::ios::app}
+      << error.text << std::endl;
 }
 
 class database::snapshot_cursor final : public record_cursor {

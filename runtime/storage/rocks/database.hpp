@@ -7,6 +7,7 @@
 /// that.
 
 #include <understudy/error.hpp>
+
 #include "runtime/storage/state/persistent_state.hpp"
 
 #include <rocksdb/db.h>
@@ -98,7 +99,7 @@ class database {
   std::unique_ptr<rocksdb::DB> db_;
   mutable std::mutex corruption_mutex_;
   mutable std::set<std::string> reported_corruptions_;  ///< by this opening
-  std::mutex cursor_mutex_;                   ///< of the cursors, and of closing
+  std::mutex cursor_mutex_;                             ///< of the cursors, and of closing
   std::list<scan_state> scans_;
 };
 

@@ -34,8 +34,10 @@ class rocks_state_engine final : public state_engine {
 
   std::string_view name() const override { return engine_name; }
 
-  result<std::unique_ptr<state>> create(const state_location& location, std::uint64_t number) const override {
-    if (auto created = make_log_directory(*location.storage, location.directory); !created) return created.error();
+  result<std::unique_ptr<state>> create(const state_location& location,
+                                        std::uint64_t number) const override {
+    if (auto created = make_log_directory(*location.storage, location.directory); !created)
+      return created.error();
     auto opened = open_state(location, number, true);
     if (!opened) return opened.error();
     return std::unique_ptr<state>{std::move(*opened)};
@@ -51,8 +53,8 @@ class rocks_state_engine final : public state_engine {
   }
 
  private:
-  result<std::unique_ptr<rocks::rocks_state>> open_state(const state_location& location, std::uint64_t number,
-                                                      bool create) const {
+  result<std::unique_ptr<rocks::rocks_state>> open_state(const state_location& location,
+                                                         std::uint64_t number, bool create) const {
     const auto path = location.storage->real_path(state_directory(location, number));
     if (path.empty())
       return failure{errc::invalid_config,
@@ -71,7 +73,8 @@ class rocks_state_engine final : public state_engine {
     db_options.arena_block_size = 1u << 20;
     // A megabyte of filter, so that what is new is not looked for among what is in memory.
     db_options.memtable_whole_key_filtering = true;
-    db_options.memtable_prefix_bloom_size_ratio = (1 << 20) / static_cast<double>(db_options.write_buffer_size);
+    db_options.memtable_prefix_bloom_size_ratio =
+        (1 << 20) / static_cast<double>(db_options.write_buffer_size);
     db_options.max_total_wal_size = 1;  // there is none, and no space is to be reserved for it
     db_options.max_write_buffer_number = 64;
     db_options.level0_slowdown_writes_trigger = unlimited;
@@ -85,7 +88,8 @@ class rocks_state_engine final : public state_engine {
     db_options.enable_write_thread_adaptive_yield = false;
     db_options.max_open_files = 512;
     db_options.level_compaction_dynamic_level_bytes = true;
-    db_options.bytes_per_sync = 1u << 20;  // many small syncs in place of one that the log waits for
+    db_options.bytes_per_sync = 1u
+                                << 20;  // many small syncs in place of one that the log waits for
     db_options.compression = rocksdb::kLZ4Compression;
     // So that walks soon need not pass over what was deleted.
     db_options.table_properties_collector_factories = {

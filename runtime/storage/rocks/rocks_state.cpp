@@ -27,7 +27,7 @@ constexpr std::size_t seek_steps = 50;
 constexpr std::size_t steps_per_key = 5;
 constexpr std::size_t bytes_per_step = 256;
 constexpr std::uint64_t skipped_keys_threshold = 400;  ///< with one seek
-constexpr std::uint32_t slots_per_seek_max = 256;     ///< slots that one seek is for
+constexpr std::uint32_t slots_per_seek_max = 256;      ///< slots that one seek is for
 
 /// Versions of records that this thread's iterators have left behind, ever: shown, replaced or
 /// deleted ones.
@@ -43,7 +43,7 @@ std::uint32_t slot_of_key(const rocksdb::Slice& key) {
 
 /// The slot to go on with, when the budget is spent before the iterator's end.
 std::optional<std::uint32_t> visit_within_budget(rocksdb::Iterator& it, scan_budget& budget,
-                                              const record_callback& visit) {
+                                                 const record_callback& visit) {
   std::vector<std::uint64_t> aligned;
   std::optional<std::uint32_t> slot;
   for (; it.Valid(); it.Next()) {
@@ -54,7 +54,7 @@ std::optional<std::uint32_t> visit_within_budget(rocksdb::Iterator& it, scan_bud
     aligned.resize(value.size() / sizeof(std::uint64_t) + 1);
     std::memcpy(aligned.data(), value.data(), value.size());
     visit(it.key().ToStringView().substr(slot_bytes),
-      {reinterpret_cast<const char*>(aligned.data()), value.size()});
+          {reinterpret_cast<const char*>(aligned.data()), value.size()});
     budget.spend(steps_per_key + value.size() / bytes_per_step);
   }
   return std::nullopt;
@@ -151,7 +151,8 @@ void rocks_state::add_to_batch(const state_change& change) {
   const bool is_put = change.kind == change_kind::put;
   if (!existed && !is_put) return;
   encode_key(key_buffer_, slot_of(change.key), change.key);
-  throw_if_failed(is_put ? batch_.Put(key_buffer_, rocksdb::Slice{change.value}) : batch_.Delete(key_buffer_));
+  throw_if_failed(is_put ? batch_.Put(key_buffer_, rocksdb::Slice{change.value})
+                         : batch_.Delete(key_buffer_));
   size_ += static_cast<std::uint64_t>(is_put) - static_cast<std::uint64_t>(existed);
   batch_keys_[change.key] = is_put;
 }
@@ -192,7 +193,8 @@ std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
     const auto skipped = skipped_key_count() - before;
     budget.spend(seek_steps + skipped * steps_per_key);
     if (budget.is_exhausted()) return to % slot_count;
-    span = skipped > skipped_keys_threshold ? std::max(span / 2, 1u) : std::min(span * 2, slots_per_seek_max);
+    span = skipped > skipped_keys_threshold ? std::max(span / 2, 1u)
+                                            : std::min(span * 2, slots_per_seek_max);
     first_slot = to;
   }
   return 0;

@@ -34,7 +34,8 @@ class rocks_state final : public state, public persistent_state {
   entry_id applied() const override { return applied_; }
   bool prepare_apply(log_index synced) override;
   std::uint64_t size() const override { return size_; }
-  std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, const record_callback& visit) const override;
+  std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
+                     const record_callback& visit) const override;
   persistent_state* persistence() override { return this; }
 
   // -- stored_records

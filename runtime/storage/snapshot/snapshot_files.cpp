@@ -128,10 +128,13 @@ struct snapshot_reader::impl {
   impl(disk& storage, std::string path, snapshot_visitor visitor)
       : reader(storage, std::move(path)), visit(std::move(visitor)) {}
 
-  failure corruption_error(std::uint64_t offset) const { return corrupted_at(reader.path(), offset); }
+  failure corruption_error(std::uint64_t offset) const {
+    return corrupted_at(reader.path(), offset);
+  }
 
   /// nullopt: there are more.
-  std::optional<result<snapshot_info>> handle_block(const block_reader::block& block, std::uint64_t offset) {
+  std::optional<result<snapshot_info>> handle_block(const block_reader::block& block,
+                                                    std::uint64_t offset) {
     bool valid = false;
     switch (block.kind) {
       case snapshot_block_kind::sessions: valid = visit.on_sessions(block.payload); break;
@@ -167,7 +170,8 @@ struct snapshot_reader::impl {
     if (!footer || footer->records != records || footer->consistent_index < id->index ||
         reader.offset() != reader.size())
       return corruption_error(offset);
-    return snapshot_info{*id, footer->consistent_index, records, reader.size(), false, std::move(store)};
+    return snapshot_info{*id,   footer->consistent_index, records, reader.size(),
+                         false, std::move(store)};
   }
 
   block_reader reader;
@@ -202,7 +206,8 @@ result<snapshot_info> read_snapshot(disk& storage, const std::string& path,
     if (auto outcome = reader.read_block()) return std::move(*outcome);
 }
 
-result<std::uint64_t> verified_prefix_bytes(disk& storage, const std::string& path, const snapshot_id& id) {
+result<std::uint64_t> verified_prefix_bytes(disk& storage, const std::string& path,
+                                            const snapshot_id& id) {
   block_reader reader{storage, path};
   auto file_id = reader.open();
   if (!file_id && file_id.error().code == errc::io_failed) return file_id.error();

@@ -80,6 +80,7 @@ result<snapshot_info> read_snapshot(disk& storage, const std::string& path,
                                     const snapshot_visitor& visit);
 
 /// Where the last whole block of an unfinished snapshot ends; 0 when it is another one.
-result<std::uint64_t> verified_prefix_bytes(disk& storage, const std::string& path, const snapshot_id& id);
+result<std::uint64_t> verified_prefix_bytes(disk& storage, const std::string& path,
+                                            const snapshot_id& id);
 
 }  // namespace understudy

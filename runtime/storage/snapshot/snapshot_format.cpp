@@ -19,8 +19,8 @@ void store_number(char* out, Number number) {
   std::memcpy(out, &number, sizeof number);
 }
 
-std::uint64_t block_checksum(const snapshot_id& id, snapshot_block_kind kind, std::string_view payload,
-                       std::uint64_t offset) {
+std::uint64_t block_checksum(const snapshot_id& id, snapshot_block_kind kind,
+                             std::string_view payload, std::uint64_t offset) {
   const auto shape = std::uint64_t{payload.size()} << 8 | static_cast<std::uint64_t>(kind);
   return XXH3_64bits_withSeed(
       payload.data(), payload.size(),
@@ -74,14 +74,16 @@ void end_block(const snapshot_id& id, snapshot_block_kind kind, std::string& out
 std::optional<snapshot_block_header> decode_block_header(std::string_view bytes) {
   if (bytes.size() < snapshot_block_header_bytes) return std::nullopt;
   const auto kind = get_u32(bytes.data() + 4);
-  if (kind < 1 || kind > static_cast<std::uint32_t>(snapshot_block_kind::store)) return std::nullopt;
+  if (kind < 1 || kind > static_cast<std::uint32_t>(snapshot_block_kind::store))
+    return std::nullopt;
   return snapshot_block_header{get_u32(bytes.data()), static_cast<snapshot_block_kind>(kind),
-                             get_u64(bytes.data() + 8)};
+                               get_u64(bytes.data() + 8)};
 }
 
-bool verify_block(const snapshot_id& id, const snapshot_block_header& header, std::string_view payload,
-                  std::uint64_t offset) {
-  return payload.size() == header.length && block_checksum(id, header.kind, payload, offset) == header.checksum;
+bool verify_block(const snapshot_id& id, const snapshot_block_header& header,
+                  std::string_view payload, std::uint64_t offset) {
+  return payload.size() == header.length &&
+         block_checksum(id, header.kind, payload, offset) == header.checksum;
 }
 
 void encode_record(std::string_view key, std::string_view value, std::string& out) {

@@ -17,9 +17,10 @@
 /// Invariant: a block verifies only in the snapshot and at the place that it was written for.
 /// Source: fuzzy snapshots as ZooKeeper takes them (Hunt et al. 2010, 4.3).
 
+#include <understudy/error.hpp>
+
 #include "messages/ids.hpp"
 #include "runtime/bytes.hpp"
-#include <understudy/error.hpp>
 #include "runtime/storage/state/persistent_state.hpp"
 
 #include <cstddef>
@@ -37,7 +38,7 @@ constexpr std::size_t snapshot_block_header_bytes = 16;
 
 /// Two snapshots of the same index differ, so each has a number of its own.
 struct snapshot_id {
-  log_index index;  ///< every entry up to here is in it
+  log_index index;          ///< every entry up to here is in it
   understudy::epoch epoch;  ///< of that entry
   std::uint64_t salt = 0;
   friend constexpr auto operator<=>(const snapshot_id&, const snapshot_id&) = default;
@@ -64,7 +65,7 @@ struct snapshot_footer {
 };
 
 void encode_snapshot_header(const snapshot_id& id, std::string& out,
-                          snapshot_records records = snapshot_records::embedded);
+                            snapshot_records records = snapshot_records::embedded);
 /// `path` is named in the error: corrupted or newer_format.
 result<snapshot_id> decode_snapshot_header(std::string_view bytes, const std::string& path);
 /// Returns where the records are stored. decode_snapshot_head() must have accepted `head`.
@@ -83,8 +84,8 @@ struct snapshot_block_header {
 };
 /// Not verified yet: its length is only to be trusted as far as there are bytes.
 std::optional<snapshot_block_header> decode_block_header(std::string_view bytes);
-bool verify_block(const snapshot_id& id, const snapshot_block_header& header, std::string_view payload,
-                  std::uint64_t offset);
+bool verify_block(const snapshot_id& id, const snapshot_block_header& header,
+                  std::string_view payload, std::uint64_t offset);
 
 void encode_record(std::string_view key, std::string_view value, std::string& out);
 /// Calls each(key, value) for the records of a block; false: they are not well formed.

@@ -70,7 +70,8 @@ class memory_state final : public state {
     hashes_.clear();
     for (const auto& change : changes) hashes_.push_back(key_hash(change.key));
     // What a change will read is fetched while the changes before it are made.
-    for_each_prefetched(hashes_, [&](std::size_t index) { apply_change(changes[index], hashes_[index]); });
+    for_each_prefetched(hashes_,
+                        [&](std::size_t index) { apply_change(changes[index], hashes_[index]); });
   }
   void prefetch(std::span<const std::uint64_t> hashes) const {
     // Each step reads what the one before it has asked for, which takes a while to come.
@@ -81,7 +82,8 @@ class memory_state final : public state {
   }
   entry_id applied() const override { return applied_; }
   std::uint64_t size() const override { return size_; }
-  std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, const record_callback& visit) const override {
+  std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
+                     const record_callback& visit) const override {
     for (auto slot = first_slot; (slot = tables_.next_used_slot(slot)) < slot_count;) {
       if (const auto* table = find_table(slot + 2)) table->prefetch_buckets();
       if (const auto* table = find_table(slot + 1)) table->prefetch_blocks();
@@ -109,7 +111,8 @@ class memory_state final : public state {
     for (std::size_t i = 0; i < count + 4 * prefetch_distance; ++i) {
       if (i < count) tables_.prefetch(slot_of_hash(hashes[i]));
       if (const auto index = i - prefetch_distance; index < count) prefetch_buckets(hashes[index]);
-      if (const auto index = i - 2 * prefetch_distance; index < count) prefetch_header(hashes[index]);
+      if (const auto index = i - 2 * prefetch_distance; index < count)
+        prefetch_header(hashes[index]);
       if (const auto index = i - 3 * prefetch_distance; index < count) prefetch_body(hashes[index]);
       if (const auto index = i - 4 * prefetch_distance; index < count) visit(index);
     }
@@ -139,7 +142,8 @@ class memory_state final : public state {
     if (table && table->erase(key, hash)) --size_;
   }
   void clear() {
-    if (size_ > inline_free_records_max) cleared_ = std::make_shared<slot_tables>(std::move(tables_));
+    if (size_ > inline_free_records_max)
+      cleared_ = std::make_shared<slot_tables>(std::move(tables_));
     tables_ = {};
     size_ = 0;
   }

@@ -5,8 +5,9 @@
 /// Invariant: what is on the disk is what the state was after one entry, and the log has synced
 /// that entry (state::ready).
 
-#include "messages/ids.hpp"
 #include <understudy/error.hpp>
+
+#include "messages/ids.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -27,7 +27,8 @@ block_lengths lengths_of(const std::byte* block) {
 }
 
 void write_block(std::byte* block, std::string_view key, std::string_view value) {
-  block_lengths sizes{static_cast<std::uint32_t>(key.size()), static_cast<std::uint32_t>(value.size())};
+  block_lengths sizes{static_cast<std::uint32_t>(key.size()),
+                      static_cast<std::uint32_t>(value.size())};
   std::memcpy(block, &sizes, sizeof sizes);
   value.copy(reinterpret_cast<char*>(block + block_header_bytes), value.size());
   key.copy(reinterpret_cast<char*>(block + block_header_bytes + value.size()), key.size());
@@ -35,8 +36,8 @@ void write_block(std::byte* block, std::string_view key, std::string_view value)
 
 std::byte* new_block(std::string_view key, std::string_view value) {
   const auto bytes = block_header_bytes + key.size() + value.size();
-  auto* block =
-      static_cast<std::byte*>(bytes < pooled_block_bytes_min ? ::operator new(bytes) : pool_allocate(bytes));
+  auto* block = static_cast<std::byte*>(bytes < pooled_block_bytes_min ? ::operator new(bytes)
+                                                                       : pool_allocate(bytes));
   write_block(block, key, value);
   return block;
 }
@@ -117,7 +118,8 @@ void slot_table::prefetch_body(std::uint64_t hash) const {
   if (block == nullptr) return;
   const auto [key, value] = lengths_of(block);
   const auto bytes = block_header_bytes + key + value;
-  for (std::size_t i = 1; i < lines_max && i * cache_line_bytes < bytes; ++i) prefetch(block + i * cache_line_bytes);
+  for (std::size_t i = 1; i < lines_max && i * cache_line_bytes < bytes; ++i)
+    prefetch(block + i * cache_line_bytes);
   prefetch(block + bytes - 1);  // of a long one the key, at its end
 }
 
@@ -176,7 +178,7 @@ void slot_table::grow() {
   const auto old_capacity = capacity_;
   capacity_ = old_capacity == 0 ? 4u : old_capacity * 2;
   buckets_ = std::make_unique<std::byte*[]>(capacity_ + (capacity_ + sizeof(std::byte*) - 1) /
-                                                          sizeof(std::byte*));
+                                                            sizeof(std::byte*));
   for (std::uint32_t i = 0; i < old_capacity; ++i)
     if (old_blocks[i]) insert_block(old_blocks[i], key_hash(read(old_blocks[i]).key));
 }

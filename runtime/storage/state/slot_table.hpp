@@ -73,7 +73,7 @@ class slot_table {
   void release();
 
   std::unique_ptr<std::byte*[]> buckets_;  ///< `capacity_` blocks, then as many tags
-  std::uint32_t capacity_ = 0;           ///< 0 or a power of two
+  std::uint32_t capacity_ = 0;             ///< 0 or a power of two
   std::uint32_t count_ = 0;
 };
 

@@ -10,8 +10,9 @@
 /// replica has to be opened anew. But disk_full of apply(): nothing has changed, and the same may
 /// be applied once ready() says so.
 
-#include "messages/ids.hpp"
 #include <understudy/error.hpp>
+
+#include "messages/ids.hpp"
 #include "runtime/storage/state/record_bytes.hpp"
 #include "runtime/storage/state/scan_budget.hpp"
 
@@ -45,7 +46,8 @@ struct entry_id {
 
 class state_failure : public std::runtime_error {
  public:
-  explicit state_failure(failure error) : std::runtime_error(error.text), error_(std::move(error)) {}
+  explicit state_failure(failure error)
+      : std::runtime_error(error.text), error_(std::move(error)) {}
   const failure& error() const { return error_; }
 
  private:

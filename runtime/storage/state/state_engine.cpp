@@ -54,7 +54,8 @@ status remove_states_except(const state_location& location, std::uint64_t kept_n
   return names->empty() ? status{done{}} : location.storage->sync_directory(location.directory);
 }
 
-failure engine_mismatch_error(const state_location& location, const store_name& store, std::string_view configured_engine) {
+failure engine_mismatch_error(const state_location& location, const store_name& store,
+                              std::string_view configured_engine) {
   return {errc::invalid_config,
           location.directory + ": the records are kept by state = \"" + store.engine +
               "\" and the service is configured with \"" + std::string{configured_engine} +

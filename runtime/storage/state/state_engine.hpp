@@ -7,8 +7,8 @@
 /// Everything here blocks: for jobs of the executor and for opening.
 
 #include "runtime/ports/disk.hpp"
-#include "runtime/storage/state/state.hpp"
 #include "runtime/storage/state/persistent_state.hpp"
+#include "runtime/storage/state/state.hpp"
 
 #include <memory>
 #include <string>
@@ -28,7 +28,7 @@ class state_engine {
   virtual std::string_view name() const = 0;
   /// An empty state. `number`: one that no other had in this place, not 0.
   virtual result<std::unique_ptr<state>> create(const state_location& location,
-                                              std::uint64_t number) const = 0;
+                                                std::uint64_t number) const = 0;
   /// The state that a snapshot names. Errors: invalid_config: another engine has it; not_found;
   /// corrupted; newer_format; what the disk reports.
   virtual result<std::unique_ptr<state>> open(const state_location& location,
@@ -45,6 +45,7 @@ status remove_state(const state_location& location, std::uint64_t number);
 /// Deletes every state in a place but that with the number `kept`; 0: all of them.
 status remove_states_except(const state_location& location, std::uint64_t kept_number);
 /// The text of open() for a state that another engine has.
-failure engine_mismatch_error(const state_location& location, const store_name& store, std::string_view configured_engine);
+failure engine_mismatch_error(const state_location& location, const store_name& store,
+                              std::string_view configured_engine);
 
 }  // namespace understudy

@@ -6,8 +6,8 @@
 //   link:   the active's cable is cut on the switch's side
 //   stop:   SIGTERM, a planned hand-over
 // Needs root, and keepalived for its rows. Removes what it makes.
-#include "tests/bench/failover/keepalived_hosts.hpp"
 #include "tests/active_passive/guard_hosts.hpp"
+#include "tests/bench/failover/keepalived_hosts.hpp"
 
 #include <algorithm>
 #include <cstdio>
@@ -42,7 +42,8 @@ void wait(std::chrono::milliseconds length) {
 template <class Hosts>
 void clean(Hosts& hosts, const std::string& host) {
   std::string ignored;
-  run_command({"ip", "-n", hosts.net().namespace_of(host), "addr", "flush", "dev", "e0", "to", "10.77.0.100"},
+  run_command({"ip", "-n", hosts.net().namespace_of(host), "addr", "flush", "dev", "e0", "to",
+               "10.77.0.100"},
               &ignored);
 }
 

@@ -18,11 +18,12 @@ class echo_actor final : public node_actor {
     register_as(echo_key());
   }
   caf::behavior make_behavior() override {
-    return serve(dispatch_table{{on<Payload>([this](Payload::Reader p, const understudy::sender& from) {
-      (void)send_frame<Payload>(
-          from.reply_address(), from.epoch, [&](Payload::Builder reply) { reply.setData(p.getData()); },
-          words_of_payload);
-    })}});
+    return serve(
+        dispatch_table{{on<Payload>([this](Payload::Reader p, const understudy::sender& from) {
+          (void)send_frame<Payload>(
+              from.reply_address(), from.epoch,
+              [&](Payload::Builder reply) { reply.setData(p.getData()); }, words_of_payload);
+        })}});
   }
 };
 

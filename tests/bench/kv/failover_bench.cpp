@@ -28,8 +28,8 @@ struct gaps_ms {
 
 /// Writes every `interval` for three seconds, going on to the next node after 200 ms; `fault` runs
 /// after one.
-gaps_ms longest_gaps(const understudy::test::process_cluster& cluster, std::chrono::milliseconds interval,
-                     const std::function<void()>& fault) {
+gaps_ms longest_gaps(const understudy::test::process_cluster& cluster,
+                     std::chrono::milliseconds interval, const std::function<void()>& fault) {
   understudy::test::redis_client client;
   const auto began = clock_type::now();
   const auto end = began + 3s;
@@ -72,7 +72,8 @@ int main(int argc, char** argv) {
   std::vector<double> gaps;
   std::vector<double> otherwise;
   const std::string profile = argc > 3 ? argv[3] : "local";
-  understudy::test::process_cluster cluster{{"a", "b", "c"}, "", "acknowledge = \"quorum\"\n", profile};
+  understudy::test::process_cluster cluster{
+      {"a", "b", "c"}, "", "acknowledge = \"quorum\"\n", profile};
   cluster.start_all();
   for (int i = 0; i < rounds; ++i) {
     const auto leader = cluster.wait_for_leader();

@@ -177,7 +177,8 @@ double median(std::vector<double> of) {
 }
 
 /// A load beside which `with` runs, if any.
-understudy::bench::load_result run_beside(const understudy::bench::load_options& how, disturbance* with) {
+understudy::bench::load_result run_beside(const understudy::bench::load_options& how,
+                                          disturbance* with) {
   std::atomic<bool> stop{false};
   std::thread beside;
   if (with != nullptr) beside = std::thread{[&] { with->run(stop); }};

@@ -28,7 +28,8 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "usage: kv_steady_bench [SECONDS=600] [CLIENTS=64] [PROFILE=local]\n");
     return 2;
   }
-  understudy::test::process_cluster cluster{{"a", "b", "c"}, "", "acknowledge = \"quorum\"\n", profile};
+  understudy::test::process_cluster cluster{
+      {"a", "b", "c"}, "", "acknowledge = \"quorum\"\n", profile};
   cluster.start_all();
   const auto leader = cluster.wait_for_leader();
   const auto before = epoch_at(cluster, leader);

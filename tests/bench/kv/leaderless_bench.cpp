@@ -141,10 +141,10 @@ std::vector<seen> kv_gaps(const std::string& replication, int signal) {
     std::vector<writer> clients;
     for (const auto& node : cluster->nodes())
       if (node != victim)
-        clients.push_back(
-            [client = std::make_shared<understudy::test::redis_client>(cluster->redis_port(node), 10'000)] {
-              return client->run({"SET", "key", "value"}).text == "OK";
-            });
+        clients.push_back([client = std::make_shared<understudy::test::redis_client>(
+                               cluster->redis_port(node), 10'000)] {
+          return client->run({"SET", "key", "value"}).text == "OK";
+        });
     const bool kill = signal == SIGKILL;
     all.push_back(worst_of(
         clients, [&] { kill ? cluster->kill_hard(victim) : cluster->signal(victim, signal); },
@@ -165,8 +165,9 @@ std::vector<seen> etcd_gaps(int signal) {
     std::vector<writer> clients;
     for (std::size_t member = 0; member < 3; ++member)
       if (member != victim)
-        clients.push_back([client = std::make_shared<understudy::bench::etcd_client>(
-                               understudy::bench::etcd_members::port(member))] { return client->put(); });
+        clients.push_back(
+            [client = std::make_shared<understudy::bench::etcd_client>(
+                 understudy::bench::etcd_members::port(member))] { return client->put(); });
     all.push_back(worst_of(
         clients, [&] { members->signal(victim, signal); }, 4s));
     if (signal == SIGKILL)
@@ -224,10 +225,12 @@ void run_loads(std::vector<const contender*> all) {
 
 void run_round(rates& leaderless, rates& follower, rates& redis) {
   const auto owners = start_kv("leaderless");
-  const contender first{
-      {owners->redis_port(owners->wait_for_first_owner())}, understudy::bench::run_load, leaderless};
+  const contender first{{owners->redis_port(owners->wait_for_first_owner())},
+                        understudy::bench::run_load,
+                        leaderless};
   const auto led = start_kv("leader-follower");
-  const contender second{{led->redis_port(led->wait_for_leader())}, understudy::bench::run_load, follower};
+  const contender second{
+      {led->redis_port(led->wait_for_leader())}, understudy::bench::run_load, follower};
   const understudy::test::temporary_directory files;
   std::vector<std::unique_ptr<kv::test::redis_process>> servers;
   contender third{{}, understudy::bench::run_copies_load, redis, false};

@@ -32,8 +32,9 @@ struct growth {
 };
 
 // Loads the leader for `seconds` and watches the memory of the nodes that run.
-understudy::bench::load_result load(const process_cluster& cluster, understudy::bench::load_options how,
-                            std::vector<growth>& watched) {
+understudy::bench::load_result load(const process_cluster& cluster,
+                                    understudy::bench::load_options how,
+                                    std::vector<growth>& watched) {
   std::atomic<bool> done{false};
   understudy::bench::load_result result;
   std::thread worker{[&] {

@@ -3,14 +3,13 @@
 #include "runtime/storage/log/segment_files.hpp"
 
 #include <caf/event_based_actor.hpp>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <deque>
 #include <future>
-#include <vector>
-
-#include <fmt/format.h>
 #include <sys/resource.h>
+#include <vector>
 
 namespace understudy::bench {
 namespace {
@@ -42,8 +41,8 @@ float us_between(time_point from, time_point to) {
 
 class loader : public caf::event_based_actor {
  public:
-  loader(caf::actor_config& config, std::shared_ptr<understudy::clock> time, std::unique_ptr<change_log> log,
-         load what, std::shared_ptr<std::promise<figures>> answer)
+  loader(caf::actor_config& config, std::shared_ptr<understudy::clock> time,
+         std::unique_ptr<change_log> log, load what, std::shared_ptr<std::promise<figures>> answer)
       : event_based_actor(config),
         time_(std::move(time)),
         log_(std::move(log)),
@@ -52,18 +51,16 @@ class loader : public caf::event_based_actor {
         bytes_(std::make_shared<const std::string>(what.entry_bytes, 'x')) {}
 
   caf::behavior make_behavior() override {
-    return {[](const task& work) { work(); },
-            [this](caf::unit_t) { begin(); }};
+    return {[](const task& work) { work(); }, [this](caf::unit_t) { begin(); }};
   }
 
  private:
   void begin() {
-    log_->attach(caf::actor_cast<caf::actor>(this),
-                 {[this](log_index index) { durable(index); },
-                  [this](const failure& why) {
-                    fmt::print(stderr, "{}\n", why.text);
-                    end(true);
-                  }});
+    log_->attach(caf::actor_cast<caf::actor>(this), {[this](log_index index) { durable(index); },
+                                                     [this](const failure& why) {
+                                                       fmt::print(stderr, "{}\n", why.text);
+                                                       end(true);
+                                                     }});
     fill();
   }
   void fill() {
@@ -118,7 +115,8 @@ figures run_load(caf::actor_system& system, const std::shared_ptr<understudy::cl
   return future.get();
 }
 
-figures run_raw(disk& where, understudy::clock& time, std::size_t bytes, bool reserved, duration length) {
+figures run_raw(disk& where, understudy::clock& time, std::size_t bytes, bool reserved,
+                duration length) {
   constexpr std::uint64_t room = 64u << 20;
   auto opened = where.open("raw", open_mode::create);
   if (!opened) return {.failed = true};

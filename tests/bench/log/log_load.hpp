@@ -29,7 +29,8 @@ figures run_load(caf::actor_system& system, const std::shared_ptr<understudy::cl
                  std::unique_ptr<change_log> log, const load& what);
 
 /// The same figures of write and sync without a log: one file, one thread, no hand-off.
-figures run_raw(disk& where, understudy::clock& time, std::size_t bytes, bool reserved, duration length);
+figures run_raw(disk& where, understudy::clock& time, std::size_t bytes, bool reserved,
+                duration length);
 
 std::string to_string(const figures& f);
 

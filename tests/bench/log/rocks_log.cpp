@@ -138,7 +138,9 @@ class rocks_log final : public change_log {
   log_index first_index() const override { return epochs_.first(); }
   log_index last_index() const override { return epochs_.last(); }
   understudy::epoch last_epoch() const override { return epochs_.last_epoch(); }
-  std::optional<understudy::epoch> epoch_at(log_index index) const override { return epochs_.at(index); }
+  std::optional<understudy::epoch> epoch_at(log_index index) const override {
+    return epochs_.at(index);
+  }
   log_index durable_index() const override { return durable_; }
   log_index synced_index() const override { return durable_; }
   understudy::vote vote() const override { return vote_; }

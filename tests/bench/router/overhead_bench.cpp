@@ -1,13 +1,14 @@
 // What a request through a router costs more than the same request sent straight to its seat: one
 // node, its loop, the same seat; rounds alternate, the best of each kind counts. usage:
 // router_overhead_bench [REQUESTS per round=100000]
+#include <understudy/actor.hpp>
+
 #include "actors/router/router.hpp"
 #include "actors/stateless/worker.hpp"
 #include "runtime/live/live_clock.hpp"
 #include "runtime/live/live_random.hpp"
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
-#include <understudy/actor.hpp>
 #include "tests/router/echo_service.hpp"
 
 #include <caf/send.hpp>
@@ -71,14 +72,15 @@ class direct_driver final : public driver {
   caf::behavior make_behavior() override {
     register_as(actor_key_of("direct"));
     (void)send_frame<message::OpenSession>(to(), {}, [](auto open) { open.setNonce(1); });
-    return serve(dispatch_table{{on<message::SessionOpened>([this](auto opened, const understudy::sender&) {
-                                   session_ = opened.getSession();
-                                   begin();
-                                 }),
-                                 on<message::ReplyBatch>([this](auto replies, const understudy::sender&) {
-                                   for (auto reply : replies.getReplies())
-                                     if (reply.getOutcome() == message::Outcome::DONE) answered();
-                                 })}});
+    return serve(
+        dispatch_table{{on<message::SessionOpened>([this](auto opened, const understudy::sender&) {
+                          session_ = opened.getSession();
+                          begin();
+                        }),
+                        on<message::ReplyBatch>([this](auto replies, const understudy::sender&) {
+                          for (auto reply : replies.getReplies())
+                            if (reply.getOutcome() == message::Outcome::DONE) answered();
+                        })}});
   }
   void submit(std::uint64_t number) override {
     (void)send_frame<message::SubmitBatch>(

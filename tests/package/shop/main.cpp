@@ -1,4 +1,5 @@
 #include <understudy/app.hpp>
+
 #include "shop_service.hpp"
 
 int main(int argc, char** argv) {

@@ -1,4 +1,5 @@
 #include <understudy/lab.hpp>
+
 #include "shop_service.hpp"
 
 int main(int argc, char** argv) {

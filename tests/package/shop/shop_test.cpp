@@ -6,7 +6,8 @@
 using namespace std::chrono_literals;
 
 TEST(Shop, LosesNoOrderWhenTheCellarFails) {
-  const auto cellar = understudy::compare::load_experiment("cellar.toml", {.service = shop_service});
+  const auto cellar =
+      understudy::compare::load_experiment("cellar.toml", {.service = shop_service});
   ASSERT_TRUE(cellar) << cellar.error().text;
   const auto seen = understudy::compare::run(*cellar);
   EXPECT_EQ(seen["leader-follower quorum, active-active"].lost, 0u);

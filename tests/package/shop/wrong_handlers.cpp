@@ -9,8 +9,8 @@ understudy::service target_node() {
   const auto item = [](Order::Reader order) { return order.getItem(); };
   understudy::service s{"shop"};
   s.on<Order, Sold>(item, [](auto& sold, auto order, auto reply) {});
-  s.on<Order, Sold>(item,
-                    [n = 0](understudy::record<Sold>&, Order::Reader, Sold::Builder) mutable { ++n; });
+  s.on<Order, Sold>(
+      item, [n = 0](understudy::record<Sold>&, Order::Reader, Sold::Builder) mutable { ++n; });
   s.on<Order, Sold>([](understudy::record<Sold>&, Order::Reader, Sold::Builder) {});
   return s;
 }

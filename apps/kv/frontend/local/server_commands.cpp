@@ -47,8 +47,8 @@ bool is_section_requested(std::span<const std::string_view> names, std::string_v
   for (auto& c : upper)
     if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
   return std::any_of(names.begin(), names.end(), [&](std::string_view name) {
-    return equals_ignore_case(name, upper) || equals_ignore_case(name, "ALL") || equals_ignore_case(name, "DEFAULT") ||
-           equals_ignore_case(name, "EVERYTHING");
+    return equals_ignore_case(name, upper) || equals_ignore_case(name, "ALL") ||
+           equals_ignore_case(name, "DEFAULT") || equals_ignore_case(name, "EVERYTHING");
   });
 }
 

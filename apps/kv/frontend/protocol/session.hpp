@@ -3,8 +3,9 @@
 /// transaction, and the position for session consistency.
 
 #include <understudy/client.hpp>
-#include "apps/kv/commands/transaction.hpp"
 #include <understudy/options.hpp>
+
+#include "apps/kv/commands/transaction.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -49,17 +50,20 @@ struct session : session_settings {
   std::string library_version;
   std::unique_ptr<transaction> open_transaction;  ///< Set between MULTI and EXEC.
   watched_keys watched;
-  understudy::log_index seen_index;   ///< The highest log index that a reply has reflected.
-  std::string seen_versions;  ///< The equivalent for multi-writer patterns: see understudy::outcome::seen.
+  understudy::log_index seen_index;  ///< The highest log index that a reply has reflected.
+  std::string
+      seen_versions;  ///< The equivalent for multi-writer patterns: see understudy::outcome::seen.
 
   /// Advances the session's position to include `reply` (read-your-writes and monotonic reads).
   void observe(const understudy::outcome& reply) {
     seen_index = std::max(seen_index, reply.index);
-    if (seen_versions == reply.session_token) return;  // True for all but the first reply of a batch.
+    if (seen_versions == reply.session_token)
+      return;  // True for all but the first reply of a batch.
     // A bounded-staleness read carries the session's versions, so its reply already covers them.
     const bool covers_session = reply.age && reads.mode == understudy::read_policy::kind::bounded;
-    seen_versions =
-        covers_session ? std::string{reply.session_token} : understudy::merge_session_tokens(seen_versions, reply.session_token);
+    seen_versions = covers_session
+                        ? std::string{reply.session_token}
+                        : understudy::merge_session_tokens(seen_versions, reply.session_token);
   }
 };
 

@@ -19,13 +19,13 @@ namespace understudy::compare {
 struct node_reply {
   enum class kind : std::uint8_t {
     done,
-    handler_failed,   ///< the service itself said no
-    rejected,  ///< certainly not executed
-    unknown,   ///< it may have been executed, or may be yet
+    handler_failed,  ///< the service itself said no
+    rejected,        ///< certainly not executed
+    unknown,         ///< it may have been executed, or may be yet
   };
   kind code = kind::unknown;
-  write_id_set write_ids = {};   ///< that the record had when the request was executed
-  bool changed = false;  ///< the request changed something
+  write_id_set write_ids = {};  ///< that the record had when the request was executed
+  bool changed = false;         ///< the request changed something
 };
 
 class client_transport {
@@ -43,8 +43,8 @@ class client_transport {
   virtual std::optional<std::size_t> vip_holder(std::uint32_t client) const = 0;
   /// `then` is called at most once; never when no answer comes.
   virtual void send(std::uint32_t client, std::size_t node,
-                   std::shared_ptr<const tracked_request> request,
-                   std::function<void(const node_reply&)> callback) = 0;
+                    std::shared_ptr<const tracked_request> request,
+                    std::function<void(const node_reply&)> callback) = 0;
 };
 
 }  // namespace understudy::compare

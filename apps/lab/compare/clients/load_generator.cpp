@@ -12,8 +12,9 @@ namespace understudy::compare {
 
 using namespace std::chrono_literals;
 
-load_generator::load_generator(client_transport& transport, const combination& combo, const understudy::service& service,
-                 const workload& load, client_options options, random_source& random)
+load_generator::load_generator(client_transport& transport, const combination& combo,
+                               const understudy::service& service, const workload& load,
+                               client_options options, random_source& random)
     : transport_(transport),
       combo_(combo),
       service_(service),
@@ -21,7 +22,8 @@ load_generator::load_generator(client_transport& transport, const combination& c
       options_(options),
       random_(random),
       last_reply_at_(options.count) {
-  for (std::uint32_t i = 0; i < options_.count; ++i) current_node_.push_back(i % transport_.node_count());
+  for (std::uint32_t i = 0; i < options_.count; ++i)
+    current_node_.push_back(i % transport_.node_count());
 }
 
 void load_generator::start() {
@@ -66,9 +68,9 @@ bool load_generator::wait_until_serving(duration limit) {
     for (std::size_t node = 0; node < transport_.node_count(); ++node)
       if (!serving->contains(node))
         transport_.send(options_.count, node, make_request(load_.sample(random_)),
-                     [serving, node](const node_reply& reply) {
-                       if (reply.code == node_reply::kind::done) serving->insert(node);
-                     });
+                        [serving, node](const node_reply& reply) {
+                          if (reply.code == node_reply::kind::done) serving->insert(node);
+                        });
     if (transport_.run_until([&] { return serving->size() == transport_.node_count(); }, 200ms))
       return true;
   }
@@ -86,7 +88,8 @@ void load_generator::issue_request(std::uint32_t client) {
     request.operation = spec.operation;
     request.key = intern_key(payload->key);
     if (request.operation == request_record::kind::write)
-      request.write_id = (std::uint64_t{client} + 1) << 32u | ++write_counts_[{request.key, client}];
+      request.write_id =
+          (std::uint64_t{client} + 1) << 32u | ++write_counts_[{request.key, client}];
     payload->write_id = request.write_id;
   }
   pending_[request_index].payload = payload;
@@ -106,9 +109,11 @@ void load_generator::send(std::size_t request_index) {
   pending.sent_at = transport_.now();
   pending.maybe_executed = true;
   ++pending.attempts;
-  transport_.send(request.client, pending.sent_to, pending.payload,
-               [this, request_index](const node_reply& reply) { on_reply(request_index, reply); });
-  transport_.after(options_.switch_after, [this, request_index] { switch_if_unresponsive(request_index); });
+  transport_.send(
+      request.client, pending.sent_to, pending.payload,
+      [this, request_index](const node_reply& reply) { on_reply(request_index, reply); });
+  transport_.after(options_.switch_after,
+                   [this, request_index] { switch_if_unresponsive(request_index); });
 }
 
 void load_generator::on_reply(std::size_t request_index, const node_reply& reply) {
@@ -117,20 +122,23 @@ void load_generator::on_reply(std::size_t request_index, const node_reply& reply
   auto& request = requests_[request_index];
   using kind = node_reply::kind;
   if (reply.code == kind::done || reply.code == kind::handler_failed) {
-    if (pending->second.sent_to == current_node_[request.client]) last_reply_at_[request.client] = transport_.now();
+    if (pending->second.sent_to == current_node_[request.client])
+      last_reply_at_[request.client] = transport_.now();
     request.observed_writes = reply.write_ids;
     // A write that found nothing to change leaves no mark, and has nothing to lose.
     if (request.operation == request_record::kind::write && !reply.changed)
       request.operation = request_record::kind::other;
     return complete(request_index, request_outcome::done);
   }
-  if (reply.code == kind::unknown && !options_.retry_unknown) return complete(request_index, request_outcome::unknown);
+  if (reply.code == kind::unknown && !options_.retry_unknown)
+    return complete(request_index, request_outcome::unknown);
   pending->second.maybe_executed = reply.code == kind::unknown;
   switch_node(request.client, pending->second.sent_to);
   // All nodes were asked: they need time.
-  transport_.after(pending->second.attempts < transport_.node_count() ? 1ms : 20ms, [this, request_index] {
-    if (pending_.contains(request_index)) send(request_index);
-  });
+  transport_.after(pending->second.attempts < transport_.node_count() ? 1ms : 20ms,
+                   [this, request_index] {
+                     if (pending_.contains(request_index)) send(request_index);
+                   });
 }
 
 void load_generator::complete(std::size_t request, request_outcome outcome) {
@@ -143,7 +151,8 @@ void load_generator::on_timeout(std::size_t request) {
   const auto pending = pending_.find(request);
   if (pending == pending_.end()) return;
   switch_node(requests_[request].client, pending->second.sent_to);
-  complete(request, pending->second.maybe_executed ? request_outcome::unknown : request_outcome::rejected);
+  complete(request,
+           pending->second.maybe_executed ? request_outcome::unknown : request_outcome::rejected);
 }
 
 void load_generator::switch_if_unresponsive(std::size_t request) {
@@ -152,7 +161,8 @@ void load_generator::switch_if_unresponsive(std::size_t request) {
   const auto& pending = found->second;
   const auto client = requests_[request].client;
   // It may have been sent again since, to a node that has its own time.
-  if (transport_.now() - pending.sent_at >= options_.switch_after && last_reply_at_[client] < pending.sent_at)
+  if (transport_.now() - pending.sent_at >= options_.switch_after &&
+      last_reply_at_[client] < pending.sent_at)
     switch_node(client, pending.sent_to);
 }
 
@@ -175,7 +185,8 @@ std::optional<std::map<std::uint32_t, write_id_set>> load_generator::read_all(du
   const auto deadline = transport_.now() + limit;
   for (std::size_t node = 0; progress->write_ids.size() < keys_.size();
        node = (node + 1) % transport_.node_count()) {
-    for (std::uint32_t key = 0; key < keys_.size() && progress->in_flight < concurrent_reads_max; ++key) {
+    for (std::uint32_t key = 0; key < keys_.size() && progress->in_flight < concurrent_reads_max;
+         ++key) {
       if (progress->write_ids.contains(key)) continue;
       ++progress->in_flight;
       const auto query = std::make_shared<tracked_request>();
@@ -185,7 +196,8 @@ std::optional<std::map<std::uint32_t, write_id_set>> load_generator::read_all(du
         if (reply.code == node_reply::kind::done) progress->write_ids[key] = reply.write_ids;
       });
     }
-    if (!transport_.run_until([&] { return progress->in_flight == 0; }, limit) || transport_.now() > deadline)
+    if (!transport_.run_until([&] { return progress->in_flight == 0; }, limit) ||
+        transport_.now() > deadline)
       return std::nullopt;
   }
   return std::move(progress->write_ids);

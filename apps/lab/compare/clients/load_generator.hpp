@@ -7,9 +7,10 @@
 /// while. What waits there is not sent again. Under a combination with one address the client asks
 /// the node that holds the address, and nobody while none does.
 
+#include <understudy/lab.hpp>
+
 #include "apps/lab/compare/clients/client_transport.hpp"
 #include "apps/lab/compare/combinations.hpp"
-#include <understudy/lab.hpp>
 
 #include <cstdint>
 #include <map>
@@ -22,8 +23,9 @@ namespace understudy::compare {
 class load_generator {
  public:
   /// All of them outlive this. `service`: as its nodes run it, for the keys of requests.
-  load_generator(client_transport& transport, const combination& combo, const understudy::service& service,
-          const workload& load, client_options options, random_source& random);
+  load_generator(client_transport& transport, const combination& combo,
+                 const understudy::service& service, const workload& load, client_options options,
+                 random_source& random);
 
   /// Whether every node answers a request of the workload within the limit: a cluster that works.
   [[nodiscard]] bool wait_until_serving(duration limit);
@@ -69,11 +71,11 @@ class load_generator {
   duration started_at_{0};
   std::vector<request_record> requests_;
   std::map<std::size_t, pending_request> pending_;  ///< by request
-  std::vector<std::size_t> current_node_;               ///< by client: the node it asks
-  std::vector<duration> last_reply_at_;               ///< by client: when that answered it last
+  std::vector<std::size_t> current_node_;           ///< by client: the node it asks
+  std::vector<duration> last_reply_at_;             ///< by client: when that answered it last
   std::vector<std::string> keys_;
-  std::map<std::string, std::uint32_t> key_ids_;  ///< of keys
-  std::map<write_ref, std::uint64_t> write_counts_;   ///< by key and client: its last mark
+  std::map<std::string, std::uint32_t> key_ids_;     ///< of keys
+  std::map<write_ref, std::uint64_t> write_counts_;  ///< by key and client: its last mark
   bool stopped_ = false;
 };
 

@@ -64,8 +64,9 @@ class change_detecting_view final : public record_view {
 
 /// `Marks`: the struct that they are kept in.
 template <class Record>
-void execute_tracked(const understudy::service& inner, record_view& records, message::TrackedRequest::Reader request,
-             message::TrackedReply::Builder reply) {
+void execute_tracked(const understudy::service& inner, record_view& records,
+                     message::TrackedRequest::Reader request,
+                     message::TrackedReply::Builder reply) {
   record<Record> stored{records, write_ids_key(request.getKey())};
   write_id_set ids{stored.read().getWriteIds()};
   ids.write(reply.initWriteIds(ids.range_count()));
@@ -99,7 +100,9 @@ understudy::service wrap_service(const understudy::service& inner) {
   outer.kind<Record>(kind_name);
   outer.on_raw<message::TrackedRequest, message::TrackedReply>(
       [inner](record_view& records, message::TrackedRequest::Reader request,
-              message::TrackedReply::Builder reply) { execute_tracked<Record>(inner, records, request, reply); });
+              message::TrackedReply::Builder reply) {
+        execute_tracked<Record>(inner, records, request, reply);
+      });
   return outer;
 }
 
@@ -151,7 +154,7 @@ void write(const tracked_request& from, message::TrackedRequest::Builder to) {
 understudy::service with_write_tracking(const understudy::service& inner) {
   if (const auto error = inner.validate(); !error.empty()) throw std::invalid_argument{error};
   return has_mergeable_records(inner) ? wrap_service<message::MergedWriteIds>(inner)
-                       : wrap_service<message::WriteIds>(inner);
+                                      : wrap_service<message::WriteIds>(inner);
 }
 
 }  // namespace understudy::compare

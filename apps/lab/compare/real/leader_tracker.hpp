@@ -25,7 +25,9 @@ class leader_tracker {
     return found == nullptr ? 0 : *found->leader;
   }
   /// What clients beside that node go by: what it says itself; if it says nothing, newest().
-  std::size_t leader_known_to(std::size_t node) const { return reports_[node].leader.value_or(latest_leader()); }
+  std::size_t leader_known_to(std::size_t node) const {
+    return reports_[node].leader.value_or(latest_leader());
+  }
   /// Whether every node says something.
   bool all_reported() const {
     return std::ranges::none_of(reports_, [](const auto& each) { return each.role.empty(); });

@@ -30,7 +30,8 @@ bool run_silently(const std::string& command) {
   for (const int output : {STDOUT_FILENO, STDERR_FILENO})
     posix_spawn_file_actions_addopen(&actions, output, "/dev/null", O_WRONLY, 0);
   pid_t pid = -1;
-  const auto error = ::posix_spawnp(&pid, arguments[0], &actions, nullptr, arguments.data(), environ);
+  const auto error =
+      ::posix_spawnp(&pid, arguments[0], &actions, nullptr, arguments.data(), environ);
   posix_spawn_file_actions_destroy(&actions);
   int status = 0;
   return error == 0 && ::waitpid(pid, &status, 0) == pid && WIFEXITED(status) &&
@@ -67,11 +68,13 @@ int netns_topology::create_namespace() const {
   return open_current_namespace();
 }
 
-netns_topology::netns_topology(std::size_t racks) : original_namespace_(open_current_namespace()), switch_namespace_(create_namespace()) {
+netns_topology::netns_topology(std::size_t racks)
+    : original_namespace_(open_current_namespace()), switch_namespace_(create_namespace()) {
   run_in(switch_namespace_, "ip link add name between type bridge");
   run_in(switch_namespace_, "ip link set dev between up");
   run_in(switch_namespace_, "nft add table bridge racks");
-  run_in(switch_namespace_, "nft add chain bridge racks silent { type filter hook forward priority 0 ; }");
+  run_in(switch_namespace_,
+         "nft add chain bridge racks silent { type filter hook forward priority 0 ; }");
   for (std::size_t i = 0; i < racks; ++i) add_rack(i);
 }
 
@@ -89,9 +92,10 @@ void netns_topology::run_in(int namespace_fd, const std::string& command) const 
   if (!run_silently(command)) throw std::runtime_error{"this did not work: " + command};
 }
 
-void netns_topology::connect_host(int namespace_fd, const std::string& port, const std::string& address) const {
-  run_in(namespace_fd,
-         "ip link add name e0 type veth peer name " + port + " netns " + path_of(switch_namespace_));
+void netns_topology::connect_host(int namespace_fd, const std::string& port,
+                                  const std::string& address) const {
+  run_in(namespace_fd, "ip link add name e0 type veth peer name " + port + " netns " +
+                           path_of(switch_namespace_));
   run_in(namespace_fd, "ip addr add " + address + "/24 dev e0");
   run_in(namespace_fd, "ip link set dev e0 up");
   run_in(namespace_fd, "ip link set dev lo up");
@@ -101,14 +105,18 @@ void netns_topology::add_rack(std::size_t number) {
   const auto bridge = device_name("rack", number), uplink = device_name("cable", number);
   run_in(switch_namespace_, "ip link add name " + bridge + " type bridge");
   run_in(switch_namespace_, "ip link set dev " + bridge + " up");
-  run_in(switch_namespace_, "ip link add name " + uplink + " type veth peer name " + device_name("up", number));
+  run_in(switch_namespace_,
+         "ip link add name " + uplink + " type veth peer name " + device_name("up", number));
   run_in(switch_namespace_, "ip link set dev " + uplink + " master between up");
-  run_in(switch_namespace_, "ip link set dev " + device_name("up", number) + " master " + bridge + " up");
+  run_in(switch_namespace_,
+         "ip link set dev " + device_name("up", number) + " master " + bridge + " up");
   const auto hosts = racks_.emplace_back(rack{create_namespace(), create_namespace()});
   connect_host(hosts.node, device_name("node", number), address(number));
-  connect_host(hosts.clients, device_name("clients", number), "10.79.0." + std::to_string(101 + number));
+  connect_host(hosts.clients, device_name("clients", number),
+               "10.79.0." + std::to_string(101 + number));
   for (const auto* host : {"node", "clients"})
-    run_in(switch_namespace_, "ip link set dev " + device_name(host, number) + " master " + bridge + " up");
+    run_in(switch_namespace_,
+           "ip link set dev " + device_name(host, number) + " master " + bridge + " up");
 }
 
 void netns_topology::partition(std::size_t rack) const {
@@ -131,8 +139,9 @@ void netns_topology::heal(std::size_t rack) const {
 }
 
 netns_topology::scope::scope(const netns_topology& topology, std::size_t rack, host host_kind)
-    : scope(host_kind == host::node ? topology.racks_.at(rack).node : topology.racks_.at(rack).clients,
-             topology.original_namespace_) {}
+    : scope(host_kind == host::node ? topology.racks_.at(rack).node
+                                    : topology.racks_.at(rack).clients,
+            topology.original_namespace_) {}
 
 /// -1: where this thread is already.
 netns_topology::scope::scope(int namespace_fd, int original) : original_namespace_(original) {
@@ -142,7 +151,8 @@ netns_topology::scope::scope(int namespace_fd, int original) : original_namespac
 }
 
 netns_topology::scope::~scope() {
-  if (::setns(original_namespace_, CLONE_NEWNET) != 0) std::terminate();  // all else would run on that host
+  if (::setns(original_namespace_, CLONE_NEWNET) != 0)
+    std::terminate();  // all else would run on that host
 }
 
 }  // namespace understudy::compare

@@ -42,7 +42,8 @@ std::string make_temp_directory() {
 
 }  // namespace
 
-node_processes::node_processes(std::size_t nodes, system_under_test& system, std::unique_ptr<netns_topology> network)
+node_processes::node_processes(std::size_t nodes, system_under_test& system,
+                               std::unique_ptr<netns_topology> network)
     : system_(system), directory_(make_temp_directory()), topology_(std::move(network)) {
   const auto ports = topology_ ? std::vector<std::uint16_t>{} : free_ports(2 * nodes);
   std::vector<node_layout> layouts;
@@ -50,9 +51,9 @@ node_processes::node_processes(std::size_t nodes, system_under_test& system, std
     const std::string name(1, static_cast<char>('a' + i));
     const auto host = topology_ ? netns_topology::address(i) : "127.0.0.1";
     layouts.push_back({name,
-                      {host, topology_ ? links_port : ports[2 * i]},
-                      {host, topology_ ? clients_port : ports[2 * i + 1]},
-                      directory_ + "/" + name});
+                       {host, topology_ ? links_port : ports[2 * i]},
+                       {host, topology_ ? clients_port : ports[2 * i + 1]},
+                       directory_ + "/" + name});
     nodes_.push_back({layouts.back()});
   }
   system_.configure(directory_, layouts);
@@ -101,14 +102,16 @@ bool node_processes::is_alive(process& proc) {
   if (!proc.child.is_running()) return false;
   pollfd output{proc.child.output_fd(), POLLIN, 0};
   while (output.fd >= 0 && ::poll(&output, 1, 0) > 0 && proc.child.read_output(proc.output_tail))
-    if (proc.output_tail.size() > output_tail_bytes_max) proc.output_tail.erase(0, proc.output_tail.size() - output_tail_bytes_max);
+    if (proc.output_tail.size() > output_tail_bytes_max)
+      proc.output_tail.erase(0, proc.output_tail.size() - output_tail_bytes_max);
   return !proc.child.reap();
 }
 
 bool node_processes::running(std::size_t node) {
   auto& each = nodes_.at(node);
   const auto alive_count = std::ranges::count_if(each.processes, is_alive);
-  return each.stop_signal != SIGKILL && alive_count > 0 && alive_count == std::ssize(each.processes);
+  return each.stop_signal != SIGKILL && alive_count > 0 &&
+         alive_count == std::ssize(each.processes);
 }
 
 bool node_processes::dying(std::size_t node) {
@@ -175,7 +178,8 @@ duration node_processes::cpu_time() const {
 std::string node_processes::recent_output() const {
   std::string output;
   for (const auto& node : nodes_)
-    for (const auto& each : node.processes) output += node.layout.name + ":\n" + each.output_tail + "\n";
+    for (const auto& each : node.processes)
+      output += node.layout.name + ":\n" + each.output_tail + "\n";
   return output;
 }
 

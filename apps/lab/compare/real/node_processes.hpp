@@ -19,7 +19,8 @@ namespace understudy::compare {
 class node_processes {
  public:
   /// `what` outlives this.
-  node_processes(std::size_t nodes, system_under_test& system, std::unique_ptr<netns_topology> network);
+  node_processes(std::size_t nodes, system_under_test& system,
+                 std::unique_ptr<netns_topology> network);
   ~node_processes();
   node_processes(const node_processes&) = delete;
   node_processes& operator=(const node_processes&) = delete;

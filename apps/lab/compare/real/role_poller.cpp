@@ -6,8 +6,13 @@ namespace understudy::compare {
 
 using namespace std::chrono_literals;
 
-role_poller::role_poller(node_processes& nodes, socket_transport& transport, const system_under_test& system)
-    : nodes_(nodes), transport_(transport), system_(system), roles_(nodes.size()), started_at_(transport.now()) {
+role_poller::role_poller(node_processes& nodes, socket_transport& transport,
+                         const system_under_test& system)
+    : nodes_(nodes),
+      transport_(transport),
+      system_(system),
+      roles_(nodes.size()),
+      started_at_(transport.now()) {
   poll_nodes();
 }
 
@@ -20,8 +25,9 @@ void role_poller::poll_nodes() {
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     const bool is_running = nodes_.running(i);
     if (is_running && !nodes_.paused(i)) {
-      transport_.query_node(i, system_.status_request(i),
-                        [this, i](const tcp_client::tcp_response& response) { on_status(i, response); });
+      transport_.query_node(
+          i, system_.status_request(i),
+          [this, i](const tcp_client::tcp_response& response) { on_status(i, response); });
       continue;
     }
     record_role(i, is_running ? "hung" : nodes_.dying(i) ? dying_role : "down");

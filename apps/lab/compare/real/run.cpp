@@ -1,8 +1,8 @@
 #include "apps/lab/compare/real/run.hpp"
 
 #include "apps/lab/compare/observations.hpp"
-#include "apps/lab/compare/real/testbed.hpp"
 #include "apps/lab/compare/real/baselines/baselines.hpp"
+#include "apps/lab/compare/real/testbed.hpp"
 
 #include <algorithm>
 #include <stdexcept>
@@ -56,7 +56,7 @@ std::string real_skip_reason(const fault_plan& plan) {
 }
 
 run_record run_real(const experiment& spec, const combination& combo, const fault_plan& plan,
-                        std::uint64_t seed) {
+                    std::uint64_t seed) {
   const auto& load = combo.is_stateful() ? spec.load : spec.stateless_load;
   real_testbed testbed{spec, combo, seed, load, combo.is_stateful()};
   run_record record;
@@ -75,7 +75,7 @@ run_record run_real(const experiment& spec, const combination& combo, const faul
   auto final_writes = testbed.clients().read_all(60s);
   if (!final_writes)
     throw system_unavailable{"healed, and yet some records cannot be read:\n" +
-                        testbed.nodes().recent_output()};
+                             testbed.nodes().recent_output()};
   record.final_writes = std::move(*final_writes);
   record.journaled = testbed.journaled_writes();
   record.keys = testbed.clients().keys();
@@ -83,7 +83,8 @@ run_record run_real(const experiment& spec, const combination& combo, const faul
   return record;
 }
 
-resource_usage measure_real_usage(const experiment& spec, const combination& combo, std::uint64_t seed) {
+resource_usage measure_real_usage(const experiment& spec, const combination& combo,
+                                  std::uint64_t seed) {
   constexpr auto length = 2s;
   const auto load = (combo.is_stateful() ? spec.load : spec.stateless_load).writes_only();
   real_testbed testbed{spec, combo, seed, load, false};
@@ -97,9 +98,10 @@ resource_usage measure_real_usage(const experiment& spec, const combination& com
     const auto cpu = testbed.nodes().cpu_time();
     testbed.advance(length);
     const auto after = testbed.read_traffic();
-    period sample{after.bytes_sent - before.bytes_sent,
-                {},
-                std::chrono::duration<double, std::micro>(testbed.nodes().cpu_time() - cpu).count()};
+    period sample{
+        after.bytes_sent - before.bytes_sent,
+        {},
+        std::chrono::duration<double, std::micro>(testbed.nodes().cpu_time() - cpu).count()};
     if (after.syncs) sample.syncs = *after.syncs - *before.syncs;
     return sample;
   };

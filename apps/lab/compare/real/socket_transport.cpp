@@ -5,8 +5,8 @@
 namespace understudy::compare {
 
 void socket_transport::send(std::uint32_t client, std::size_t node,
-                      std::shared_ptr<const tracked_request> request,
-                      std::function<void(const node_reply&)> callback) {
+                            std::shared_ptr<const tracked_request> request,
+                            std::function<void(const node_reply&)> callback) {
   std::optional<netns_topology::scope> guard;
   if (nodes_.topology() != nullptr)
     guard.emplace(*nodes_.topology(), client % nodes_.size(), netns_topology::host::clients);
@@ -17,9 +17,10 @@ void socket_transport::send(std::uint32_t client, std::size_t node,
 }
 
 void socket_transport::query_node(std::size_t node, const tcp_request& request,
-                           std::function<void(const tcp_client::tcp_response&)> callback) {
+                                  std::function<void(const tcp_client::tcp_response&)> callback) {
   std::optional<netns_topology::scope> guard;
-  if (nodes_.topology() != nullptr) guard.emplace(*nodes_.topology(), node, netns_topology::host::node);
+  if (nodes_.topology() != nullptr)
+    guard.emplace(*nodes_.topology(), node, netns_topology::host::node);
   loop_.call(request, std::chrono::milliseconds{500}, std::move(callback));
 }
 

@@ -7,17 +7,18 @@
 /// says so.
 
 #include "apps/lab/compare/clients/client_transport.hpp"
-#include "apps/lab/compare/real/tcp_client.hpp"
 #include "apps/lab/compare/real/leader_tracker.hpp"
 #include "apps/lab/compare/real/node_processes.hpp"
 #include "apps/lab/compare/real/system_under_test.hpp"
+#include "apps/lab/compare/real/tcp_client.hpp"
 
 namespace understudy::compare {
 
 class socket_transport final : public client_transport {
  public:
   /// All of them outlive this. `patience`: after which a client has given up.
-  socket_transport(node_processes& nodes, const system_under_test& system, bool uses_vip, duration timeout)
+  socket_transport(node_processes& nodes, const system_under_test& system, bool uses_vip,
+                   duration timeout)
       : nodes_(nodes),
         system_(system),
         uses_vip_(uses_vip),
@@ -34,11 +35,11 @@ class socket_transport final : public client_transport {
     return leaders_.leader_known_to(client % node_count());
   }
   void send(std::uint32_t client, std::size_t node, std::shared_ptr<const tracked_request> request,
-           std::function<void(const node_reply&)> callback) override;
+            std::function<void(const node_reply&)> callback) override;
 
   /// Asks a node from its own host.
   void query_node(std::size_t node, const tcp_request& request,
-                std::function<void(const tcp_client::tcp_response&)> callback);
+                  std::function<void(const tcp_client::tcp_response&)> callback);
   leader_tracker& leaders() { return leaders_; }
 
  private:

@@ -3,9 +3,10 @@
 /// system (peers/). It says which processes a node has and how one asks it. Starting, killing,
 /// cutting and counting are the same for all.
 
+#include <understudy/config.hpp>
+
 #include "apps/lab/compare/clients/client_transport.hpp"
 #include "apps/lab/compare/real/tcp_client.hpp"
-#include <understudy/config.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -22,8 +23,8 @@ struct system_unavailable : std::runtime_error {
 };
 
 struct node_layout {
-  std::string name;  ///< "a"
-  endpoint peer_address;    ///< for the other nodes
+  std::string name;       ///< "a"
+  endpoint peer_address;  ///< for the other nodes
   endpoint client_address;
   std::string data_directory;  ///< a directory of its own, which is not there yet
 };
@@ -44,8 +45,8 @@ class system_under_test {
   /// Names of counters that a node tells: the sum of the numbers at the ends of all lines that
   /// begin with one of them.
   struct counter_names {
-    std::vector<std::string> bytes_sent;   ///< bytes to other nodes
-    std::vector<std::string> syncs;  ///< of its disk; none: it does not count them
+    std::vector<std::string> bytes_sent;  ///< bytes to other nodes
+    std::vector<std::string> syncs;       ///< of its disk; none: it does not count them
   };
 
   virtual ~system_under_test() = default;
@@ -65,7 +66,7 @@ class system_under_test {
   virtual tcp_request status_request(std::size_t node) const = 0;
   /// nullopt: it is no answer, or the node is not ready yet.
   virtual std::optional<role_report> decode_status(std::size_t node,
-                                                     const std::string& response) const = 0;
+                                                   const std::string& response) const = 0;
   virtual tcp_request counters_request(std::size_t node) const = 0;
   virtual counter_names counters() const = 0;
 };

@@ -42,16 +42,22 @@ duration tcp_client::now() const {
 }
 
 void tcp_client::call(const tcp_request& request, duration limit,
-                         std::function<void(const tcp_response&)> callback) {
+                      std::function<void(const tcp_response&)> callback) {
   owned_socket s{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   const auto socket_address = address_of(request.address);
-  if (!s || (::connect(s.get(), reinterpret_cast<const sockaddr*>(&socket_address), sizeof socket_address) != 0 &&
+  if (!s || (::connect(s.get(), reinterpret_cast<const sockaddr*>(&socket_address),
+                       sizeof socket_address) != 0 &&
              errno != EINPROGRESS))
     return after(0ms, [callback = std::move(callback), reason = std::string{std::strerror(errno)}] {
       callback(unreachable(reason));
     });
-  connections_.push_back(
-      {std::move(s), request.bytes, {}, request.half_close, now() + limit, false, std::move(callback)});
+  connections_.push_back({std::move(s),
+                          request.bytes,
+                          {},
+                          request.half_close,
+                          now() + limit,
+                          false,
+                          std::move(callback)});
 }
 
 bool tcp_client::run_until(const std::function<bool()>& done, duration limit) {
@@ -60,7 +66,8 @@ bool tcp_client::run_until(const std::function<bool()>& done, duration limit) {
     if (now() >= deadline) return false;
     poll_once(deadline);
     fire_timers();
-    if (const auto pending_signal = signals_.next(); pending_signal && pending_signal->requests_shutdown)
+    if (const auto pending_signal = signals_.next();
+        pending_signal && pending_signal->requests_shutdown)
       throw std::runtime_error{"ended by " + signal_text(pending_signal->number)};
   }
   return true;
@@ -90,8 +97,9 @@ void tcp_client::poll_once(duration deadline) {
     if (ready > 0 && watched[i].revents != 0)
       on_ready(connections[i]);
     else if (connections[i]->deadline <= due)
-      complete(connections[i], connections[i]->connected ? tcp_response{failure{errc::io_failed, "no answer in time"}}
-                                  : tcp_response{unreachable("no connection in time")});
+      complete(connections[i], connections[i]->connected
+                                   ? tcp_response{failure{errc::io_failed, "no answer in time"}}
+                                   : tcp_response{unreachable("no connection in time")});
 }
 
 void tcp_client::complete(std::list<connection>::iterator conn, const tcp_response& response) {

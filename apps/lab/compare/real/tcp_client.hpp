@@ -5,9 +5,10 @@
 /// Times are the machine's. Nothing that is handed over is called but by run_until(), which throws
 /// std::runtime_error when a signal asks this process to end: so all is cleaned up.
 
-#include "apps/cli/launcher/descriptors.hpp"
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
+
+#include "apps/cli/launcher/descriptors.hpp"
 #include "runtime/net/socket.hpp"
 #include "runtime/ports/clock.hpp"
 
@@ -40,7 +41,8 @@ class tcp_client {
 
   /// unreachable: the request was certainly not sent; io_failed: there is no answer within `limit`.
   /// The socket is made now, in the network namespace of this thread.
-  void call(const tcp_request& request, duration limit, std::function<void(const tcp_response&)> callback);
+  void call(const tcp_request& request, duration limit,
+            std::function<void(const tcp_response&)> callback);
 
  private:
   struct connection {

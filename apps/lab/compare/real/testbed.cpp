@@ -1,7 +1,7 @@
 #include "apps/lab/compare/real/testbed.hpp"
 
-#include "apps/lab/compare/real/understudy_system.hpp"
 #include "apps/lab/compare/real/baselines/baselines.hpp"
+#include "apps/lab/compare/real/understudy_system.hpp"
 #include "runtime/live/live_disk.hpp"
 
 #include <charconv>
@@ -14,8 +14,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::unique_ptr<system_under_test> make_system(const combination& combo, const understudy::service& service,
-                                              bool track_writes) {
+std::unique_ptr<system_under_test> make_system(const combination& combo,
+                                               const understudy::service& service,
+                                               bool track_writes) {
   if (const auto* product = find_baseline(combo))
     return product->make(find_program(product->program), combo, track_writes);
   return std::make_unique<understudy_system>(combo, service, track_writes);
@@ -29,8 +30,10 @@ double sum_counters(std::string_view text, const std::vector<std::string>& names
   double sum = 0;
   for (const auto& name : names) {
     const auto begin = "\n" + name;
-    for (auto position = text.find(begin); position != text.npos; position = text.find(begin, position + 1)) {
-      const auto line = text.substr(position + 1, text.find_first_of("\r\n", position + 1) - position - 1);
+    for (auto position = text.find(begin); position != text.npos;
+         position = text.find(begin, position + 1)) {
+      const auto line =
+          text.substr(position + 1, text.find_first_of("\r\n", position + 1) - position - 1);
       const auto number = line.substr(line.find_last_of(" :") + 1);
       double value = 0;
       if (std::from_chars(number.begin(), number.end(), value).ec == std::errc{}) sum += value;
@@ -53,8 +56,8 @@ void inject_real_fault(const fault& spec, std::size_t node, node_processes& node
 
 }  // namespace
 
-real_testbed::real_testbed(const experiment& spec, const combination& combo,
-                                 std::uint64_t seed, const workload& load, bool track_writes)
+real_testbed::real_testbed(const experiment& spec, const combination& combo, std::uint64_t seed,
+                           const workload& load, bool track_writes)
     : service_(combo.is_stateful() ? spec.service() : spec.stateless_service()),
       random_(sim::seed_tree{seed}.stream("clients")),
       system_(make_system(combo, service_, track_writes)),
@@ -78,7 +81,7 @@ void real_testbed::play(const fault& spec) {
   transport_.after(spec.at, [this, spec, targets] {
     for (const auto& name : spec.nodes)
       targets->push_back(name == current_leader ? transport_.leaders().latest_leader()
-                                           : static_cast<std::size_t>(name.front() - 'a'));
+                                                : static_cast<std::size_t>(name.front() - 'a'));
     for (const auto node : *targets) inject_real_fault(spec, node, nodes_);
   });
   transport_.after(spec.at + spec.lasts, [this, targets] {
@@ -105,7 +108,8 @@ std::set<write_ref> real_testbed::journaled_writes() {
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     const auto disk = live_disk::open_read_only(nodes_.layout(i).data_directory);
     if (!disk) throw std::runtime_error{disk.error().text};
-    if (const auto read = collect_journaled_writes(**disk, service_.name(), clients_, journaled); !read)
+    if (const auto read = collect_journaled_writes(**disk, service_.name(), clients_, journaled);
+        !read)
       throw std::runtime_error{read.error().text};
   }
   return journaled;
@@ -117,12 +121,13 @@ real_testbed::traffic real_testbed::read_traffic() {
   if (!names.syncs.empty()) sum.syncs = 0;
   std::size_t pending = nodes_.size();
   for (std::size_t i = 0; i < nodes_.size(); ++i)
-    transport_.query_node(i, system_->counters_request(i), [&](const tcp_client::tcp_response& response) {
-      --pending;
-      if (!response) return;
-      sum.bytes_sent += sum_counters(*response, names.bytes_sent);
-      if (sum.syncs) *sum.syncs += sum_counters(*response, names.syncs);
-    });
+    transport_.query_node(i, system_->counters_request(i),
+                          [&](const tcp_client::tcp_response& response) {
+                            --pending;
+                            if (!response) return;
+                            sum.bytes_sent += sum_counters(*response, names.bytes_sent);
+                            if (sum.syncs) *sum.syncs += sum_counters(*response, names.syncs);
+                          });
   (void)transport_.run_until([&] { return pending == 0; }, 5s);
   return sum;
 }

@@ -3,9 +3,9 @@
 /// Errors: does_not_work when it does not begin to.
 
 #include "apps/lab/compare/clients/load_generator.hpp"
-#include "apps/lab/compare/real/socket_transport.hpp"
 #include "apps/lab/compare/real/node_processes.hpp"
 #include "apps/lab/compare/real/role_poller.hpp"
+#include "apps/lab/compare/real/socket_transport.hpp"
 #include "runtime/simulation/random_stream.hpp"
 
 #include <memory>
@@ -18,7 +18,7 @@ class real_testbed {
  public:
   /// `marks`: writes leave theirs.
   real_testbed(const experiment& spec, const combination& combo, std::uint64_t seed,
-                  const workload& load, bool track_writes);
+               const workload& load, bool track_writes);
 
   compare::load_generator& clients() { return clients_; }
   node_processes& nodes() { return nodes_; }
@@ -33,7 +33,7 @@ class real_testbed {
   std::set<write_ref> journaled_writes();
 
   struct traffic {
-    double bytes_sent = 0;              ///< bytes between the nodes
+    double bytes_sent = 0;        ///< bytes between the nodes
     std::optional<double> syncs;  ///< of their disks; nullopt: they do not count them
   };
   /// So far.

@@ -1,9 +1,10 @@
 #include "apps/lab/compare/real/understudy_system.hpp"
 
-#include "actors/active_passive/address_follows_leader.hpp"
-#include "actors/node/admin/json.hpp"
 #include <understudy/app.hpp>
 #include <understudy/lab.hpp>
+
+#include "actors/active_passive/address_follows_leader.hpp"
+#include "actors/node/admin/json.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -43,13 +44,16 @@ std::optional<int> run_as_node(int argc, char** argv, const experiment& spec) {
   run_as_node_called = true;
   const std::string_view first = argc > 1 ? argv[1] : "";
   if (first == tracked_node_arg)
-    return understudy::main(argc - 1, argv + 1, [factory = spec.service] { return with_write_tracking(factory()); });
+    return understudy::main(argc - 1, argv + 1,
+                            [factory = spec.service] { return with_write_tracking(factory()); });
   if (first == stateful_node_arg) return understudy::main(argc - 1, argv + 1, spec.service);
-  if (first == stateless_node_arg) return understudy::main(argc - 1, argv + 1, spec.stateless_service);
+  if (first == stateless_node_arg)
+    return understudy::main(argc - 1, argv + 1, spec.stateless_service);
   return std::nullopt;
 }
 
-void understudy_system::configure(const std::string& directory, const std::vector<node_layout>& nodes) {
+void understudy_system::configure(const std::string& directory,
+                                  const std::vector<node_layout>& nodes) {
   if (!run_as_node_called)
     throw std::invalid_argument{
         "a comparison with real nodes needs a program whose main() begins "
@@ -65,20 +69,20 @@ void understudy_system::configure(const std::string& directory, const std::vecto
       << traits_of(combo_.replication).name << "\"\n";
   if (combo_.is_stateful()) out << "acknowledge = \"" << name_of(combo_.acknowledge) << "\"\n";
   if (combo_.clients_coordinate) out << "coordinator = \"client\"\n";
-  if (combo_.uses_vip())
-    out << "addresses = [\"" << vip_address << "/24\"]\ninterface = \"e0\"\n";
+  if (combo_.uses_vip()) out << "addresses = [\"" << vip_address << "/24\"]\ninterface = \"e0\"\n";
   for (const auto& each : nodes)
     out << fmt::format(
         "\n[[node]]\nname = \"{}\"\naddress = \"{}\"\nadmin = \"{}:{}\"\ndata = \"{}\"\n",
-        each.name, to_string(each.peer_address), combo_.uses_vip() ? "0.0.0.0" : each.client_address.host,
-        each.client_address.port, each.data_directory);
+        each.name, to_string(each.peer_address),
+        combo_.uses_vip() ? "0.0.0.0" : each.client_address.host, each.client_address.port,
+        each.data_directory);
   if (!out.flush()) throw std::runtime_error{config_path_ + " cannot be written"};
 }
 
 std::vector<system_under_test::program> understudy_system::programs(std::size_t node) const {
   const auto* mode = !combo_.is_stateful() ? stateless_node_arg
-                           : track_writes_                ? tracked_node_arg
-                                                   : stateful_node_arg;
+                     : track_writes_       ? tracked_node_arg
+                                           : stateful_node_arg;
   return {{"/proc/self/exe",
            {"compare", mode, "run", "--config", config_path_, "--node", nodes_[node].name,
             "--log-level", "warning"}}};
@@ -90,10 +94,10 @@ http_request understudy_system::to_http_request(const tracked_request& request) 
   const auto path = "/api/v1/services/" + service_.name() + "/";
   if (track_writes_)
     return {"POST", path + "Marked",
-            fmt::format(
-                R"({{"key":{},"mark":"{}","type":"{}","body":{}}})",
-                json_bytes({reinterpret_cast<const kj::byte*>(request.key.data()), request.key.size()}),
-                request.write_id, request.type, json_bytes(request.body.asBytes()))};
+            fmt::format(R"({{"key":{},"mark":"{}","type":"{}","body":{}}})",
+                        json_bytes({reinterpret_cast<const kj::byte*>(request.key.data()),
+                                    request.key.size()}),
+                        request.write_id, request.type, json_bytes(request.body.asBytes()))};
   const auto* type = service_.find(request.type);
   if (type == nullptr) throw std::invalid_argument{"clients ask what the service does not have"};
   capnp::FlatArrayMessageReader body{request.body};
@@ -101,7 +105,8 @@ http_request understudy_system::to_http_request(const tracked_request& request) 
           to_json(body.getRoot<capnp::DynamicStruct>(type->request))};
 }
 
-tcp_request understudy_system::encode_request(std::size_t node, const tracked_request& request) const {
+tcp_request understudy_system::encode_request(std::size_t node,
+                                              const tracked_request& request) const {
   const auto& address = combo_.uses_vip() ? vip_ : nodes_[node].client_address;
   return {address, serialize_http(to_http_request(request), to_string(address))};
 }
@@ -142,7 +147,8 @@ std::optional<std::size_t> understudy_system::index_of(std::string_view name) co
 }
 
 /// Where clients ask one address, who holds it leads.
-std::optional<role_report> understudy_system::decode_status(std::size_t, const std::string& raw) const {
+std::optional<role_report> understudy_system::decode_status(std::size_t,
+                                                            const std::string& raw) const {
   const auto response = read_response(raw);
   if (!response || response->status != 200) return std::nullopt;
   capnp::MallocMessageBuilder memory;

@@ -2,10 +2,11 @@
 /// This program as the system under test: a service under a combination, asked over HTTP. Its nodes
 /// are processes of this program, which knows by their first word that they are (run_as_node()).
 
+#include <understudy/service.hpp>
+
 #include "apps/lab/compare/combinations.hpp"
 #include "apps/lab/compare/real/system_under_test.hpp"
 #include "runtime/net/http/message.hpp"
-#include <understudy/service.hpp>
 
 namespace understudy::compare {
 
@@ -19,10 +20,13 @@ class understudy_system final : public system_under_test {
   std::vector<program> programs(std::size_t node) const override;
   tcp_request encode_request(std::size_t node, const tracked_request& request) const override;
   node_reply decode_reply(const tcp_client::tcp_response& raw) const override;
-  tcp_request status_request(std::size_t node) const override { return get_request(node, "/api/v1/status"); }
-  std::optional<role_report> decode_status(std::size_t node,
-                                             const std::string& raw) const override;
-  tcp_request counters_request(std::size_t node) const override { return get_request(node, "/metrics"); }
+  tcp_request status_request(std::size_t node) const override {
+    return get_request(node, "/api/v1/status");
+  }
+  std::optional<role_report> decode_status(std::size_t node, const std::string& raw) const override;
+  tcp_request counters_request(std::size_t node) const override {
+    return get_request(node, "/metrics");
+  }
   counter_names counters() const override {
     return {{"understudy_link_sent_bytes_total"}, {"understudy_disk_syncs_total"}};
   }

@@ -32,7 +32,7 @@ bool result_pair::outages_agree() const {
 bool result_pair::losses_agree() const {
   return (simulated.lost == 0) == (real.lost == 0) &&
          is_close(static_cast<double>(simulated.lost), static_cast<double>(real.lost),
-              static_cast<double>(lost_slack));
+                  static_cast<double>(lost_slack));
 }
 
 std::vector<result_pair> pair_results(const comparison& simulated, const comparison& real) {
@@ -41,16 +41,17 @@ std::vector<result_pair> pair_results(const comparison& simulated, const compari
     const auto row = std::ranges::find(simulated.rows, each.name, &comparison_row::name);
     if (row == simulated.rows.end()) continue;
     for (std::size_t i = 0; i < real.fault_plans.size(); ++i) {
-      const auto plan = std::ranges::find(simulated.fault_plans, real.fault_plans[i].name, &named_plan::name);
+      const auto plan =
+          std::ranges::find(simulated.fault_plans, real.fault_plans[i].name, &named_plan::name);
       if (plan == simulated.fault_plans.end()) continue;
       const auto& expected =
           row->by_plan[static_cast<std::size_t>(plan - simulated.fault_plans.begin())];
       const auto& actual = each.by_plan[i];
       pairs.push_back({each.name,
-                     plan->name,
-                     {expected.longest_outage, expected.lost},
-                     {actual.longest_outage, actual.lost},
-                     longest_kill_delay(each.sample_runs[i])});
+                       plan->name,
+                       {expected.longest_outage, expected.lost},
+                       {actual.longest_outage, actual.lost},
+                       longest_kill_delay(each.sample_runs[i])});
     }
   }
   return pairs;
@@ -61,8 +62,8 @@ std::string describe_agreement(const std::vector<result_pair>& pairs) {
       "{} of {} longest outages agree with the simulated ones within a factor of {:.0f}, or {:.1f} "
       "s; {} of {} numbers of lost writes within that factor, or {} writes.",
       std::ranges::count_if(pairs, &result_pair::outages_agree), pairs.size(), agreement_factor,
-      to_seconds(outage_slack), std::ranges::count_if(pairs, &result_pair::losses_agree), pairs.size(),
-      lost_slack);
+      to_seconds(outage_slack), std::ranges::count_if(pairs, &result_pair::losses_agree),
+      pairs.size(), lost_slack);
   for (const auto& each : pairs) {
     if (!each.outages_agree())
       text += fmt::format("\n{}, {}: {:.2f} s, simulated {:.2f} s", each.plan, each.combination,

@@ -46,14 +46,16 @@ std::string json_array(List&& list, Write write) {
 std::string json_of(const results& value) {
   const auto latency = [&](auto... fault_phase) {
     return fmt::format("[{:.3f},{:.3f},{:.3f}]", to_ms(value.percentile(0.5, fault_phase...)),
-                       to_ms(value.percentile(0.99, fault_phase...)), to_ms(value.percentile(0.999, fault_phase...)));
+                       to_ms(value.percentile(0.99, fault_phase...)),
+                       to_ms(value.percentile(0.999, fault_phase...)));
   };
   return fmt::format(
       "{{requests:{},answered:{},inTime:{},outage:{:.3f},reads:{},stale:{},stalest:{:.3f},lost:{},"
       "told:{},twice:{},conflicts:{},latency:[{},{},{},{}]}}",
-      value.requests, value.answered, value.within_target, to_seconds(value.longest_outage), value.reads, value.stale_reads,
-      to_seconds(value.staleness_max), value.lost, value.journaled, value.duplicated, value.conflicts, latency(),
-      latency(phase::before), latency(phase::during), latency(phase::after));
+      value.requests, value.answered, value.within_target, to_seconds(value.longest_outage),
+      value.reads, value.stale_reads, to_seconds(value.staleness_max), value.lost, value.journaled,
+      value.duplicated, value.conflicts, latency(), latency(phase::before), latency(phase::during),
+      latency(phase::after));
 }
 
 std::string json_of(const resource_usage& value) {
@@ -76,7 +78,8 @@ std::vector<time_bucket> bucketize(const run_record& run, duration latency_targe
   std::vector<time_bucket> buckets(bucket_count);
   for (const auto& each : run.requests) {
     if (each.started_at < duration{0} || each.started_at >= run.length) continue;
-    const auto index = each.started_at.count() * static_cast<std::int64_t>(bucket_count) / run.length.count();
+    const auto index =
+        each.started_at.count() * static_cast<std::int64_t>(bucket_count) / run.length.count();
     auto& bucket = buckets[static_cast<std::size_t>(index)];
     if (!each.is_answered()) {
       ++(each.outcome == request_outcome::rejected ? bucket.rejected : bucket.unknown);
@@ -97,15 +100,18 @@ std::vector<time_bucket> bucketize(const run_record& run, duration latency_targe
 /// One figure of all steps; nothing when it is 0 in each: most of a page would be noughts.
 template <class Metric>
 std::string series_of(const std::vector<time_bucket>& buckets, Metric time_bucket::*metric) {
-  if (std::ranges::all_of(buckets, [&](const time_bucket& each) { return each.*metric == 0; })) return "[]";
-  return json_array(buckets, [&](const time_bucket& each) { return fmt::format("{:.3g}", 1.0 * each.*metric); });
+  if (std::ranges::all_of(buckets, [&](const time_bucket& each) { return each.*metric == 0; }))
+    return "[]";
+  return json_array(
+      buckets, [&](const time_bucket& each) { return fmt::format("{:.3g}", 1.0 * each.*metric); });
 }
 
 std::string json_of(const std::vector<time_bucket>& buckets) {
-  return fmt::format("[{},{},{},{},{},{}]", series_of(buckets, &time_bucket::done),
-                     series_of(buckets, &time_bucket::slow), series_of(buckets, &time_bucket::rejected),
-                     series_of(buckets, &time_bucket::unknown), series_of(buckets, &time_bucket::median),
-                     series_of(buckets, &time_bucket::longest));
+  return fmt::format(
+      "[{},{},{},{},{},{}]", series_of(buckets, &time_bucket::done),
+      series_of(buckets, &time_bucket::slow), series_of(buckets, &time_bucket::rejected),
+      series_of(buckets, &time_bucket::unknown), series_of(buckets, &time_bucket::median),
+      series_of(buckets, &time_bucket::longest));
 }
 
 std::string json_of(const run_record& run, duration latency_target) {
@@ -116,7 +122,8 @@ std::string json_of(const run_record& run, duration latency_target) {
     const auto& each = run.requests[i];
     return fmt::format("[{:.3f},{},{},{},{:.1f},{}]", to_seconds(each.started_at), each.client,
                        json_string(std::string_view{run.keys[each.key]}.substr(0, 60)),
-                       json_string(run.node_names[each.node]), to_ms(each.completed_at - each.started_at),
+                       json_string(run.node_names[each.node]),
+                       to_ms(each.completed_at - each.started_at),
                        run.journaled.contains({each.key, each.write_id}) ? 1 : 0);
   });
   const auto nodes = json_array(run.role_spans, [](const node_span& each) {
@@ -145,22 +152,25 @@ std::string json_of(const report_section& section) {
   const auto& result = *section.result;
   std::string plans;
   for (std::size_t i = 0; i < result.fault_plans.size(); ++i)
-    plans += (i == 0 ? "" : ",\n") + json_of(result.fault_plans[i], result.rows.front().sample_runs[i]);
+    plans +=
+        (i == 0 ? "" : ",\n") + json_of(result.fault_plans[i], result.rows.front().sample_runs[i]);
   const auto rows = json_array(result.rows, [&](const comparison_row& each) {
-    const auto runs =
-        json_array(each.sample_runs, [&](const run_record& run) { return json_of(run, result.latency_target); });
-    const auto by_plan = json_array(each.by_plan, [](const results& value) { return json_of(value); });
+    const auto runs = json_array(each.sample_runs, [&](const run_record& run) {
+      return json_of(run, result.latency_target);
+    });
+    const auto by_plan =
+        json_array(each.by_plan, [](const results& value) { return json_of(value); });
     return fmt::format(
         "\n{{name:{},records:{},clients:{},keeps:{},cost:{},all:{},\nplans:{},\nruns:{}}}",
-        json_string(each.name), json_of(each.replication_label), json_of(each.failover_label), each.is_stateful,
-        json_of(each.total.usage), json_of(each.total), by_plan, runs);
+        json_string(each.name), json_of(each.replication_label), json_of(each.failover_label),
+        each.is_stateful, json_of(each.total.usage), json_of(each.total), by_plan, runs);
   });
   const auto terms = json_array(column_descriptions(), [](const column_info& each) {
     return "[" + json_string(each.name) + "," + json_string(each.description) + "]";
   });
   return fmt::format("{{name:{},bound:{:.0f},made:{},terms:{},\nplans:[{}],\nrows:{}}}",
-                     json_string(section.name), to_ms(result.latency_target), json_string(section.setup_text), terms, plans,
-                     rows);
+                     json_string(section.name), to_ms(result.latency_target),
+                     json_string(section.setup_text), terms, plans, rows);
 }
 
 void replace_placeholder(std::string& page, std::string_view placeholder, std::string_view text) {
@@ -172,7 +182,9 @@ void replace_placeholder(std::string& page, std::string_view placeholder, std::s
 std::string to_html(const std::vector<report_section>& sections) {
   std::string page{data_file("report/page.html")};
   replace_placeholder(page, "@script@", data_file("report/page.js"));
-  replace_placeholder(page, "@data@", json_array(sections, [](const report_section& each) { return json_of(each); }));
+  replace_placeholder(page, "@data@", json_array(sections, [](const report_section& each) {
+                        return json_of(each);
+                      }));
   replace_placeholder(page, "@style@", data_file("report/page.css"));
   return page;
 }

@@ -14,7 +14,7 @@ namespace understudy::compare {
 
 /// One of the comparisons that a page can show.
 struct report_section {
-  std::string name;  ///< "simulated"
+  std::string name;        ///< "simulated"
   std::string setup_text;  ///< what people are told of links, disks and machine
   const comparison* result;
 };

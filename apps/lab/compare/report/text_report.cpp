@@ -31,14 +31,16 @@ std::string summary_table(const comparison& result, std::size_t width) {
   for (const auto& row : result.rows) {
     const auto& summary = row.total;
     text += fmt::format("{:{}} {:8.2f} {:8.2f} {:6.2f} {:5.1f} {:6.1f} {:6.1f}", row.name, width,
-                        percent(summary.answered, summary.requests), percent(summary.within_target, summary.requests),
+                        percent(summary.answered, summary.requests),
+                        percent(summary.within_target, summary.requests),
                         to_seconds(summary.longest_outage), to_ms(summary.percentile(0.5)),
                         to_ms(summary.percentile(0.99)), to_ms(summary.percentile(0.999)));
-    text +=
-        row.is_stateful
-            ? fmt::format(" {:6.2f} {:7.2f} {:5} {:5} {:5} {:9}\n", percent(summary.stale_reads, summary.reads),
-                          to_seconds(summary.staleness_max), summary.lost, summary.journaled, summary.duplicated, summary.conflicts)
-            : fmt::format(" {:>6} {:>7} {:>5} {:>5} {:>5} {:>9}\n", "-", "-", "-", "-", "-", "-");
+    text += row.is_stateful ? fmt::format(" {:6.2f} {:7.2f} {:5} {:5} {:5} {:9}\n",
+                                          percent(summary.stale_reads, summary.reads),
+                                          to_seconds(summary.staleness_max), summary.lost,
+                                          summary.journaled, summary.duplicated, summary.conflicts)
+                            : fmt::format(" {:>6} {:>7} {:>5} {:>5} {:>5} {:>9}\n", "-", "-", "-",
+                                          "-", "-", "-");
   }
   return text;
 }
@@ -46,15 +48,17 @@ std::string summary_table(const comparison& result, std::size_t width) {
 /// The longest outage under each plan, and with a "!" where answered writes were lost.
 std::string outage_table(const comparison& result, std::size_t width) {
   auto text = fmt::format("{:{}}", "longest outage, s; ! writes lost", width);
-  for (const auto& plan : result.fault_plans) text += fmt::format(" {:>{}}", plan.name, plan.name.size());
+  for (const auto& plan : result.fault_plans)
+    text += fmt::format(" {:>{}}", plan.name, plan.name.size());
   text += '\n';
   for (const auto& row : result.rows) {
     text += fmt::format("{:{}}", row.name, width);
     for (std::size_t i = 0; i < result.fault_plans.size(); ++i) {
       const auto& summary = row.by_plan[i];
-      text += fmt::format(" {:>{}}",
-                          fmt::format("{}{:.2f}", summary.lost > 0 ? "!" : "", to_seconds(summary.longest_outage)),
-                          result.fault_plans[i].name.size());
+      text += fmt::format(
+          " {:>{}}",
+          fmt::format("{}{:.2f}", summary.lost > 0 ? "!" : "", to_seconds(summary.longest_outage)),
+          result.fault_plans[i].name.size());
     }
     text += '\n';
   }
@@ -73,10 +77,10 @@ std::string latency_table(const comparison& result, std::size_t width) {
     for (std::size_t i = 0; i < phase_count; ++i) {
       text += i == 0 ? "" : " ";
       for (const auto quantile : {0.5, 0.99, 0.999})
-        text +=
-            row.total.latencies[i].empty()
-                ? fmt::format(" {:>6}", "-")
-                : fmt::format(" {:6.1f}", to_ms(row.total.percentile(quantile, static_cast<phase>(i))));
+        text += row.total.latencies[i].empty()
+                    ? fmt::format(" {:>6}", "-")
+                    : fmt::format(" {:6.1f}",
+                                  to_ms(row.total.percentile(quantile, static_cast<phase>(i))));
     }
     text += '\n';
   }
@@ -89,8 +93,9 @@ std::string format_optional(const std::optional<double>& value, int digits) {
 }
 
 std::string usage_table(const comparison& result, std::size_t width) {
-  const bool cpu = std::ranges::any_of(
-      result.rows, [](const comparison_row& each) { return each.total.usage.cpu_us_per_write.has_value(); });
+  const bool cpu = std::ranges::any_of(result.rows, [](const comparison_row& each) {
+    return each.total.usage.cpu_us_per_write.has_value();
+  });
   auto text = fmt::format("{:{}} {:>5} {:>8} {:>10} {:>10} {:>11}{}\n", "what it takes", width,
                           "nodes", "disk KiB", "memory KiB", "sent/write", "syncs/write",
                           cpu ? " CPU us/write" : "");
@@ -108,8 +113,8 @@ std::string usage_table(const comparison& result, std::size_t width) {
 
 std::string to_text(const comparison& result) {
   const auto width = name_width(result);
-  return summary_table(result, width) + "\n" + outage_table(result, width) + "\n" + latency_table(result, width) + "\n" +
-         usage_table(result, width);
+  return summary_table(result, width) + "\n" + outage_table(result, width) + "\n" +
+         latency_table(result, width) + "\n" + usage_table(result, width);
 }
 
 std::string column_help() {

@@ -18,8 +18,9 @@ using namespace std::chrono_literals;
 constexpr std::uint64_t retained_bytes = 16u << 20;
 
 /// A node's program: the service under that combination.
-node_program program_of(const std::function<understudy::service()>& factory, const combination& combo,
-                        std::size_t nodes, vip_tracker& addresses, bool track_writes) {
+node_program program_of(const std::function<understudy::service()>& factory,
+                        const combination& combo, std::size_t nodes, vip_tracker& addresses,
+                        bool track_writes) {
   auto config = simulated_config();
   config.log.retain_bytes = retained_bytes;
   service_config service{.name = factory().name(),
@@ -34,8 +35,10 @@ node_program program_of(const std::function<understudy::service()>& factory, con
   const vip_manager_factory managers = [&addresses](const node_ptr& node, const std::string&) {
     return addresses.make_manager(node);
   };
-  return [factory, track_writes, config, managers](caf::actor_system& system, const node_ptr& node) {
-    const app application{.name = "compare", .services = {track_writes ? with_write_tracking(factory()) : factory()}};
+  return [factory, track_writes, config, managers](caf::actor_system& system,
+                                                   const node_ptr& node) {
+    const app application{.name = "compare",
+                          .services = {track_writes ? with_write_tracking(factory()) : factory()}};
     return make_program(application, config, managers)(system, node);
   };
 }
@@ -44,7 +47,7 @@ node_program program_of(const std::function<understudy::service()>& factory, con
 class simulated_testbed {
  public:
   simulated_testbed(const experiment& spec, const combination& combo, fault_plan plan,
-                       std::uint64_t seed, const workload& load, bool track_writes)
+                    std::uint64_t seed, const workload& load, bool track_writes)
       : service_(combo.is_stateful() ? spec.service() : spec.stateless_service()),
         cluster_({.nodes = spec.nodes, .seed = seed, .plan = std::move(plan)},
                  program_of(combo.is_stateful() ? spec.service : spec.stateless_service, combo,
@@ -54,7 +57,8 @@ class simulated_testbed {
         clients_(transport_, combo, service_, load, spec.clients, cluster_.world().random()) {
     addresses_.attach(cluster_.world());
     // A plan begins with a cluster that works.
-    if (!clients_.wait_until_serving(10s)) cluster_.world().fail("the nodes do not begin to answer");
+    if (!clients_.wait_until_serving(10s))
+      cluster_.world().fail("the nodes do not begin to answer");
     if (combo.uses_vip() &&
         !cluster_.advance_until([&] { return addresses_.holders().size() == 1; }, 10s))
       cluster_.world().fail("nobody took the address");
@@ -65,7 +69,8 @@ class simulated_testbed {
         return holders.empty() ? cluster_.leader() : holders.front();
       });
     cluster_.advance(1s);
-    cluster_.network().set_observer([this](const sim::frame_event& frame) { bytes_sent_ += frame.bytes; });
+    cluster_.network().set_observer(
+        [this](const sim::frame_event& frame) { bytes_sent_ += frame.bytes; });
   }
 
   const std::string& service() const { return service_.name(); }
@@ -114,7 +119,9 @@ std::set<write_ref> journaled_writes(simulated_testbed& testbed) {
   for (const auto& name : cluster.nodes()) {
     const auto disk =
         sim::make_disk_port(std::make_shared<sim::disk_access>(cluster.node(name).disk()));
-    if (const auto read = collect_journaled_writes(*disk, testbed.service(), testbed.clients(), journaled); !read)
+    if (const auto read =
+            collect_journaled_writes(*disk, testbed.service(), testbed.clients(), journaled);
+        !read)
       cluster.world().fail("a loss journal cannot be read: " + read.error().text);
   }
   return journaled;
@@ -123,7 +130,7 @@ std::set<write_ref> journaled_writes(simulated_testbed& testbed) {
 }  // namespace
 
 run_record run_simulated(const experiment& spec, const combination& combo, const fault_plan& plan,
-                    std::uint64_t seed) {
+                         std::uint64_t seed) {
   const auto& load = combo.is_stateful() ? spec.load : spec.stateless_load;
   simulated_testbed testbed{spec, combo, plan, seed, load, combo.is_stateful()};
   auto& cluster = testbed.cluster();
@@ -154,7 +161,8 @@ run_record run_simulated(const experiment& spec, const combination& combo, const
   return record;
 }
 
-resource_usage measure_simulated_usage(const experiment& spec, const combination& combo, std::uint64_t seed) {
+resource_usage measure_simulated_usage(const experiment& spec, const combination& combo,
+                                       std::uint64_t seed) {
   constexpr auto length = 2s;
   const auto load = (combo.is_stateful() ? spec.load : spec.stateless_load).writes_only();
   simulated_testbed testbed{spec, combo, {}, seed, load, false};

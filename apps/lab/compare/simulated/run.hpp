@@ -1,8 +1,9 @@
 #pragma once
 /// One combination under one fault plan, simulated.
 
-#include "apps/lab/compare/combinations.hpp"
 #include <understudy/lab.hpp>
+
+#include "apps/lab/compare/combinations.hpp"
 
 namespace understudy::compare {
 
@@ -10,9 +11,10 @@ namespace understudy::compare {
 /// simulation_failure when a replica breaks an invariant, or when the healed cluster does not
 /// answer.
 run_record run_simulated(const experiment& spec, const combination& combo, const fault_plan& plan,
-                    std::uint64_t seed);
+                         std::uint64_t seed);
 
 /// What a write costs beyond what passes when nobody asks, without faults.
-resource_usage measure_simulated_usage(const experiment& spec, const combination& combo, std::uint64_t seed);
+resource_usage measure_simulated_usage(const experiment& spec, const combination& combo,
+                                       std::uint64_t seed);
 
 }  // namespace understudy::compare

@@ -27,7 +27,7 @@ std::optional<std::size_t> simulated_transport::vip_holder(std::uint32_t client)
   std::optional<std::size_t> found;
   for (const auto& name : addresses_.holders()) {
     const auto index = static_cast<std::size_t>(std::ranges::find(cluster_.nodes(), name) -
-                                             cluster_.nodes().begin());
+                                                cluster_.nodes().begin());
     if (is_reachable(home_node(client), index) && (!found || is_listening(index))) found = index;
   }
   return found;
@@ -54,24 +54,28 @@ node_reply simulated_transport::to_reply(const call& completed) const {
 }
 
 void simulated_transport::send(std::uint32_t client, std::size_t node,
-                           std::shared_ptr<const tracked_request> request, reply_callback callback) {
-  after(client_latency, [this, client, node, request = std::move(request), callback = std::move(callback)]() mutable {
+                               std::shared_ptr<const tracked_request> request,
+                               reply_callback callback) {
+  after(client_latency, [this, client, node, request = std::move(request),
+                         callback = std::move(callback)]() mutable {
     submit(client, node, std::move(request), std::move(callback));
   });
 }
 
 void simulated_transport::submit(std::uint32_t client, std::size_t node,
-                              std::shared_ptr<const tracked_request> request, reply_callback callback) {
+                                 std::shared_ptr<const tracked_request> request,
+                                 reply_callback callback) {
   const auto& host = cluster_.node(cluster_.nodes()[node]);
   if (host.powered_off() || !is_reachable(home_node(client), node)) return;
   // A process that stands still has it in its socket, and executes it when it goes on, though its
   // client has perhaps given it up.
   if (host.paused())
-    return queue_while_paused(node, [this, client, node, request = std::move(request), callback = std::move(callback)] {
-      submit(client, node, request, callback);
-    });
+    return queue_while_paused(
+        node, [this, client, node, request = std::move(request), callback = std::move(callback)] {
+          submit(client, node, request, callback);
+        });
   const auto send_reply = [this, client, node, &host,
-                          callback = std::move(callback)](const node_reply& reply) {
+                           callback = std::move(callback)](const node_reply& reply) {
     if (host.powered_off() || !is_reachable(node, home_node(client))) return;
     after(client_latency, [callback, reply] { callback(reply); });
   };

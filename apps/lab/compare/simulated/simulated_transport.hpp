@@ -7,9 +7,10 @@
 /// it goes on, and a machine without power says nothing either. Between client and node a request
 /// takes 0.1 ms, and so does its answer.
 
+#include <understudy/simulated_cluster.hpp>
+
 #include "apps/lab/compare/clients/client_transport.hpp"
 #include "apps/lab/compare/combinations.hpp"
-#include <understudy/simulated_cluster.hpp>
 #include "runtime/simulation/ports/sim_vip_manager.hpp"
 
 #include <map>
@@ -25,7 +26,7 @@ class simulated_transport final : public client_transport {
   /// All of them outlive this. `marks`: the service leaves them; else requests are sent as they
   /// are.
   simulated_transport(simulated_cluster& cluster, const combination& combo,
-                   const vip_tracker& addresses, std::string service, bool track_writes)
+                      const vip_tracker& addresses, std::string service, bool track_writes)
       : cluster_(cluster),
         combo_(combo),
         addresses_(addresses),
@@ -42,15 +43,15 @@ class simulated_transport final : public client_transport {
   std::size_t node_count() const override { return cluster_.nodes().size(); }
   std::optional<std::size_t> vip_holder(std::uint32_t client) const override;
   void send(std::uint32_t client, std::size_t node, std::shared_ptr<const tracked_request> request,
-           std::function<void(const node_reply&)> callback) override;
+            std::function<void(const node_reply&)> callback) override;
 
  private:
   using call = simulated_call<capnp::AnyPointer>;
   using reply_callback = std::function<void(const node_reply&)>;
 
   /// The request has come to the node.
-  void submit(std::uint32_t client, std::size_t node, std::shared_ptr<const tracked_request> request,
-              reply_callback callback);
+  void submit(std::uint32_t client, std::size_t node,
+              std::shared_ptr<const tracked_request> request, reply_callback callback);
 
   /// Until the node's process does not stand still any more.
   void queue_while_paused(std::size_t node, std::function<void()> request);

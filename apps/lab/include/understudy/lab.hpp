@@ -8,7 +8,8 @@
 ///   visitors.writes<Add>([](Add::Builder add, understudy::random_source& chance) {...});
 ///   visitors.reads<Get>([](Get::Builder get, understudy::random_source& chance) {...});
 ///
-///   auto seen = understudy::compare::run({.service = counter_service, .load = visitors, .nodes = 5,
+///   auto seen = understudy::compare::run({.service = counter_service, .load = visitors, .nodes =
+///   5,
 ///                                 .faults = {{.name = "a rack fails", .plan = {...}}}});
 ///   EXPECT_EQ(seen["leader-follower quorum, active-active"].lost, 0u);
 ///
@@ -16,11 +17,12 @@
 /// The service needs nothing for it: what it lost is found out by marks that are stored beside what
 /// its requests change (write_tracking.hpp).
 
+#include <understudy/service.hpp>
+
 #include "apps/lab/compare/combinations.hpp"
 #include "apps/lab/compare/named_plans.hpp"
 #include "apps/lab/compare/results.hpp"
 #include "runtime/ports/random.hpp"
-#include <understudy/service.hpp>
 
 #include <capnp/any.h>
 
@@ -78,7 +80,7 @@ class workload {
 struct client_options {
   std::uint32_t count = 6;
   duration interval = std::chrono::milliseconds{10};  ///< between two requests of a client
-  duration timeout = std::chrono::seconds{1};        ///< until it gives a request up
+  duration timeout = std::chrono::seconds{1};         ///< until it gives a request up
   /// Of a node that answers a client nothing at all, until the client asks the next one. Longer
   /// than an election, in which the nodes that live are silent too.
   duration switch_after = std::chrono::milliseconds{250};
@@ -100,7 +102,7 @@ struct experiment {
   /// For the figure of requests that are answered in time.
   duration latency_target = std::chrono::milliseconds{100};
   std::vector<named_plan> fault_plans = named_plans();  ///< each is played on a new cluster
-  std::vector<std::string> name_filters = {};              ///< ways, by a part of their names; empty: all
+  std::vector<std::string> name_filters = {};  ///< ways, by a part of their names; empty: all
   std::uint64_t seed = 1;
   std::uint64_t seeds = 1;  ///< runs of each
   unsigned jobs = 0;        ///< runs at a time; 0: as many as there are processors
@@ -115,8 +117,8 @@ struct comparison_row {
   std::string name;
   labeled_choice replication_label, failover_label;  ///< the parts of the name, explained
   bool is_stateful = true;
-  results total;                       ///< of all plans and seeds
-  std::vector<results> by_plan;    ///< by plan, of all seeds
+  results total;                        ///< of all plans and seeds
+  std::vector<results> by_plan;         ///< by plan, of all seeds
   std::vector<run_record> sample_runs;  ///< by plan: the run of the first seed
 };
 
@@ -131,9 +133,9 @@ struct comparison {
   const results& operator[](std::string_view name) const;
 };
 
-/// Throws understudy::simulation_failure when a replica breaks an invariant, or when a healed cluster does
-/// not answer; std::invalid_argument for an experiment that cannot be made; std::runtime_error when
-/// processes do not work.
+/// Throws understudy::simulation_failure when a replica breaks an invariant, or when a healed
+/// cluster does not answer; std::invalid_argument for an experiment that cannot be made;
+/// std::runtime_error when processes do not work.
 comparison run(const experiment& spec);
 
 /// With `real`, each node is this program again, which has to begin with this. Returns the exit

@@ -48,8 +48,9 @@ const std::vector<baseline>& baselines() {
 }
 
 const baseline* find_baseline(const combination& combo) {
-  const auto it = std::ranges::find(baselines(), combo.replication_label.name,
-                                    [](const baseline& each) { return each.combo.replication_label.name; });
+  const auto it =
+      std::ranges::find(baselines(), combo.replication_label.name,
+                        [](const baseline& each) { return each.combo.replication_label.name; });
   return it == baselines().end() ? nullptr : &*it;
 }
 

@@ -72,7 +72,8 @@ bool parse_gateway_reply(const std::string& raw, Reply reply) {
 /// A write is one transaction: it reads the record's marks, and puts its own and the record.
 class etcd final : public system_under_test {
  public:
-  etcd(std::string program, bool track_writes) : program_(std::move(program)), track_writes_(track_writes) {}
+  etcd(std::string program, bool track_writes)
+      : program_(std::move(program)), track_writes_(track_writes) {}
 
   void configure(const std::string&, const std::vector<node_layout>& nodes) override {
     nodes_ = nodes;
@@ -82,13 +83,15 @@ class etcd final : public system_under_test {
     const auto& self = nodes_[node];
     std::string initial_cluster;
     for (const auto& each : nodes_)
-      initial_cluster += (initial_cluster.empty() ? "" : ",") + each.name + "=" + member_url(each.peer_address);
-    return {{program_,
-             {"etcd", "--name", self.name, "--data-dir", self.data_directory, "--log-level", "error",
-              "--listen-client-urls", member_url(self.client_address), "--advertise-client-urls",
-              member_url(self.client_address), "--listen-peer-urls", member_url(self.peer_address),
-              "--initial-advertise-peer-urls", member_url(self.peer_address), "--initial-cluster", initial_cluster,
-              "--initial-cluster-token", "compare"}}};
+      initial_cluster +=
+          (initial_cluster.empty() ? "" : ",") + each.name + "=" + member_url(each.peer_address);
+    return {
+        {program_,
+         {"etcd", "--name", self.name, "--data-dir", self.data_directory, "--log-level", "error",
+          "--listen-client-urls", member_url(self.client_address), "--advertise-client-urls",
+          member_url(self.client_address), "--listen-peer-urls", member_url(self.peer_address),
+          "--initial-advertise-peer-urls", member_url(self.peer_address), "--initial-cluster",
+          initial_cluster, "--initial-cluster-token", "compare"}}};
   }
 
   tcp_request encode_request(std::size_t node, const tracked_request& request) const override {
@@ -99,7 +102,8 @@ class etcd final : public system_under_test {
     else
       operations += put_operation("record/" + request.key, bytes_of(request.body.asBytes()));
     if (track_writes_ && request.write_id != 0)
-      operations += "," + put_operation(write_ids_prefix(request.key) + std::to_string(request.write_id), "");
+      operations +=
+          "," + put_operation(write_ids_prefix(request.key) + std::to_string(request.write_id), "");
     return post(node, "/v3/kv/txn", R"({"success":[)" + operations + "]}");
   }
 
@@ -121,7 +125,7 @@ class etcd final : public system_under_test {
   }
 
   std::optional<role_report> decode_status(std::size_t node,
-                                             const std::string& raw) const override {
+                                           const std::string& raw) const override {
     capnp::MallocMessageBuilder memory;
     auto status = memory.initRoot<message::EtcdStatus>();
     if (!parse_gateway_reply(raw, status) || status.getLeader() == 0) return std::nullopt;

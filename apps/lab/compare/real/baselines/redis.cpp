@@ -40,8 +40,10 @@ class redis final : public system_under_test {
     nodes_ = nodes;
     for (const auto& each : nodes) {
       std::filesystem::create_directory(each.data_directory);
-      write_file(each.data_directory + "/server.conf", common_settings(each, each.client_address) + server_settings(each));
-      write_file(each.data_directory + "/sentinel.conf", common_settings(each, each.peer_address) + sentinel_settings());
+      write_file(each.data_directory + "/server.conf",
+                 common_settings(each, each.client_address) + server_settings(each));
+      write_file(each.data_directory + "/sentinel.conf",
+                 common_settings(each, each.peer_address) + sentinel_settings());
     }
   }
 
@@ -61,7 +63,8 @@ class redis final : public system_under_test {
     } else {
       const auto body = request.body.asChars();
       text += resp_command({"SET", record, {body.begin(), body.size()}});
-      if (track_writes_) text += resp_command({"RPUSH", write_ids_list, std::to_string(request.write_id)});
+      if (track_writes_)
+        text += resp_command({"RPUSH", write_ids_list, std::to_string(request.write_id)});
     }
     text += resp_command({"EXEC"});
     if (use_wait_ && request.write_id != 0) text += resp_command({"WAIT", "1", wait_ms});
@@ -70,7 +73,8 @@ class redis final : public system_under_test {
 
   node_reply decode_reply(const tcp_client::tcp_response& response) const override {
     using kind = node_reply::kind;
-    if (!response) return {response.error().code == errc::unreachable ? kind::rejected : kind::unknown};
+    if (!response)
+      return {response.error().code == errc::unreachable ? kind::rejected : kind::unknown};
     const auto replies = parse_resp(*response);
     const auto exec_reply = std::ranges::find(replies, resp_reply::kind::array, &resp_reply::type);
     if (exec_reply == replies.end())  // a refused command ends the transaction before it begins
@@ -79,7 +83,8 @@ class redis final : public system_under_test {
     if (results.size() < 2 || results[0].items.empty()) return {kind::unknown};
     if (results[0].items[0].text != "master") return {kind::rejected};
     // Behind it comes how many nodes WAIT has heard, or QUIT's OK.
-    if (use_wait_ && (exec_reply + 1 == replies.end() || exec_reply[1].text == "0")) return {kind::unknown};
+    if (use_wait_ && (exec_reply + 1 == replies.end() || exec_reply[1].text == "0"))
+      return {kind::unknown};
     node_reply result{kind::done, {}, true};
     if (track_writes_)
       for (const auto& each : results[1].items)
@@ -93,7 +98,7 @@ class redis final : public system_under_test {
 
   /// A Sentinel is ready once it knows the two others and who replicates.
   std::optional<role_report> decode_status(std::size_t node,
-                                             const std::string& response) const override {
+                                           const std::string& response) const override {
     const auto replies = parse_resp(response);
     if (replies.empty()) return std::nullopt;
     const auto field = [&items = replies.front().items](std::string_view name) {
@@ -109,7 +114,7 @@ class redis final : public system_under_test {
     if (it == nodes_.end()) return std::nullopt;
     const auto leader = static_cast<std::size_t>(it - nodes_.begin());
     return role_report{leader == node ? "leader" : "follower", leader,
-                         parse_number<std::uint64_t>(field("config-epoch"))};
+                       parse_number<std::uint64_t>(field("config-epoch"))};
   }
 
   tcp_request counters_request(std::size_t node) const override {
@@ -119,8 +124,8 @@ class redis final : public system_under_test {
 
  private:
   static std::string common_settings(const node_layout& node, const endpoint& address) {
-    return fmt::format("port {}\nbind {}\nprotected-mode no\ndir {}\nloglevel warning\n", address.port,
-                       address.host, node.data_directory);
+    return fmt::format("port {}\nbind {}\nprotected-mode no\ndir {}\nloglevel warning\n",
+                       address.port, address.host, node.data_directory);
   }
 
   std::string server_settings(const node_layout& node) const {
@@ -129,9 +134,9 @@ class redis final : public system_under_test {
         "save \"\"\nappendonly yes\nappendfsync {}\nmin-replicas-to-write 1\n"
         "min-replicas-max-lag 10\n{}",
         use_wait_ ? "always" : "everysec",
-        node.name == first.name
-            ? ""
-            : fmt::format("replicaof {} {}\n", first.client_address.host, first.client_address.port));
+        node.name == first.name ? ""
+                                : fmt::format("replicaof {} {}\n", first.client_address.host,
+                                              first.client_address.port));
   }
 
   /// It is not told who replicates: it hears that from the first node, seconds after they all have
@@ -154,7 +159,8 @@ class redis final : public system_under_test {
 
 std::unique_ptr<system_under_test> make_redis(const std::string& program, const combination& combo,
                                               bool track_writes) {
-  return std::make_unique<redis>(program, combo.acknowledge != acknowledgement::async, track_writes);
+  return std::make_unique<redis>(program, combo.acknowledge != acknowledgement::async,
+                                 track_writes);
 }
 
 }  // namespace understudy::compare

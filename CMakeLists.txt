@@ -1,8 +1,9 @@
 cmake_minimum_required(VERSION 3.22)
-project(understudy VERSION 0.1.0 LANGUAGES C CXX)  # C: CapnProto's package checks for libatomic with it
+project(understudy VERSION 0.1.0 LANGUAGES C CXX)  # CapnProto's package needs C to check for libatomic.
 
-# -g1: a backtrace names functions and lines. Full debug information (preset "debug") doubles the time of a build.
-if(CMAKE_CXX_FLAGS_RELWITHDEBINFO STREQUAL "-O2 -g -DNDEBUG")  # CMake's own default
+# -g1 is enough for function names and line numbers in backtraces. Full debug information (preset "debug") doubles the
+# build time.
+if(CMAKE_CXX_FLAGS_RELWITHDEBINFO STREQUAL "-O2 -g -DNDEBUG")  # CMake's default, so the user has not set any flags.
   set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG")
 endif()
 
@@ -20,11 +21,12 @@ endif()
 option(UNDERSTUDY_TESTS "Build the tests" ON)
 option(UNDERSTUDY_BENCHMARKS "Build the benchmarks" OFF)
 option(UNDERSTUDY_FUZZERS "Build the libFuzzer targets (needs clang)" OFF)
-option(UNDERSTUDY_MUTANTS "Compile in the bugs of runtime/mutants.hpp, to be switched on one at a time" OFF)
+option(UNDERSTUDY_MUTANTS "Compile the deliberate bugs of runtime/mutants.hpp for mutation testing" OFF)
 set(UNDERSTUDY_SANITIZE "" CACHE STRING "Sanitizers for every target: 'address,undefined' or 'thread'")
 
-include(UnderstudyTarget)   # warnings, sanitizers, precompiled headers, one function per kind of target
-include(UnderstudySchemas)  # understudy_schemas(TARGET ... FILES ...): a user's .capnp files as a target
+include(UnderstudyTarget)   # Compiler options, and the functions that define libraries and programs.
+include(UnderstudySchemas)  # understudy_schemas(), which compiles .capnp files into a library.
+set(UNDERSTUDY_SCHEMAS ${PROJECT_SOURCE_DIR}/runtime/include)  # The import path for "/understudy/merge.capnp".
 
 if(UNDERSTUDY_MUTANTS)
   add_compile_definitions(UNDERSTUDY_MUTANTS)
@@ -42,7 +44,7 @@ add_subdirectory(messages)
 add_subdirectory(runtime)
 add_subdirectory(actors)
 add_subdirectory(apps)
-include(UnderstudyPackage)  # find_package(understudy)
+include(UnderstudyPackage)  # Installation, and support for find_package(understudy).
 if(UNDERSTUDY_TESTS OR UNDERSTUDY_BENCHMARKS)
   enable_testing()
   add_subdirectory(tests)

@@ -1,6 +1,6 @@
-# make run    installs what is missing, builds, and starts the kv sample: three node processes on loopback
-# make test   the same set-up, then every test
-# make help   the other targets
+# make run    installs missing packages, builds the kv sample and starts three node processes on loopback
+# make test   installs missing packages, builds everything and runs all tests
+# make help   lists all targets
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
@@ -8,35 +8,37 @@ CLUSTER ?= demo.toml
 PREFIX ?= /usr/local
 PROGRAMS = kv counter tags guard balance lab
 
-# Debian 12 and Ubuntu of that age: what kv needs, and what the tests and the habits of its authors need besides.
+# Package names of Debian 12 and of contemporary Ubuntu releases. RUN_PACKAGES suffices to build the programs. PACKAGES
+# adds the dependencies of the tests and the development tools.
 RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libcapnp-dev libxxhash-dev libtomlplusplus-dev \
   libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
   libnl-route-3-dev libmimalloc-dev libldns-dev redis-tools
 PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev libhiredis-dev dnsutils redis-server \
-  curl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-14-dev clang-tidy clang-format
+  curl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-14-dev clang-tidy clang-format doxygen
 
 SOURCES = git ls-files '*.cpp' '*.hpp'
 
-.PHONY: help deps build run install $(PROGRAMS) test sanitize mutants bench format tidy clean
+.PHONY: help deps build run install $(PROGRAMS) test docs sanitize mutants bench format tidy clean
 
 help:
-	@echo "make run       build the kv sample, and start three nodes of it on this machine"
-	@echo "make test      build, and run every test"
+	@echo "make run       build the kv sample and start three nodes on this machine"
+	@echo "make test      build everything and run all tests"
+	@echo "make docs      build the API reference into $(BUILD)/reference"
 	@echo "make NAME      build one program: $(PROGRAMS)"
 	@echo "make install   install libraries, headers, schemas and lab into PREFIX=$(PREFIX)"
-	@echo "make sanitize  every test under AddressSanitizer and UBSan, with fuzzers; then under ThreadSanitizer"
-	@echo "make mutants   switches on bugs one at a time: the tests must notice each"
+	@echo "make sanitize  run the tests and fuzzers under AddressSanitizer and UBSan, then the tests under ThreadSanitizer"
+	@echo "make mutants   run mutation tests: enable one deliberate bug at a time and check that a test fails"
 	@echo "make bench     build and run the benchmarks"
-	@echo "make format    clang-format every source file"
-	@echo "make tidy      clang-tidy every source file"
-	@echo "make deps      install the packages that are missing"
+	@echo "make format    run clang-format on all source files"
+	@echo "make tidy      run clang-tidy on all source files"
+	@echo "make deps      install missing Debian packages"
 	@echo "make build     build everything into $(BUILD)/"
 	@echo "make clean     remove $(BUILD)/ and the build directories of the other targets"
 
 deps:
 	@cmake/install-packages.sh $(PACKAGES)
 
-# Without the tests, whatever only they need may be missing.
+# Configures the build. The argument (ON or OFF) enables the tests. With OFF, the test dependencies may be missing.
 configure = mkdir -p $(BUILD) && { cmake -S . -B $(BUILD) -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo \
   -DUNDERSTUDY_TESTS=$(1) -DUNDERSTUDY_BENCHMARKS=OFF >$(BUILD)/configure.log 2>&1 || { cat $(BUILD)/configure.log; exit 1; }; }
 
@@ -45,7 +47,7 @@ build: deps
 	@[ -e $(BUILD)/bin/lab ] || echo "building everything: about 15 minutes on two cores the first time"
 	@cmake --build $(BUILD) -j $(JOBS)
 
-# Only what this program needs; the packages of the tests may be missing.
+# Builds one program and its libraries. Does not require the test dependencies.
 $(PROGRAMS):
 	@cmake/install-packages.sh $(RUN_PACKAGES)
 	@[ -e $(BUILD)/build.ninja ] || { $(call configure,OFF); }
@@ -62,8 +64,13 @@ install: lab
 test: build
 	@ctest --test-dir $(BUILD) --output-on-failure -j $(JOBS)
 
-# Not under ThreadSanitizer: simulations, which have one thread, and whole clusters, whose loops stand for seconds while what
-# tests/tsan.supp leaves out is looked up.
+# Fails if a public name has no docstring. Does not compile anything.
+docs:
+	@cmake/install-packages.sh cmake doxygen
+	@cmake -DOUTPUT=$(BUILD)/reference -P cmake/BuildReference.cmake
+
+# The ThreadSanitizer run skips simulations, which are single-threaded. The run also skips cluster tests, because matching
+# the suppressions in tests/tsan.supp stalls an event loop for seconds.
 sanitize: deps
 	@cmake -S . -B $(BUILD)-asan -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_SANITIZE=address,undefined \
 	  -DUNDERSTUDY_FUZZERS=ON
@@ -86,7 +93,7 @@ bench: build
 format: deps
 	@$(SOURCES) | xargs clang-format -i
 
-# With a command for each file, and clang's own flags. Not what only builds where gRPC is.
+# clang-tidy needs one compile command per file, with clang's flags. etcd_load.cpp is skipped because it requires gRPC.
 tidy: deps
 	@cmake -S . -B $(BUILD)-tidy -G Ninja -DCMAKE_CXX_COMPILER=clang++ -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_GROUPS=OFF >/dev/null
 	@ninja -C $(BUILD)-tidy -t targets all | grep -oE '^[a-zA-Z0-9_/.-]+\.capnp\.h' | grep -v '^/' | sort -u | xargs ninja -C $(BUILD)-tidy

@@ -1,4 +1,4 @@
-# Finds the C++ Actor Framework 0.17 (Debian ships headers and libraries only).
+# Finds the C++ Actor Framework 0.17. Debian ships no CMake package for CAF.
 # Defines CAF::core and CAF::io, CAF_VERSION and CAF_FOUND.
 find_path(CAF_INCLUDE_DIR NAMES caf/config.hpp)
 find_library(CAF_CORE_LIBRARY NAMES caf_core)

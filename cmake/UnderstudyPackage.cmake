@@ -1,4 +1,4 @@
-# Installs the libraries, headers, schemas and CMake functions, so that a user's project says
+# Installs the libraries, headers, schemas and CMake functions, so that a user's project can write:
 #   find_package(understudy REQUIRED)
 #   understudy_schemas(TARGET my_schemas FILES my.capnp)
 #   target_link_libraries(mine PRIVATE understudy::app my_schemas)
@@ -6,7 +6,6 @@ include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/understudy)
-set(header_dir include/understudy)
 
 foreach(library messages runtime crdt live rocks simulator checkers actors node app testkit compare)
   if(TARGET us_${library})
@@ -20,23 +19,25 @@ foreach(schemas us_schemas us_node_schemas us_compare_schemas)
   endif()
 endforeach()
 
-add_custom_target(package_libraries DEPENDS ${package_targets})  # all that is installed, with lab
+add_custom_target(package_libraries DEPENDS ${package_targets})  # Builds every installed library.
 
 install(TARGETS ${package_targets} EXPORT understudyTargets
-        ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR}
-        INCLUDES DESTINATION ${header_dir})
+        ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(TARGETS lab RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(EXPORT understudyTargets NAMESPACE understudy:: DESTINATION ${package_dir})
 
-install(DIRECTORY messages runtime actors DESTINATION ${header_dir}
-        FILES_MATCHING PATTERN "*.hpp" PATTERN "*.capnp")
-install(DIRECTORY ${CMAKE_BINARY_DIR}/schemas/messages ${CMAKE_BINARY_DIR}/schemas/actors
-        DESTINATION ${header_dir} FILES_MATCHING PATTERN "*.h")
+# Installs the public headers and the headers that they include. The staging step runs at install time, when the
+# generated schema headers exist.
+set(staged_headers ${CMAKE_BINARY_DIR}/staged_headers/understudy)
+install(CODE "execute_process(COMMAND \"${CMAKE_COMMAND}\" \"-DSCHEMAS=${CMAKE_BINARY_DIR}/schemas\"
+                              \"-DOUTPUT=${staged_headers}\" -P \"${CMAKE_CURRENT_LIST_DIR}/StageHeaders.cmake\"
+                              COMMAND_ERROR_IS_FATAL ANY)")
+install(DIRECTORY ${staged_headers} DESTINATION include)
 
 configure_package_config_file(cmake/understudyConfig.cmake.in
                               ${CMAKE_BINARY_DIR}/understudyConfig.cmake
                               INSTALL_DESTINATION ${package_dir})
-# Before 1.0 a minor version may change everything.
+# Before 1.0, a minor version may change everything.
 write_basic_package_version_file(${CMAKE_BINARY_DIR}/understudyConfigVersion.cmake
                                  COMPATIBILITY SameMinorVersion)
 install(FILES ${CMAKE_BINARY_DIR}/understudyConfig.cmake

@@ -1,9 +1,9 @@
 # understudy_schemas(TARGET name FILES a.capnp b.capnp ... [IMPORTS dir...])
 #
-# Compiles Cap'n Proto schemas into the library `name`. Generated headers are
-# included as they lie in the source tree: "dir/a.capnp.h", where dir is the
-# path of the calling CMakeLists.txt below the project's root.
-# Debian's CapnProto package names its tools at a place where they are not, so they are looked up.
+# Compiles Cap'n Proto schemas into the library `name`. Include a generated header by the path of its schema relative
+# to the project root: "dir/a.capnp.h". IMPORTS adds directories to the search path for absolute imports.
+
+# Debian's CapnProto package records wrong paths for its tools, so this file searches for the tools.
 find_program(CAPNP_PROGRAM capnp REQUIRED)
 find_program(CAPNPC_CXX_PROGRAM capnpc-c++ REQUIRED)
 
@@ -16,7 +16,7 @@ function(understudy_schemas)
     file(RELATIVE_PATH relative ${PROJECT_SOURCE_DIR} ${path})
     set(out ${root}/${relative})
     set(imports)
-    foreach(dir IN LISTS arg_IMPORTS UNDERSTUDY_SCHEMAS)  # of an installation: where messages/merge.capnp is
+    foreach(dir IN LISTS arg_IMPORTS UNDERSTUDY_SCHEMAS)  # UNDERSTUDY_SCHEMAS holds understudy/merge.capnp.
       list(APPEND imports -I${dir})
     endforeach()
     add_custom_command(

@@ -1,16 +1,15 @@
-# Every target of this project is made here, so that warnings, sanitizers and
-# groups of sources are decided in one place.
+# Defines the functions that create every library and program of this project. Warnings, sanitizers and unity builds
+# are configured only here.
 
 find_program(CCACHE_PROGRAM ccache)
 if(CCACHE_PROGRAM)
-  # CCACHE_DEPEND: a file that the cache lacks is not preprocessed a second time, which would cost a tenth more.
+  # CCACHE_DEPEND avoids a second preprocessor run on a cache miss, which would add about 10% to the build time.
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_DEPEND=1
       CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${CCACHE_PROGRAM})
 endif()
 
 # Internal headers are included by their path from the root, and public headers as <understudy/NAME.hpp>.
-set(UNDERSTUDY_PUBLIC_DIRS ${PROJECT_SOURCE_DIR}/runtime/include ${PROJECT_SOURCE_DIR}/actors/include
-                           ${PROJECT_SOURCE_DIR}/apps/lab/include)
+include(PublicHeaders)
 set(UNDERSTUDY_INCLUDE_DIRS ${PROJECT_SOURCE_DIR} ${UNDERSTUDY_PUBLIC_DIRS})
 
 if(UNDERSTUDY_SANITIZE)
@@ -26,14 +25,15 @@ function(understudy_compile_options target)
   endif()
 endfunction()
 
-# Sources are compiled in groups: most of the time a compiler takes for one of these files goes into the headers
-# of CAF and Cap'n Proto, which a group reads once. A changed file costs its group, so groups stay small.
-# Not CMake's own unity builds: their absolute paths would make the compiler cache useless in another clone.
-option(UNDERSTUDY_GROUPS "Compile sources in groups; OFF: a command for each file, as clang-tidy wants" ON)
+# Unity builds: sources are compiled in groups. The headers of CAF and Cap'n Proto dominate the compile time, and a group
+# parses these headers once. Groups stay small because a change to one file recompiles the whole group.
+# CMake's UNITY_BUILD is not used because it writes absolute paths, which prevent ccache hits in another clone.
+option(UNDERSTUDY_GROUPS "Compile sources in groups (unity build). clang-tidy needs OFF" ON)
 set(group_size_max 10)
 
-# understudy_groups(name size result sources...): source files that include up to `size` of `sources` each; `sources`
-# themselves when groups are off.
+# understudy_groups(name size result sources...)
+# Sets `result` to generated source files that each include up to `size` of `sources`. If groups are disabled, sets
+# `result` to `sources`.
 function(understudy_groups name size result)
   list(LENGTH ARGN count)
   if(NOT UNDERSTUDY_GROUPS OR count LESS 2)
@@ -62,8 +62,9 @@ function(understudy_groups name size result)
   set(${result} ${made} PARENT_SCOPE)
 endfunction()
 
-# understudy_library(messages SOURCES a.cpp LINK x::y): target us_messages, alias understudy::messages
-# GROUP 5: a changed file costs less, the first build more.
+# understudy_library(name SOURCES ... [LINK ...] [LINK_PRIVATE ...] [GROUP size])
+# Creates the static library us_NAME with the alias understudy::NAME. A smaller GROUP makes incremental builds faster
+# and the first build slower.
 function(understudy_library name)
   cmake_parse_arguments(arg "" "GROUP" "SOURCES;LINK;LINK_PRIVATE" ${ARGN})
   if(NOT arg_GROUP)
@@ -73,19 +74,21 @@ function(understudy_library name)
   add_library(us_${name} STATIC ${groups})
   add_library(understudy::${name} ALIAS us_${name})
   target_include_directories(us_${name} PUBLIC "$<BUILD_INTERFACE:${UNDERSTUDY_INCLUDE_DIRS}>"
-                             $<INSTALL_INTERFACE:include/understudy>)
+                             $<INSTALL_INTERFACE:include>)
   target_link_libraries(us_${name} PUBLIC ${arg_LINK} PRIVATE ${arg_LINK_PRIVATE})
   target_compile_features(us_${name} PUBLIC cxx_std_20)
   understudy_compile_options(us_${name})
 endfunction()
 
-# Programs allocate with mimalloc: a node's actors all allocate on one thread, which is not the first, and there
-# glibc takes a third of a busy leader's time. The libraries do not depend on it; sanitizers bring their own.
-# LIBC_ALLOCATOR: not this one, since mimalloc asks for the time now and then.
+# Programs use mimalloc. All actors of a node allocate on one thread that is not the main thread, where glibc's allocator
+# takes a third of a busy leader's CPU time. The libraries do not depend on mimalloc, and sanitizers have their own
+# allocators.
 if(NOT UNDERSTUDY_SANITIZE)
   find_package(mimalloc REQUIRED)
 endif()
 
+# understudy_executable(name SOURCES ... [LINK ...] [LIBC_ALLOCATOR])
+# LIBC_ALLOCATOR keeps glibc's allocator. Use the option if a program must not read the clock, which mimalloc does.
 function(understudy_executable name)
   cmake_parse_arguments(arg "LIBC_ALLOCATOR" "" "SOURCES;LINK" ${ARGN})
   understudy_groups(${name} ${group_size_max} groups ${arg_SOURCES})

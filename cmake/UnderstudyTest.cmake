@@ -1,10 +1,10 @@
 # understudy_test(name LABEL unit|sim|cluster|net SOURCES ... LINK ... [TIMEOUT s])
-# A GoogleTest executable, registered as one ctest test under the label.
+# Creates a GoogleTest executable and registers the executable as one ctest test with the given label.
 find_package(GTest REQUIRED)
 function(understudy_test name)
   cmake_parse_arguments(arg "LIBC_ALLOCATOR" "LABEL;TIMEOUT" "SOURCES;LINK;ENVIRONMENT" ${ARGN})
   if(NOT arg_TIMEOUT)
-    set(arg_TIMEOUT 600)  # for what hangs: no test depends on the machine's speed
+    set(arg_TIMEOUT 600)  # Only catches hangs. No test depends on the speed of the machine.
   endif()
   if(UNDERSTUDY_SANITIZE)
     math(EXPR arg_TIMEOUT "4 * ${arg_TIMEOUT}")
@@ -14,7 +14,7 @@ function(understudy_test name)
     set(allocator LIBC_ALLOCATOR)
   endif()
   understudy_executable(${name} ${allocator} SOURCES ${arg_SOURCES} LINK ${arg_LINK} GTest::gmock GTest::gtest_main)
-  # Tests compile a fifth faster with -O1, and run as fast: the libraries do their work.
+  # With -O1, tests compile 20% faster and run equally fast, because most of the work happens in the libraries.
   if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
     target_compile_options(${name} PRIVATE -O1)
   endif()
@@ -25,7 +25,8 @@ function(understudy_test name)
     "ASAN_OPTIONS=quarantine_size_mb=16;TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.supp;${arg_ENVIRONMENT}")
 endfunction()
 
-# understudy_same_test(name OF test LABEL ... ENVIRONMENT variable=value): the program of another test, run once more.
+# understudy_same_test(name OF test LABEL ... ENVIRONMENT variable=value)
+# Registers another run of an existing test executable, with an additional environment variable.
 function(understudy_same_test name)
   cmake_parse_arguments(arg "" "OF;LABEL;ENVIRONMENT" "" ${ARGN})
   add_test(NAME ${name} COMMAND ${arg_OF})
@@ -35,7 +36,8 @@ function(understudy_same_test name)
                        ENVIRONMENT "${environment};${arg_ENVIRONMENT}")
 endfunction()
 
-# understudy_benchmark(name SOURCES ... LINK ...): built by `make bench` only.
+# understudy_benchmark(name SOURCES ... LINK ...)
+# Creates a benchmark executable if UNDERSTUDY_BENCHMARKS is set, as `make bench` does.
 if(UNDERSTUDY_BENCHMARKS)
   find_package(benchmark REQUIRED)
 endif()

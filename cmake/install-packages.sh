@@ -1,9 +1,9 @@
 #!/bin/sh
 # Installs Debian packages that are missing: install-packages.sh PACKAGE...
 #
-# dpkg is asked first, so that a machine that has everything is left alone and needs neither root
-# nor a network. Debian starts redis-server as a service when it is installed, but the tests
-# start their own: while apt runs, a policy keeps services from starting.
+# The script queries dpkg first, so a machine that has all packages needs neither root nor a network.
+# Debian starts redis-server as a service on installation, but the tests start their own servers.
+# A temporary policy-rc.d therefore prevents services from starting while apt runs.
 set -eu
 
 missing=
@@ -15,7 +15,7 @@ echo "installing with apt:$missing"
 
 sudo=
 if [ "$(id -u)" != 0 ]; then
-  command -v sudo >/dev/null || { echo "that needs root or sudo" >&2; exit 1; }
+  command -v sudo >/dev/null || { echo "installing packages requires root or sudo" >&2; exit 1; }
   sudo=sudo
 fi
 
@@ -25,7 +25,7 @@ made=
 finish() {
   status=$?
   [ -z "$made" ] || $sudo rm -f "$policy"
-  [ $status = 0 ] || { cat "$log" >&2; echo "the packages could not be installed; apt's words are above" >&2; }
+  [ $status = 0 ] || { cat "$log" >&2; echo "package installation failed; see the output of apt above" >&2; }
   rm -f "$log"
   exit $status
 }

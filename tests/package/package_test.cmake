@@ -1,5 +1,5 @@
-# Installs what was built, and builds a project that lies outside of this tree, as a user would: it runs its service, its
-# test, and its own `lab compare`.
+# Installs the build, then builds a project outside the source tree, as a user would. Runs the
+# project's service, test and `lab compare` program.
 set(prefix ${BUILD}/package/installed)
 set(shop ${BUILD}/package/shop)
 
@@ -16,6 +16,8 @@ file(REMOVE_RECURSE ${prefix} ${shop})
 file(COPY ${SOURCE}/tests/package/shop DESTINATION ${BUILD}/package)
 
 run(${CMAKE_COMMAND} --install ${BUILD} --prefix ${prefix})
+run(${CMAKE_COMMAND} -DCOMPILER=${COMPILER} -DPREFIX=${prefix} -DWORK=${BUILD}/package/headers
+    -P ${SOURCE}/tests/package/check_headers.cmake)
 set(flags)
 if(SANITIZE)
   set(flags "-fsanitize=${SANITIZE}")
@@ -37,7 +39,7 @@ foreach(text "a handler names the types of its parameters" "a handler is not 'mu
     message(FATAL_ERROR "the compiler does not say \"${text}\":\n${told}")
   endif()
 endforeach()
-# 1: no node of it runs; 2 would be a mistake in the file.
+# Exit code 1 means that no node is running. Exit code 2 would mean an invalid configuration file.
 execute_process(COMMAND build/shop status --config shop.toml WORKING_DIRECTORY ${shop} RESULT_VARIABLE result
                 OUTPUT_VARIABLE told ERROR_VARIABLE told)
 if(NOT result EQUAL 1)

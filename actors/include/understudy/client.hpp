@@ -1,51 +1,72 @@
 #pragma once
-/// A client of a service that may have partitions: a service_client for each partition that was
-/// asked for something, under one numbering of requests. With one partition it passes batches on as
-/// they are.
+/// The client of a service that may be partitioned. The client routes each request to its
+/// partition, creates one service_client (with its own session) per partition on first use, and
+/// numbers all requests in one sequence.
 ///
-/// Lives inside its host actor and is used only from its context, as a service_client, and makes
-/// the same promises for each request; it has a session with each partition. Of one submit() the
-/// requests of one partition are executed in order, those of different ones side by side. A request
-/// that all partitions execute is done once each has done it, rejected if all have rejected it,
-/// else unknown: some have executed it.
-/// Indexes of logs: with several partitions an outcome's index counts for the partition that it
-/// came from; as `after` of a later read it means that one, and for the others what this client has
-/// seen of them. An answer of all partitions has none.
+/// The client lives inside a host actor and must be used only from that actor's context. Each
+/// request has the same guarantees as with service_client. Within one batch, the requests of one
+/// partition execute in order, and the requests of different partitions execute concurrently.
+///
+/// A scatter-gather request is executed by all partitions. Its outcome is done if all partitions
+/// executed the request, rejected if all partitions rejected the request, and unknown otherwise.
+///
+/// With several partitions, outcome::index encodes both a log index and the partition of that
+/// index. As read_policy::min_index of a later read, the value applies to that partition. Other
+/// partitions then use the highest index that this client has received from them. The outcome of a
+/// scatter-gather request has no index.
 
-#include "actors/client/service_client.hpp"
+#include "actors/client/service_client.hpp"  // IWYU pragma: export
 
 #include <unordered_map>
 
+#include "messages/request.capnp.h"  // IWYU pragma: export
+
 namespace understudy {
 
-/// What two answers have seen (outcome::seen), as one text for read_policy::seen. Of two
-/// partitions: the second.
+/// Merges two session tokens (outcome::session_token) into one token that covers both, for use as
+/// read_policy::min_vector. Returns `first` if `second` is empty. Returns `second` if the tokens
+/// belong to different partitions.
 std::string merge_session_tokens(std::string_view first, std::string_view second);
 
+/// Submits requests to a service with any number of partitions.
 class partitioned_client : public std::enable_shared_from_this<partitioned_client> {
  public:
+  /// Receives the sequence number and the outcome of each request. Runs once per request, in the
+  /// host's context, in any order.
   using outcome_callback = service_client::outcome_callback;
-  /// Where the i-th request belongs; not asked when there is one partition.
+  /// Returns the route of request `i` of a batch; see service::route(). Not called if the service
+  /// has only one partition.
   using route_function = std::function<request_route(std::size_t i)>;
+  /// Sets the type and the body of request `i` of a batch.
   using fill_function = std::function<void(std::size_t i, message::Request::Builder)>;
 
-  /// `how.seat`: only with one partition. `key`: see service_client::make().
+  /// Creates a client.
+  /// @param node the node of the host actor.
+  /// @param host the actor that owns the client. The host must dispatch frames to handlers() and
+  ///   must run `understudy::task` messages.
+  /// @param key the host's key in the node's actor registry.
+  /// @param settings the service name and limits. Set `settings.target` only with one partition.
+  /// @param partitions the number of partitions of the service.
+  /// @param on_outcome receives the outcome of each request.
   static std::shared_ptr<partitioned_client> make(node_ptr node, caf::actor host, actor_key key,
                                                   service_client::options settings,
                                                   std::uint32_t partitions,
                                                   outcome_callback on_outcome);
 
-  /// What the host adds to its dispatch table.
+  /// Returns the handlers that the host must add to its dispatch table.
   std::vector<typed_handler> handlers();
 
+  /// Returns the number of partitions of the service.
   std::uint32_t partitions() const { return partitions_; }
 
-  /// As service_client::submit(). An outcome may be reported before this returns only when
-  /// rejected: as overloaded, or because no partition can execute it (malformed).
+  /// Submits `count` requests, split into one batch per partition. See service_client::submit().
+  /// The outcome callback runs before this function returns only for requests that are rejected as
+  /// overloaded, or as malformed because `route` returned an error.
+  /// @returns the sequence number of the first request. The other requests follow consecutively.
   request_sequence submit(std::size_t count, const fill_function& fill, const route_function& route,
                           std::size_t words_hint = 128, const submit_options& request_options = {});
 
-  /// Requests without outcome.
+  /// Returns the number of requests without an outcome.
   std::size_t pending_count() const {
     return partitions_ == 1 ? partition_states_.at(0).client->pending_count() : pending_count_;
   }
@@ -54,19 +75,21 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   struct partition_state {
     std::shared_ptr<service_client> client;
     std::vector<typed_handler> handlers;
-    std::unordered_map<request_sequence, request_sequence> sequence_map;  ///< its numbers -> ours
-    log_index highest_index;  ///< the newest that an answer has seen or done
+    /// Maps the sequence numbers of `client` to the sequence numbers of this client.
+    std::unordered_map<request_sequence, request_sequence> sequence_map;
+    log_index highest_index;  ///< The highest log index in any outcome from the partition.
   };
-  /// Of a request that all partitions execute.
+  /// The progress of a request that all partitions execute.
   struct scatter_request {
     request_route::merge_function merge;
-    std::vector<std::string> replies;  ///< by partition
+    std::vector<std::string> replies;  ///< The replies, by partition index.
     std::size_t outstanding = 0;
     std::size_t succeeded = 0;
     std::optional<outcome_kind> worst_outcome;
     message::Reason reason = message::Reason::NONE;
     std::string text;
-    std::optional<duration> age = duration{0};  ///< the highest; nullopt: one is not known
+    /// The highest staleness of any reply, or nullopt if any staleness is unknown.
+    std::optional<duration> age = duration{0};
   };
   partitioned_client(node_ptr node, caf::actor host, actor_key key,
                      service_client::options settings, std::uint32_t partitions,

@@ -1,24 +1,36 @@
 #pragma once
-/// A cluster of a service in one process under virtual time: for tests of one's own service.
+/// Deterministic simulation testing for services: runs a whole cluster in one process, in virtual
+/// time.
 ///
+/// @code
 ///   understudy::simulated_cluster cluster{{.nodes = 3, .seed = understudy::test_seed()},
-///   counter_service}; ASSERT_TRUE(cluster.elects_leader());
+///                                         counter_service};
+///   ASSERT_TRUE(cluster.wait_for_leader());
 ///   cluster.network().isolate({cluster.leader()});
-///   auto add = cluster.client_at("b").call<Add, Total>([](Add::Builder add) { ... });
+///   auto add = cluster.client_at("b").call<Add, Total>([](Add::Builder request) { ... });
 ///   cluster.advance(5s);
 ///   EXPECT_TRUE(add.done());
+/// @endcode
 ///
-/// The nodes run what understudy::main runs: the same actors, supervision and configuration; only
-/// the ports under them are simulated. Everything comes from the seed. Checked after every event:
-/// the invariants of every store and role, and what must hold among the replicas (cluster_checks).
-/// What is broken throws simulation_failure, with the seed and the end of the timeline. Limits
-/// given to functions are virtual time.
+/// The nodes run the same actors, supervisors and configuration as understudy::main(). Only the
+/// ports (clock, network, disk and randomness) are simulated, and the seed determines the entire
+/// run.
+///
+/// After every event, the simulator checks the invariants of each store and role, and the
+/// invariants across replicas (see cluster_invariants). A violation throws simulation_failure with
+/// the seed and the end of the timeline. All durations in this header are virtual time.
 
 #include <understudy/app.hpp>
 
 #include "actors/testkit/cluster_invariants.hpp"
-#include "actors/testkit/simulated_client.hpp"
-#include "runtime/simulation/simulation.hpp"
+#include "actors/testkit/simulated_client.hpp"        // IWYU pragma: export
+#include "runtime/simulation/faults/fault_plan.hpp"   // IWYU pragma: export
+#include "runtime/simulation/ports/sim_clock.hpp"     // IWYU pragma: export
+#include "runtime/simulation/ports/sim_disk.hpp"      // IWYU pragma: export
+#include "runtime/simulation/ports/sim_network.hpp"   // IWYU pragma: export
+#include "runtime/simulation/sim_node.hpp"            // IWYU pragma: export
+#include "runtime/simulation/simulation.hpp"          // IWYU pragma: export
+#include "runtime/simulation/simulation_failure.hpp"  // IWYU pragma: export
 
 #include <cstdint>
 #include <functional>
@@ -31,124 +43,166 @@
 
 namespace understudy {
 
+/// The size, replication settings and faults of a simulated cluster.
 struct cluster_options {
-  std::size_t nodes = 3;  ///< named "a", "b", ...; at most 26
-  /// Further nodes, named after those, that start_spares() starts: they found no group, but may be
-  /// added to one.
+  /// The number of initial nodes, named "a", "b", and so on. At most 26, including the spares.
+  std::size_t nodes = 3;
+  /// The number of additional nodes that simulated_cluster::start_spares() starts. Their names
+  /// follow the names of the initial nodes. Spares are not initial members of any group, but can be
+  /// added to a group.
   std::size_t spares = 0;
+  /// The random seed. The same options always produce the same run.
   std::uint64_t seed = 1;
+  /// The heartbeat intervals and timeouts of the nodes.
   understudy::timing timing = {};
-  /// What safety_phase() plays for `length`: made from the seed, or `plan`.
+  /// The intensity of the fault plan that is generated from the seed if `plan` is not set.
   intensity fault_intensity = intensity::rough;
+  /// The length of the generated fault plan.
   duration fault_duration = std::chrono::seconds{10};
+  /// An explicit fault plan for simulated_cluster::run_safety_phase(), instead of a generated plan.
   std::optional<fault_plan> plan = {};
-  /// Gets the end of the timeline when the cluster is destroyed: a run may be judged only after.
+  /// If set, receives the end of the timeline when the cluster is destroyed. A failure report can
+  /// then include the timeline after the cluster is gone.
   std::shared_ptr<std::string> final_timeline = {};
-  /// A node that ends by itself is started again after this long, as by a launcher.
+  /// The delay before a node that exited by itself is restarted, as by a process supervisor.
   duration restart_delay = std::chrono::milliseconds{200};
-  /// Of the program's first service.
+  /// The number of partitions of the program's first service.
   std::uint32_t partitions = 1;
-  /// Of the program's services.
+  /// The replication pattern of the program's first service.
   replication_pattern replication = replication_pattern::leader_follower;
-  /// Where several nodes write: "siblings" shows all versions to handlers that ask for them.
+  /// How handlers see concurrent writes to one record (leader-leader and leaderless).
   conflict_policy conflicts = conflict_policy::newest;
-  /// Leaderless: how many nodes own each partition; 0: all.
+  /// Leaderless only: the replication factor. 0 means all nodes.
   std::uint32_t replicas = 0;
-  /// The same: coordinator = "client".
+  /// Leaderless only: true selects `coordinator = "client"`.
   bool clients_coordinate = false;
-  /// So many of the nodes, the last ones, vote on it and keep no records.
+  /// The number of witnesses, which vote but store no records. The last initial nodes are the
+  /// witnesses. Must be less than half of `nodes`.
   std::size_t witnesses = 0;
-  /// To lead, by name; 1 where none is given. One of priority 0 that leads or stands is a failure.
+  /// The election priorities by node name; the default is 1. The run fails if a node with priority
+  /// 0 campaigns or leads.
   std::map<std::string, unsigned> priorities = {};
 };
 
-/// The plan of these options: theirs, or the one made from the seed.
+/// Returns the fault plan of `options`: the explicit plan if set, otherwise the plan generated from
+/// the seed.
 fault_plan fault_plan_of(const cluster_options& options);
 
-/// The last ones, as many as there are to be.
+/// Returns the names of the witnesses, which are the last `options.witnesses` initial nodes.
+/// @throws std::invalid_argument unless fewer than half of the nodes are witnesses.
 std::vector<std::string> witnesses_of(const cluster_options& options);
 
-/// For make_program(): as live but for smaller logs, since nodes start often here, and all disks
-/// lie in this process's memory. `service`: one that is divided and replicated like this.
+/// Returns a configuration for `make_program()` in a simulation. The configuration has the
+/// production defaults except for much smaller logs, because simulated nodes restart often and all
+/// their disks are held in memory. If `service` is not empty, the service of that name gets the
+/// partitioning and replication settings of `options`.
 cluster_config simulated_config(const std::string& service = {},
                                 const cluster_options& options = {});
 
+/// A simulated cluster with clients, fault injection and invariant checks.
+///
+/// Virtual time passes only inside the functions that advance or wait. These functions throw
+/// simulation_failure if an invariant is violated. Functions with a `partition` parameter refer to
+/// the program's first service.
 class simulated_cluster {
  public:
-  /// `make` is called for each start of a node, so that only records outlive a crash, as on real
-  /// machines.
+  /// Creates a cluster that runs one service. `factory` is called at each node start, so only
+  /// records survive a crash, as on real machines.
   simulated_cluster(cluster_options options, std::function<service()> factory);
+  /// Creates a cluster that runs an application. `factory` is called at each node start.
   simulated_cluster(cluster_options options, const app_factory& factory);
-  /// One that all nodes share. Throws std::invalid_argument when its handlers have captured
-  /// something: that would outlive a crash.
+  /// Creates a cluster in which all nodes share one service object.
+  /// @throws std::invalid_argument if a handler has captures, which would survive a crash.
   simulated_cluster(cluster_options options, const service& shared_service);
+  /// Creates a cluster in which all nodes share one application object.
+  /// @throws std::invalid_argument if a handler has captures, which would survive a crash.
   simulated_cluster(cluster_options options, const app& application);
-  /// Any program. `service`: the name of the one that is asked about when none is named, which is
-  /// divided like this.
+  /// Creates a cluster that runs an arbitrary node program. `service` names the service that the
+  /// other member functions refer to, and `partitions` describes the partitions of that service.
   simulated_cluster(cluster_options options, node_program program, std::string service,
                     partitioning partitions = {});
   ~simulated_cluster();
 
-  // -- parts
+  /// Returns the underlying simulation, for injecting faults and adding checks.
   simulation& world() { return sim_; }
+  /// Returns the simulated network, for isolating nodes and disturbing links.
   sim::sim_network& network() { return sim_.network(); }
+  /// Returns the node `name`, which a test can crash, pause or restart.
   sim::node& node(std::string_view name) { return sim_.node(name); }
+  /// Returns the names of all nodes, including the spares that have been started.
   const std::vector<std::string>& nodes() const { return sim_.nodes(); }
+  /// Adds and starts the spare nodes (see cluster_options::spares). A second call does nothing.
   void start_spares();
-  /// The client number `number` on that node. Lives as long as the cluster.
+  /// Returns a client of the first service on `node`. Each `client_index` selects a separate
+  /// client. The client is created on first use and lives as long as the cluster.
   simulated_client& client_at(std::string_view node, unsigned client_index = 0);
-  /// The same of another service of the program, or of a singleton, by its name.
+  /// Returns a client of the service or singleton `name` on `node`. See client_at().
+  /// @throws std::invalid_argument if the application has no such service or singleton.
   simulated_client& client_for(std::string_view name, std::string_view node,
                                unsigned client_index = 0);
 
-  // -- time
+  /// Returns the virtual time since the start of the run.
   duration now() const { return sim_.now(); }
+  /// Runs the cluster for `length`.
   void advance(duration length) { sim_.run_for(length); }
+  /// Runs the cluster until `done()` returns true, but for at most `limit`.
+  /// @returns false if the limit was reached first.
   [[nodiscard]] bool advance_until(const std::function<bool()>& done, duration limit);
-  /// Calls `f` every `interval` from now on, between events, until it returns false.
+  /// Calls `f` every `interval`, between simulation events, until `f` returns false.
   void run_every(duration interval, std::function<bool()> f);
 
-  // -- who leads, and whether the replicas agree: of the first partition, unless another is named
-  /// The running node that leads in the newest epoch; empty when there is none. Where several take
-  /// writes, the first of them: of a leaderless service it executes all requests.
+  /// Returns the name of the running node that leads `partition` in the highest epoch, or an empty
+  /// string if there is no leader. With leader-leader or leaderless replication, returns the first
+  /// node that accepts writes; in a leaderless service, that node executes all requests.
   std::string leader(std::uint32_t partition = 0) const;
-  /// The newest that there was so far; nullopt before the first.
+  /// Returns the leader of the highest epoch so far, even if that node is down. Returns nullopt
+  /// before the first election.
   std::optional<leadership> latest_leadership(std::uint32_t partition = 0) const {
     return invariants_.latest_leadership(groups_.at(partition));
   }
-  /// Of every partition.
+  /// Runs the cluster until every partition has a leader.
+  /// @returns false if `limit` was reached first.
   [[nodiscard]] bool wait_for_leader(duration limit = std::chrono::seconds{5});
-  /// Asks the present leader to hand over to that node, as an operator does; it may refuse. No
-  /// effect when nobody leads.
+  /// Asks the current leader of `partition` to transfer leadership to the node `name`, as an
+  /// operator would. Does not wait, and the leader may reject the request. Does nothing if there is
+  /// no leader.
   void request_leadership_transfer(std::string_view name, std::uint32_t partition = 0);
-  /// Whether one of these nodes becomes (or is) leader.
+  /// Runs the cluster until one of `candidates` leads the first partition.
+  /// @returns false if `limit` was reached first.
   [[nodiscard]] bool wait_for_leader_among(const std::vector<std::string>& candidates,
                                            duration limit = std::chrono::seconds{5});
-  /// Asks so until it leads; needs a healthy cluster.
+  /// Repeats request_leadership_transfer() until the node `name` leads the first partition.
+  /// Requires a healthy cluster.
+  /// @returns false if `limit` was reached first.
   [[nodiscard]] bool transfer_leadership(std::string_view name,
                                          duration limit = std::chrono::seconds{10});
-  /// The members of the group, as its leader has them; every node when none leads.
+  /// Returns the members of the group of `partition` according to its leader, or all nodes if there
+  /// is no leader.
   std::vector<std::string> members(std::uint32_t partition = 0) const;
-  /// How many of them are voters.
+  /// Returns the number of voters of the first partition according to its leader, or 0 if there is
+  /// no leader.
   std::size_t voter_count() const;
-  /// Every member runs, and all their replicas have applied the same entries and hold the same
-  /// records, in every partition.
+  /// Returns true if, in every partition, all members are running, and all replicas except
+  /// witnesses have applied the same entries and hold the same records.
   bool replicas_agree() const { return describe_divergence().empty(); }
-  /// What differs, for people; empty when they agree.
+  /// Describes the first difference between replicas, or returns an empty string if the replicas
+  /// agree.
   std::string describe_divergence() const;
 
-  /// The running node where that singleton's instance lives; empty when there is none. With
-  /// safety "heartbeat" the first of several.
+  /// Returns the name of the node that runs the instance of `singleton`, or an empty string if no
+  /// instance is running. With `safety = "heartbeat"` several instances may run; the function then
+  /// returns the first such node.
   std::string singleton_node(std::string_view singleton) const;
 
-  // -- faults
-  /// What safety_phase() plays.
+  /// Returns the fault plan that run_safety_phase() plays.
   const fault_plan& plan() const { return plan_; }
-  /// Safety under faults: plays the plan for its length. Nothing is healed.
+  /// Tests safety: injects the faults of plan() and runs the cluster for the length of the plan.
+  /// Does not heal the remaining faults afterwards.
   void run_safety_phase();
-  /// Liveness once healed: everything is mended and started, then there must be a leader of every
-  /// partition, and its replicas must agree and have every entry that was ever committed, at some
-  /// moment of its own within the limit.
+  /// Tests liveness: heals all faults, restarts all nodes, and waits for the cluster to converge.
+  /// Within `limit`, each partition must have a leader, and at some moment its replicas must agree
+  /// and hold every entry that was ever committed.
+  /// @throws simulation_failure if the cluster does not converge within `limit`.
   void run_liveness_phase(duration limit = std::chrono::seconds{20});
 
  private:
@@ -164,13 +218,14 @@ class simulated_cluster {
   bool is_caught_up(std::uint32_t partition) const;
 
   std::string service_;
-  /// The program's further services and singletons, and who takes their requests, none: the seat.
-  /// Nullopt: the program is not known to be made of any.
+  /// Maps each service and singleton of the application to the actor that receives its requests;
+  /// the key none selects the service's replica. nullopt if the cluster runs an arbitrary node
+  /// program.
   std::optional<std::map<std::string, actor_key, std::less<>>> targets_;
   partitioning partitions_;
-  std::vector<std::string> groups_;  ///< their names, by partition
+  std::vector<std::string> groups_;  ///< The group names, by partition index.
   std::vector<std::string> spares_;
-  node_program spare_program_;  ///< of the spares
+  node_program spare_program_;  ///< The program that the spare nodes run.
   std::shared_ptr<std::string> final_timeline_;
   cluster_invariants invariants_;
   mutable simulation sim_;
@@ -178,7 +233,7 @@ class simulated_cluster {
   std::vector<std::string> witnesses_;
   replication_pattern replication_;
   std::map<std::string, unsigned> priorities_;
-  /// By node, number, and the singleton if it is of one.
+  /// Keyed by node, client index, and service or singleton name (empty for the first service).
   std::map<std::tuple<std::string, unsigned, std::string>, std::unique_ptr<simulated_client>>
       clients_;
 };

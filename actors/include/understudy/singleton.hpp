@@ -1,24 +1,33 @@
 #pragma once
-/// A cluster singleton: an actor of which one instance lives in the cluster, on one node; the other
-/// nodes stand by. The user's header.
+/// Cluster singletons, as in Akka: an actor with one instance in the whole cluster. The instance
+/// runs on one node, and the other nodes are standbys.
 ///
+/// @code
 ///   struct tickets_state { std::int64_t last = 0; };
+///
 ///   caf::behavior tickets(understudy::singleton_actor<tickets_state>* self) {
-///     return self->serve_requests({understudy::answers<Take, Ticket>(
-///         [self](Take::Reader, Ticket::Builder ticket) { ticket.setNumber(++self->state.last);
+///     return self->serve_requests({understudy::on_request<Take, Ticket>(
+///         [self](Take::Reader, Ticket::Builder ticket) {
+///           ticket.setNumber(++self->state.last);
 ///         })});
 ///   }
-///   understudy::app program{.name = "desk", .singletons =
-///   {understudy::make_singleton<tickets_state>("tickets", tickets)}};
 ///
-/// Who is live is decided by an active-passive group without addresses (actors/active_passive).
-/// Requests go to the proxy on one's own node: service_client with seat = singleton_key(name). A
-/// crash restarts the instance on its node, with backoff. After too many crashes another node gets
-/// it; this one stands by again after a while.
+///   understudy::app program{
+///       .name = "desk",
+///       .singletons = {understudy::make_singleton<tickets_state>("tickets", tickets)}};
+/// @endcode
+///
+/// An active-passive group without virtual addresses selects the node that runs the instance.
+/// Clients send requests to the proxy on their own node, through a service_client whose `target` is
+/// `singleton_key(name)`.
+///
+/// A crashed instance is restarted on the same node, with backoff. After too many crashes the
+/// singleton fails over to another node, and the first node becomes a standby again after a
+/// cooldown. The state of an instance is not replicated.
 
 #include <understudy/service.hpp>
 
-#include "actors/singleton/instance.hpp"
+#include "actors/singleton/instance.hpp"  // IWYU pragma: export
 #include "runtime/config/singleton_config.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
 
@@ -34,33 +43,44 @@
 
 namespace understudy {
 
+/// The definition of a cluster singleton. Usually created with make_singleton().
 struct singleton {
-  /// Starts an instance. May throw: that is a crash.
+  /// A function that spawns one instance. An exception counts as a crash of the instance.
   using factory = std::function<caf::actor(caf::actor_system&, const singleton_context&)>;
 
-  std::string name;  ///< of a service or a singleton: unique in its program
+  /// The name, which must be unique among the program's services and singletons.
+  std::string name;
+  /// Spawns an instance whenever the singleton starts or restarts on a node.
   factory start;
+  /// The restart limit and the backoff for an instance that crashes.
   restart_policy restarts = {};
-  /// How long a node stands aside after more crashes than `restarts` allows.
+  /// How long a node is ineligible after the instance has crashed more often than `restarts`
+  /// allows.
   duration cooldown = std::chrono::seconds{60};
+  /// @internal The functions that register the request types of expose() with a service.
   std::vector<std::function<void(service&)>> request_registrars = {};
 
-  /// A request that its instances answer: then it can be called with JSON too (the call command,
-  /// HTTP). Frames need no such word.
+  /// Publishes the schema of a request that the instance handles, so that the request can be sent
+  /// as JSON through HTTP or the `call` command. Requests from C++ clients work without this call.
   template <class Request, class Reply>
   singleton& expose() {
     request_registrars.emplace_back([](service& to) {
       to.on<Request, Reply>([](typename Request::Reader, typename Reply::Builder) {
-        throw rejected{"a singleton's instance answers this"};
+        throw rejected{"only the singleton's instance can handle this request"};
       });
     });
     return *this;
   }
-  /// Its name and the schemas of what it offers.
+  /// @internal Returns a placeholder service with the singleton's name and the exposed request
+  ///   types.
   service as_service() const;
 };
 
-/// A singleton whose instances are made of a state and a function that returns its behavior.
+/// Defines a singleton whose instances are of type `singleton_actor<State>`. Each instance starts
+/// with a default-constructed `State`.
+/// @param name the name of the singleton.
+/// @param init returns the behavior of a new instance, usually from
+///   singleton_instance::serve_requests().
 template <class State>
 singleton make_singleton(std::string name,
                          typename singleton_actor<State>::behavior_function init) {
@@ -69,12 +89,15 @@ singleton make_singleton(std::string name,
           }};
 }
 
-/// A node's part of it: the proxy, and what makes the instance live here when it is this node's
-/// turn. On user_shutdown it hands over first.
+/// Spawns one node's part of a singleton: the proxy, and the actors that run the instance while
+/// this node is active. understudy::main() calls this function for each singleton of the
+/// application.
+/// @returns the supervisor of these actors. On `user_shutdown`, the supervisor hands the singleton
+///   over to another node before terminating.
 caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node,
                            const singleton& definition, const singleton_config& config);
 
-/// The proxy's address, the same on every node.
+/// Returns the actor key of the proxy of the singleton `name`. The key is the same on every node.
 actor_key singleton_key(std::string_view name);
 
 }  // namespace understudy

@@ -1,27 +1,35 @@
 #pragma once
-/// Simulated clusters in GoogleTest: a scenario over many seeds, with a report that can be
-/// replayed.
+/// GoogleTest integration for simulated clusters: runs a scenario with many seeds (a sweep) and
+/// reports failures in a replayable form.
 ///
-///   TEST(Counter, KeepsWhatItAcknowledged) {
-///     understudy::sweep({.nodes = 5, .faults = understudy::intensity::rough}, 20, [](const
-///     understudy::cluster_options& how) {
-///       understudy::simulated_cluster cluster{how, counter_service};
+/// @code
+///   TEST(Counter, KeepsAcknowledgedWrites) {
+///     understudy::sweep({.nodes = 5, .fault_intensity = understudy::intensity::rough}, 20,
+///                       [](const understudy::cluster_options& options) {
+///       understudy::simulated_cluster cluster{options, counter_service};
 ///       ...
-///       cluster.safety_phase();
-///       cluster.liveness_phase();
+///       cluster.run_safety_phase();
+///       cluster.run_liveness_phase();
 ///       EXPECT_EQ(...);
 ///     });
 ///   }
+/// @endcode
 ///
-/// Environment: UNDERSTUDY_SEED runs that seed only; UNDERSTUDY_SEEDS how many, instead of the
-/// test's number; UNDERSTUDY_PLAN a file with the fault plan to play instead of that of the seed;
-/// UNDERSTUDY_SHRINK_RUNS how many runs may be spent on shortening a plan that fails (200).
-/// The first seed that fails ends the sweep; its report has the seed, the shortest fault plan found
-/// that still fails, the end of the timeline, and the command that replays it.
+/// These environment variables control a sweep:
+/// - `UNDERSTUDY_SEED`: run only this seed.
+/// - `UNDERSTUDY_SEEDS`: the number of seeds, overriding the number in the test.
+/// - `UNDERSTUDY_PLAN`: a file with a fault plan that replaces the generated plan.
+/// - `UNDERSTUDY_SHRINK_RUNS`: the maximum number of runs for shrinking a failing plan (default
+///   200).
+///
+/// The sweep stops at the first failing seed. The report contains the seed, the shortest failing
+/// fault plan that was found, the end of the timeline, and the command that replays the run.
+
+#include <understudy/simulated_cluster.hpp>
 
 #include "actors/testkit/sweep.hpp"
 #include "runtime/simulation/faults/plan_file.hpp"
-#include "runtime/simulation/gtest.hpp"
+#include "runtime/simulation/gtest.hpp"  // IWYU pragma: export
 
 #include <gtest/gtest-spi.h>
 #include <gtest/gtest.h>
@@ -35,8 +43,9 @@ namespace understudy {
 
 namespace detail {
 
-/// Failed expectations of one run are part of its outcome, not of the test: the run may be one of
-/// many that look for a shorter plan.
+/// @internal Runs the scenario once and returns its exception and failed expectations as text. The
+///   failures are intercepted and do not fail the test, because the run may be one of many attempts
+///   to shrink a fault plan.
 inline scenario_error run_capturing_failures(
     const std::function<void(const cluster_options&)>& scenario, const cluster_options& options) {
   testing::TestPartResultArray results;
@@ -57,11 +66,14 @@ inline scenario_error run_capturing_failures(
   return text.empty() ? std::nullopt : scenario_error{text};
 }
 
+/// @internal Saves the failing plan to a temporary file and returns the shell command that replays
+///   the failure.
 inline std::string replay_command(const seed_failure& failure) {
   const auto* test = testing::UnitTest::GetInstance()->current_test_info();
   const auto name = std::string{test->test_suite_name()} + "." + test->name();
   auto file_name = name + "-" + std::to_string(failure.seed) + ".toml";
-  std::replace(file_name.begin(), file_name.end(), '/', '-');  // of parameterized tests
+  // Names of parameterized tests contain '/'.
+  std::replace(file_name.begin(), file_name.end(), '/', '-');
   const auto file = testing::TempDir() + file_name;
   const bool saved = static_cast<bool>(std::ofstream{file} << to_toml(failure.plan));
   return "UNDERSTUDY_SEED=" + std::to_string(failure.seed) +
@@ -71,7 +83,9 @@ inline std::string replay_command(const seed_failure& failure) {
 
 }  // namespace detail
 
-/// Runs the scenario for `seeds` seeds from how.seed on. See above.
+/// Runs `scenario` for `seeds` consecutive seeds, starting at `options.seed`. At the first seed for
+/// which the scenario throws or fails an expectation, shrinks the fault plan, adds a failure to the
+/// current test, and returns. Must be called inside a GoogleTest test.
 inline void sweep(cluster_options options, std::uint64_t seeds,
                   const std::function<void(const cluster_options&)>& scenario) {
   auto first = options.seed;

@@ -1,11 +1,23 @@
 #pragma once
-/// Base of this framework's actors: a CAF actor that lives on a node. Runs on the node's
-/// loop, keeps time by the node's clock, sends and receives frames.
+/// The base class of Understudy's actors: a CAF actor that belongs to one cluster node.
+///
+/// A node actor runs on the node's event loop, reads time from the node's clock, and exchanges
+/// frames (Cap'n Proto messages with an address envelope) with actors on any node. All time and I/O
+/// go through the node's ports, so the same actor runs in production and in the simulator.
 
-#include "messages/handlers.hpp"
+#include "messages/frame.hpp"     // IWYU pragma: export
+#include "messages/handlers.hpp"  // IWYU pragma: export
+#include "messages/ids.hpp"       // IWYU pragma: export
 #include "runtime/caf/loop_actor.hpp"
-#include "runtime/caf/post.hpp"
-#include "runtime/node/context.hpp"
+#include "runtime/caf/post.hpp"             // IWYU pragma: export
+#include "runtime/caf/task.hpp"             // IWYU pragma: export
+#include "runtime/metrics.hpp"              // IWYU pragma: export
+#include "runtime/node/actor_registry.hpp"  // IWYU pragma: export
+#include "runtime/node/context.hpp"         // IWYU pragma: export
+#include "runtime/ports/clock.hpp"          // IWYU pragma: export
+#include "runtime/ports/executor.hpp"       // IWYU pragma: export
+#include "runtime/ports/log_sink.hpp"       // IWYU pragma: export
+#include "runtime/ports/random.hpp"         // IWYU pragma: export
 
 #include <functional>
 #include <memory>
@@ -16,23 +28,34 @@
 
 namespace understudy {
 
+/// A CAF actor with access to its node's clock, network and actor registry.
+///
+/// A subclass overrides `make_behavior()`, usually calls register_as(), and returns the result of
+/// serve(). Call the member functions only from the actor's own context.
 class node_actor : public loop_actor {
  public:
+  /// Creates an actor on `node`. CAF supplies `config` when the actor is spawned.
   node_actor(caf::actor_config& config, node_ptr node);
   ~node_actor() override;
 
+  /// Returns the context of the actor's node: its id, ports, timing, metrics and actor registry.
   const node_context& node() const { return *node_; }
+  /// Returns the node context as a shared pointer, for passing to child actors and clients.
   const node_ptr& shared_node() const { return node_; }
+  /// Returns a strong CAF handle to this actor.
   caf::actor handle() { return caf::actor_cast<caf::actor>(this); }
 
+  /// Returns the current time of the node's monotonic clock, which is virtual in a simulation.
   time_point now() const { return node_->ports.clock->now(); }
 
-  /// Runs `f` in this actor after `delay`, unless it is gone by then.
+  /// Runs `f()` in this actor after `delay`. Does nothing if the actor has terminated by then.
   template <class F>
   void after(duration delay, F f) {
     node_->ports.clock->after(delay, handle(), task{std::move(f)});
   }
-  /// Runs `job` on the executor, then `then(its result)` in this actor, unless it is gone by then.
+  /// Runs `job()` on the executor lane `job_lane`, outside the event loop, and then runs
+  /// `on_done(result)` in this actor with the job's return value. Skips `on_done` if the actor has
+  /// terminated. The job must not access the actor's state.
   template <class Job, class OnDone>
   void run_job(lane job_lane, Job job, OnDone on_done) {
     auto result = std::make_shared<std::optional<std::invoke_result_t<Job>>>();
@@ -40,17 +63,25 @@ class node_actor : public loop_actor {
         job_lane, [result, job = std::move(job)] { result->emplace(job()); }, handle(),
         task{[result, on_done = std::move(on_done)] { on_done(std::move(**result)); }});
   }
-  /// Runs `f` in this actor once what is in its mailbox now has been handled: the end of a batch.
+  /// Runs `f()` in this actor after all messages that are in the mailbox now. Use this function to
+  /// flush a batch once the queued messages have been added to the batch.
   template <class F>
   void defer(F f) {
     post(handle(), task{std::move(f)});
   }
 
-  /// Runs `f` in this actor once the node has read its sockets again, and this actor has handled
-  /// what the edges made of that. It does not wait for anything to arrive.
+  /// Runs `f()` in this actor after the node has polled its sockets once more and this actor has
+  /// handled the messages that the frontends produced from that poll. Does not wait for new input.
   void after_poll(std::function<void()> f);
 
-  /// Sends a frame of type Body to an actor of any node.
+  /// Sends a frame of type `Body` to the actor `to`, which may be on any node. Delivery is not
+  /// guaranteed.
+  /// @param to the node and the actor key of the receiver.
+  /// @param epoch the epoch (Raft's term) to put into the frame's envelope.
+  /// @param fill a function `fill(Body::Builder)` that writes the message.
+  /// @param words_hint the expected message size in 8-byte words.
+  /// @returns `errc::none` if the frame was queued, otherwise the cause, such as
+  ///   `errc::unreachable` or `errc::overloaded`.
   template <class Body, class Fill>
   errc send_frame(const understudy::address& to, understudy::epoch epoch, Fill&& fill,
                   std::size_t words_hint = 32) {
@@ -58,38 +89,49 @@ class node_actor : public loop_actor {
                                                  std::forward<Fill>(fill), words_hint));
   }
 
-  /// The key under which this actor is reached, put into what it sends. none: not listed.
+  /// Returns the key that identifies this actor as the sender of its frames. Returns none until
+  /// register_as() or set_sender_key() is called.
   actor_key key() const { return key_; }
 
-  /// Ends this actor as failed: its supervisor starts it anew.
+  /// Terminates this actor with the error `reason`. The actor's supervisor then restarts the actor.
   void fail(std::string reason);
 
-  /// Lets go of the handlers, which may hold what holds this actor. Who overrides it calls it.
+  /// Releases the message handlers, whose captures may form a reference cycle with this actor. An
+  /// override must call this base implementation.
   void on_exit() override;
 
  protected:
-  /// Lists this actor in the node's directory until it ends.
+  /// Registers this actor under `key` in the node's actor registry until the actor terminates.
+  /// Frames addressed to `key` then reach this actor.
   void register_as(actor_key key);
-  /// `f` begins an orderly end, once, on user_shutdown or when a parent fails. Killed, the actor
-  /// ends at once.
+  /// Sets the function that starts a graceful shutdown. The actor calls `f` once, when the actor
+  /// receives the exit reason `user_shutdown` or when a parent fails. The exit reason `kill`
+  /// terminates the actor immediately, without calling `f`.
   void set_stop_handler(std::function<void()> f);
-  /// It is to end.
+  /// Returns true once a graceful shutdown has started.
   bool is_stopping() const { return stopping_; }
-  /// Sets the key put into what this actor sends, without listing it (a role speaks as its seat).
+  /// Sets the sender key of this actor's frames without registering the key. A role actor, such as
+  /// a follower, uses this function to send under the key of its role supervisor.
   void set_sender_key(actor_key key) { key_ = key; }
 
-  /// Lets the simulation look at a replica after every event that reaches this actor, until it is
-  /// hidden.
+  /// @internal Lets the simulator check the invariants of `replica` after every event that reaches
+  ///   this actor, until stop_inspection() is called.
   void start_inspection(const inspectable& replica);
+  /// @internal Ends the invariant checks that start_inspection() started for `replica`.
   void stop_inspection(const inspectable& replica);
 
-  /// The behavior every node actor has: tasks run, frames go through the table. A frame whose type
-  /// the table does not have goes to `others`; without it, it is counted and logged with its
-  /// source. `more` handles other values, see post(). From this call on frames and tasks go past
-  /// CAF's behavior, whatever become() is given later; who wants them there calls
-  /// receive_directly(false).
+  /// Returns the standard behavior of a node actor, which runs tasks and dispatches frames by type.
+  ///
+  /// After this call, frames and tasks bypass the CAF behavior, even if the actor later calls
+  /// `become()`. Call `receive_directly(false)` to receive frames and tasks through the CAF
+  /// behavior.
+  /// @param table the handlers for frames, by message type.
+  /// @param handlers the handlers for other values that local actors send with `post()`.
+  /// @param fallback receives the frames whose type is not in `table`, and must not call serve().
+  ///   Without a fallback, such frames are dropped, counted, and logged with their sender.
   caf::behavior serve(dispatch_table table, local_handlers handlers = {},
                       std::function<void(const frame&)> fallback = {});
+  /// @internal Dispatches the frame `f` through the table that was passed to serve().
   void receive(const frame& f) final;
 
  private:
@@ -99,12 +141,14 @@ class node_actor : public loop_actor {
   actor_key key_;
   bool stopping_ = false;
   dispatch_table table_;
-  dispatch_table
-      previous_table_;  ///< the handler that called serve() may be of this one, and still runs
-  std::function<void(const frame&)> fallback_;  ///< must not call serve()
+  /// Keeps the replaced table alive, because the handler that called serve() may belong to that
+  /// table and is still running.
+  dispatch_table previous_table_;
+  std::function<void(const frame&)> fallback_;  ///< Must not call serve().
 };
 
-/// Counts and logs a frame that was dropped.
+/// Records in the node's metrics and log that the frame `f` was dropped. `reason` is a short
+/// identifier such as "other_epoch".
 void report_dropped(const node_context& node, const frame& f, std::string_view reason);
 
 }  // namespace understudy

@@ -1,16 +1,16 @@
 #pragma once
-/// The configuration of a cluster: one TOML file, the same for every node.
+/// The configuration of a cluster, read from one TOML file that is identical on every node.
 ///
-/// Errors: every mistake is one line "file:line: key: what is wrong and what would be
-/// right"; nothing is guessed and no key is ignored.
+/// The parser is strict: an unknown key or an invalid value is an error. Each error is one line of
+/// the form `file:line: key: problem`. docs/configuration.md lists all keys.
 
 #include <understudy/error.hpp>
 
 #include "runtime/config/address_config.hpp"
-#include "runtime/config/patterns.hpp"
+#include "runtime/config/patterns.hpp"  // IWYU pragma: export
 #include "runtime/config/singleton_config.hpp"
-#include "runtime/node/timing.hpp"
-#include "runtime/service/conflict_policy.hpp"
+#include "runtime/node/timing.hpp"              // IWYU pragma: export
+#include "runtime/service/conflict_policy.hpp"  // IWYU pragma: export
 #include "runtime/service/partition.hpp"
 #include "runtime/service/read_policy.hpp"
 
@@ -24,118 +24,182 @@
 
 namespace understudy {
 
+/// A network address: a host and a port.
 struct endpoint {
-  std::string host;  ///< IPv4, IPv6 without brackets, or a DNS name
+  std::string host;  ///< An IPv4 address, an IPv6 address without brackets, or a DNS name.
+  /// The TCP or UDP port. 0 means that the endpoint is not set.
   std::uint16_t port = 0;
 
+  /// Returns true if the host is "localhost", "::1", or an address in 127.0.0.0/8.
   bool is_loopback() const;
+  /// Compares host and port literally, without resolving names.
   friend bool operator==(const endpoint&, const endpoint&) = default;
 };
+/// Formats `e` as "host:port". An IPv6 host is enclosed in brackets.
 std::string to_string(const endpoint& e);
-/// "127.0.0.1:7101", "[::1]:7101", "host.example:7101".
+/// Parses "host:port", for example "127.0.0.1:7101", "[::1]:7101" or "host.example:7101".
+/// @returns the endpoint, or `errc::invalid_config` if the host is malformed or the port is not in
+///   the range 1 to 65535.
 result<endpoint> parse_endpoint(std::string_view text);
-/// Whether both may mean the same place, as a name may stand for any address. Two different names,
-/// or two different addresses, count as two places.
+/// Returns true if `x` and `y` may denote the same socket. Names are not resolved, so a DNS name
+/// may match any IP address with the same port. Two different names, or two different IP addresses,
+/// never match.
 bool may_be_same_endpoint(const endpoint& x, const endpoint& y);
 
+/// The settings of one node, from a `[[node]]` table.
 struct node_config {
+  /// The node's unique name: 1 to 63 characters from a-z, 0-9 and '-'.
   std::string name;
-  endpoint address;                           ///< between nodes
-  endpoint admin;                             ///< HTTP; port 0: none
-  std::string data;                           ///< directory; relative to the working directory
-  unsigned priority = 1;                      ///< to lead, 0 to 100; 0: never does
-  std::string interface;                      ///< holds addresses that follow a leader; empty: none
-  std::map<std::string, endpoint> frontends;  ///< by the app's key ("redis")
+  endpoint address;  ///< The endpoint for traffic between nodes.
+  endpoint admin;    ///< The endpoint of the HTTP admin API. Port 0 disables the API.
+  std::string data;  ///< The data directory. A relative path starts at the working directory.
+  /// The node's preference in leader elections, 0 to 100. A node with priority 0 never leads.
+  unsigned priority = 1;
+  /// The network interface for virtual addresses (active-passive failover), or empty.
+  std::string interface;
+  /// The endpoints of the application's frontends, by configuration key, such as "redis".
+  std::map<std::string, endpoint> frontends;
 };
 
-enum class failover_pattern { active_passive, active_active };
+/// How clients reach a service after a node fails (the key `failover`).
+enum class failover_pattern {
+  active_passive,  ///< Clients connect to a virtual IP address that moves with the leader.
+  active_active    ///< Clients connect to any node.
+};
 
-enum class state_kind { memory, rocksdb };
+/// Where a replica stores its records (the key `state`).
+enum class state_kind {
+  memory,  ///< In memory. A restart restores the records from the snapshot and the change log.
+  rocksdb  ///< In RocksDB on disk, so the records may exceed memory. Leader-follower only.
+};
 
+/// The settings of one service, from a `[service.NAME]` table.
 struct service_config {
+  /// The name of the service.
   std::string name;
+  /// How clients reach the service after a node fails.
   failover_pattern failover = failover_pattern::active_active;
+  /// How the service's records are replicated.
   replication_pattern replication = replication_pattern::leader_follower;
+  /// Which replicas must store a write before the client gets the reply.
   acknowledgement acknowledge = acknowledgement::quorum;
-  /// Leaderless: for reads that come through an edge or HTTP, and do not choose for themselves.
+  /// Leaderless only: the default read policy for requests that arrive through a frontend or HTTP.
   read_policy reads = {};
+  /// How handlers see concurrent writes to one record (leader-leader and leaderless).
   conflict_policy conflicts = conflict_policy::newest;
-  /// A follower that lacks an entry for longer leaves the set that "all" waits for.
+  /// The maximum lag of an in-sync follower. A follower that lacks an entry for longer is removed
+  /// from the in-sync set, which `acknowledge = "all"` waits for.
   std::chrono::milliseconds in_sync_lag{1000};
-  /// Who executes requests does it by leases of the others: safe only if no clock drifts by more
-  /// than `clock_drift_ppm`; leaderless: a tenth.
+  /// If true, the replica that executes requests serves reads under a lease from its peers, without
+  /// a round trip. A lease is safe only while clock drift is bounded: by `clock_drift_ppm` with
+  /// leader-follower replication, and by 10% with leaderless replication.
   bool read_lease = false;
+  /// The maximum clock drift that read leases tolerate, in parts per million.
   std::uint32_t clock_drift_ppm = 10'000;
-  /// 0: a write counts as on disk once it is synced. Otherwise once it is written, and it is synced
-  /// within this time.
+  /// The maximum delay between a write to the log and its fsync. With 0, an entry counts as durable
+  /// only after the fsync. Otherwise the entry counts as durable as soon as it is written, and a
+  /// power failure can lose the entry.
   std::chrono::milliseconds sync_interval{0};
-  state_kind state = state_kind::memory;  ///< where a replica keeps its records
-  /// Shares of the keys, each with a group of replicas of its own.
+  state_kind state = state_kind::memory;  ///< Where a replica stores its records.
+  /// The number of partitions, 1 to `partitions_max`. Each partition holds a part of the key space
+  /// and has its own group of replicas.
   std::uint32_t partitions = 1;
-  /// Leaderless: how many nodes own each of them; 0: all.
+  /// Leaderless only: the replication factor (Dynamo's N). 0 means all nodes.
   std::uint32_t replicas = 0;
-  /// Leaderless: clients send each request to all of these themselves, and count their disks.
+  /// Leaderless only: if true, the client sends each write to all replicas and counts the
+  /// acknowledgements itself (`coordinator = "client"`).
   bool client_coordinated = false;
-  /// Nodes whose replicas vote and keep no records; when the group is founded.
+  /// The names of the nodes that vote but store no records. Applies only when the group is
+  /// bootstrapped.
   std::vector<std::string> witnesses = {};
-  /// The virtual addresses that follow the leader, with failover "active-passive".
+  /// The virtual IP addresses that move with the leader. Set only with active-passive failover.
   std::optional<address_config> addresses = {};
 };
 
+/// The limits of the connections between nodes, from the `[link]` table.
 struct link_config {
-  std::uint64_t max_inflight = 64u << 20;  ///< bytes queued to one peer
-  std::uint64_t max_frame = 64u << 20;     ///< bytes of one frame
+  std::uint64_t max_inflight = 64u << 20;  ///< The maximum bytes queued for one peer.
+  std::uint64_t max_frame = 64u << 20;     ///< The maximum size of one frame in bytes.
 };
 
-/// What replicas keep of their change log, and how snapshots are taken and sent.
+/// The retention of the change log and the settings for snapshots, from the `[log]` table.
 struct log_config {
-  std::uint64_t segment_bytes = 16u << 20;    ///< of one file of the log, reserved ahead
-  std::uint64_t retain_bytes = 64u << 20;     ///< entries kept although a snapshot covers them
-  std::chrono::seconds retain_for{86'400};    ///< unless they are older than this
-  std::uint64_t snapshot_bytes = 128u << 20;  ///< of entries between two snapshots, at least
-  std::uint64_t snapshot_rate = 64u << 20;    ///< bytes a second, taken or sent to one follower
-  std::uint64_t snapshot_transfers_max = 1;   ///< that one leader sends
-  std::uint64_t loss_journal_bytes = 64u
-                                     << 20;  ///< of a replica's loss journal: the oldest go first
+  /// The size of one preallocated log segment file, in bytes.
+  std::uint64_t segment_bytes = 16u << 20;
+  /// How many bytes of log entries a replica retains although a snapshot covers the entries.
+  std::uint64_t retain_bytes = 64u << 20;
+  /// The maximum age of the entries that `retain_bytes` retains (the key `retain_seconds`).
+  std::chrono::seconds retain_for{86'400};
+  /// The minimum number of bytes of log entries between two snapshots.
+  std::uint64_t snapshot_bytes = 128u << 20;
+  /// The rate limit, in bytes per second, for writing a snapshot or sending a snapshot to one
+  /// follower (the key `snapshot_bytes_per_second`).
+  std::uint64_t snapshot_rate = 64u << 20;
+  /// The maximum number of snapshots that one leader sends concurrently.
+  std::uint64_t snapshot_transfers_max = 1;
+  /// The maximum size of a replica's loss journal in bytes. The oldest entries are deleted first.
+  std::uint64_t loss_journal_bytes = 64u << 20;
 };
 
+/// The complete, validated contents of a configuration file.
 struct cluster_config {
-  std::string file;  ///< where it was read from
+  std::string file;  ///< The path of the configuration file, for error messages.
+  /// The name of the cluster. A data directory belongs to the cluster of this name.
   std::string name;
+  /// The timing profile: "fast", "local", "lan" or "wan".
   std::string profile = "local";
-  bool insecure = false;  ///< allows addresses beyond loopback without TLS
-  /// The cluster has data: nodes that find none must not begin an empty one.
+  bool insecure = false;  ///< If true, nodes may listen on non-loopback addresses without TLS.
+  /// Declares that the cluster already has data. Nodes that find no data then do not bootstrap an
+  /// empty cluster.
   bool existing = false;
+  /// The intervals and timeouts of the profile, with the overrides of the `[timing]` table.
   understudy::timing timing;
+  /// The limits of the connections between nodes.
   link_config link;
+  /// The log retention and snapshot settings.
   log_config log;
+  /// The settings of each service, in file order.
   std::vector<service_config> services;
-  std::vector<singleton_config> singletons;  ///< each of the program's
+  /// The settings of each singleton of the program, including singletons without a table.
+  std::vector<singleton_config> singletons;
+  /// The nodes of the cluster, in file order.
   std::vector<node_config> nodes;
 
+  /// Returns the node named `node`, or null if there is no such node.
   const node_config* find_node(std::string_view node) const;
+  /// Returns the service named `service`, or null if there is no such service.
   const service_config* find_service(std::string_view service) const;
+  /// Returns the singleton named `singleton`, or null if there is no such singleton.
   const singleton_config* find_singleton(std::string_view singleton) const;
 };
 
 class toml_reader;
 
-/// The keys and tables that an app adds to the configuration.
+/// Declares the names, keys and tables that an application adds to the configuration file.
 struct config_schema {
-  std::vector<std::string> services;       ///< names that [service.NAME] may have
-  std::vector<std::string> frontend_keys;  ///< keys of [[node]] that hold the app's endpoints
-  std::vector<std::string>
-      public_frontend_keys{};             ///< those of them that may be beyond loopback as they are
-  std::vector<std::string> singletons{};  ///< names that [singleton.NAME] may have
-  /// Services that cannot have partitions, with one of their requests that does not say where it
-  /// belongs.
+  /// The names of the program's services. Each service requires a `[service.NAME]` table.
+  std::vector<std::string> services;
+  /// The additional keys of `[[node]]` that hold the endpoints of the application's frontends.
+  std::vector<std::string> frontend_keys;
+  /// The subset of `frontend_keys` that may be non-loopback addresses without `insecure = true`.
+  std::vector<std::string> public_frontend_keys{};
+  /// The names of the program's singletons. Each singleton may have a `[singleton.NAME]` table.
+  std::vector<std::string> singletons{};
+  /// The services that cannot be partitioned. Maps the service name to the name of a request type
+  /// that does not declare its keys (see service::declare_keys()).
   std::map<std::string, std::string> unpartitionable{};
-  std::vector<std::string> tables{};  ///< further keys of the file, which `read_tables` reads
-  /// Reads the app's own tables, once the rest is read; throws config_error.
+  /// The additional top-level keys of the file, which `read_tables` reads.
+  std::vector<std::string> tables{};
+  /// Reads the application's own tables from the root table, after the standard tables have been
+  /// read. Throws config_error for an invalid value. May be null.
   std::function<void(const toml_reader&, const cluster_config&)> read_tables{};
 };
 
+/// Reads and validates the configuration file at the path `file`.
+/// @returns the configuration, or `errc::invalid_config` with a description of the first error.
 result<cluster_config> load_config(const std::string& file, const config_schema& schema);
+/// Parses and validates the TOML document `text`. `file` is the name to use in error messages.
+/// @returns the configuration, or `errc::invalid_config` with a description of the first error.
 result<cluster_config> parse_config(std::string_view text, const std::string& file,
                                     const config_schema& schema);
 

@@ -1,27 +1,35 @@
 #pragma once
-/// What a client asks of one batch of requests, beside executing it.
+/// The options that a client can set for one batch of requests.
 
-#include "runtime/service/acknowledgement.hpp"
-#include "runtime/service/read_policy.hpp"
+#include "runtime/service/acknowledgement.hpp"  // IWYU pragma: export
+#include "runtime/service/read_policy.hpp"      // IWYU pragma: export
 
 #include <cstdint>
 #include <optional>
 
 namespace understudy {
 
+/// The consistency, durability and deduplication options of one batch of requests.
 struct submit_options {
-  std::optional<acknowledgement> acknowledge = {};  ///< nullopt: as the client or service says
-  /// But for linearizable, the requests must only read: one that may change something is rejected
-  /// (notARead). Such a batch needs no session, and no leader if the bound allows.
+  /// Which replicas must store a write before the reply is sent. nullopt selects the default of the
+  /// client or of the service.
+  std::optional<acknowledgement> acknowledge = {};
+  /// The consistency level of reads. With any mode except `linearizable`, all requests of the batch
+  /// must be read-only; a request that may write is rejected with the reason `notReadOnly`. Such a
+  /// batch needs no session, and needs no leader while a replica satisfies the staleness bound.
   read_policy reads = {};
-  /// The same for linearizable ones: then a timeout leaves no doubt, as nothing was changed.
+  /// Declares that a linearizable batch is read-only; a request that may write is rejected. A
+  /// timeout is then reported as rejected instead of unknown, because the batch cannot have changed
+  /// anything.
   bool read_only = false;
-  /// The client's own name for the only request of the batch, or its hash; 0: none. Of all that
-  /// come under one name, by whatever node, one is executed and the others get its answer, for as
-  /// long as the group remembers it: see client_sessions.hpp.
+  /// A client-chosen key, or the hash of such a key, for a batch with exactly one request. 0 means
+  /// no key. Of all requests with the same key, through any node, the service executes only the
+  /// first and returns the cached reply for the rest. The guarantee lasts until the group evicts
+  /// the key (see client_sessions.hpp).
   std::uint64_t idempotency_key = 0;
-  /// Leader-follower: rejected (changed) unless the records that it changes have this digest, see
-  /// records_digest; 0: whatever they are.
+  /// Makes a write conditional, like HTTP's If-Match (leader-follower only). The request is
+  /// rejected with the reason `preconditionFailed` unless the records that the request modifies
+  /// have this digest (see outcome::etag). 0 makes the write unconditional.
   std::uint64_t if_match = 0;
 
   friend bool operator==(const submit_options&, const submit_options&) = default;

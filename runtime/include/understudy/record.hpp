@@ -1,14 +1,18 @@
 #pragma once
-/// What a service's handlers see of the state: records, typed by a Cap'n Proto struct.
+/// The records that a service's handlers read and write. A record is a Cap'n Proto struct stored
+/// under a string key.
 ///
-/// A handler runs in one turn at the replica that the pattern chose. It reads and changes
-/// records through these; what it changed is replicated as a whole or not at all. Readers
-/// got from a record are valid until the record is changed or the handler returns, Builders until
-/// it is erased, reset or cleared.
+/// A handler runs to completion on one replica, which the replication pattern selects. The changes
+/// of one request are replicated atomically.
+///
+/// Lifetimes: a Reader obtained from a record is valid until the record is modified or the handler
+/// returns. A Builder is valid until the record is erased, reset or cleared, or the handler
+/// returns.
 
-#include "runtime/service/partition.hpp"
+#include "runtime/service/partition.hpp"       // IWYU pragma: export
+#include "runtime/storage/state/key_hash.hpp"  // IWYU pragma: export
 #include "runtime/storage/state/record_bytes.hpp"
-#include "runtime/storage/state/scan_budget.hpp"
+#include "runtime/storage/state/scan_budget.hpp"  // IWYU pragma: export
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
@@ -24,55 +28,78 @@
 
 namespace understudy {
 
-/// The bytes behind records, given by the pattern: the state under what is not yet committed.
+/// The untyped key-value interface below `record<T>` and `records<T>`.
+///
+/// Each replication pattern implements this interface. A view shows the committed state with the
+/// uncommitted changes on top. Handlers use a view directly only with service::on_raw().
 class record_view {
  public:
   virtual ~record_view() = default;
-  /// Valid while it is held and until this key is changed, not only until any is.
+  /// Returns the value at `key`, or an empty record_bytes if the key does not exist. The bytes stay
+  /// valid while the caller holds the returned object and `key` is not modified. Writes to other
+  /// keys do not invalidate the bytes.
   virtual record_bytes get(std::string_view key) = 0;
+  /// Stores `value`, a Cap'n Proto stream message, at `key`.
   virtual void put(std::string_view key, std::string value) = 0;
-  /// The value was written from nothing, not by changing what get() gave.
+  /// Stores `value` at `key` as a blind write, that is, a value not derived from the result of
+  /// get().
   virtual void overwrite(std::string_view key, std::string value) { put(key, std::move(value)); }
-  /// All versions that several replicas wrote without knowing of each other, the newest first; the
-  /// one that get() gives where there are no others. Valid as long as that.
+  /// Returns all concurrent versions of the record at `key`, newest first. Without a conflict,
+  /// returns only the value of get(), or nothing if the key does not exist. The bytes have the same
+  /// lifetime as the result of get().
   virtual std::vector<record_bytes> siblings(std::string_view key);
+  /// Deletes the record at `key`, if the record exists.
   virtual void erase(std::string_view key) = 0;
+  /// Deletes all records.
   virtual void clear() = 0;
+  /// Returns the number of records.
   virtual std::uint64_t size() = 0;
-  /// Cheaper than the size where many changes wait for their commit.
+  /// Returns true if there are no records. Can be cheaper than size() while many changes are
+  /// uncommitted.
   virtual bool empty() { return size() == 0; }
-  /// As state::walk(). `f` must not change the view.
+  /// Calls `f(key, value)` for the records from `cursor` on, until `budget` is exhausted. Start
+  /// with cursor 0. `f` must not modify the view.
+  /// @returns the cursor for the next call, or 0 if the scan is complete.
   virtual std::uint32_t scan(std::uint32_t cursor, scan_budget& budget,
                              const record_callback& f) = 0;
-  /// Milliseconds since 1970, one value per request. Of a replicated service it is the group's
-  /// time, which never goes back, whoever leads.
+  /// Returns the time of the request in milliseconds since the Unix epoch. The value is constant
+  /// during a request. A replicated service uses the group clock, which never goes backwards, even
+  /// across a leader change.
   virtual std::int64_t now_ms() const = 0;
-  /// This request never changes anything, whatever it finds: executing it twice does no harm, and
-  /// nothing has to be remembered of it.
+  /// Declares that the request never writes, regardless of the state. Executing such a request
+  /// twice is harmless, so the replica stores nothing to deduplicate the request.
   virtual void read_only() {}
-  /// A number for what is at this key, be it nothing. Two requests that get the same one know that
-  /// no request has changed it between them, nor this one so far. 0: nobody knows.
+  /// Returns a number that identifies the current revision of `key`, even if the key does not
+  /// exist. If two requests get the same number, then no request has modified the key between the
+  /// two calls. Returns 0 if the revision is unknown.
   virtual std::uint64_t revision(std::string_view key) {
     (void)key;
     return 0;
   }
-  /// That it is the view of.
+  /// Returns the partition whose records this view shows.
   virtual partition_id partition() const { return {}; }
 };
 
-/// What the views of all patterns tell one request beside the records, and hear of it.
+/// @internal The base class of each replication pattern's record_view. Holds the request's time,
+///   partition and read-only flag.
 class request_view_base : public record_view {
  public:
+  /// @internal Creates a view of `partition` for a request that executes at `now_ms` (milliseconds
+  ///   since the Unix epoch).
   explicit request_view_base(std::int64_t now_ms, const partition_id& partition = {})
       : now_ms_(now_ms), partition_(partition) {}
 
+  /// Returns the time that was passed to the constructor.
   std::int64_t now_ms() const final { return now_ms_; }
+  /// Returns the partition that was passed to the constructor.
   partition_id partition() const final { return partition_; }
+  /// Sets the read-only flag of the current request.
   void read_only() final { read_only_ = true; }
-  /// Its handler has said so.
+  /// @internal Returns true if the handler has called read_only().
   bool is_read_only() const { return read_only_; }
 
  protected:
+  /// @internal Clears the read-only flag, so that the view can serve another request.
   void reset_read_only() { read_only_ = false; }
 
  private:
@@ -81,21 +108,29 @@ class request_view_base : public record_view {
   bool read_only_ = false;
 };
 
-/// A Cap'n Proto message as bytes (stream format, one or more segments).
+/// Serializes `message` in the Cap'n Proto stream format: a segment table, then the segments.
 std::string to_bytes(capnp::MessageBuilder& message);
+/// Appends `message` to `to` in the Cap'n Proto stream format.
 void append_bytes(std::string& to, capnp::MessageBuilder& message);
-std::size_t size_in_bytes(capnp::MessageBuilder& message);  ///< of what to_bytes() gives
+/// Returns the number of bytes that to_bytes() would return for `message`.
+std::size_t size_in_bytes(capnp::MessageBuilder& message);
+/// Reinterprets `bytes` as Cap'n Proto words without copying. `bytes` must be aligned to 8 bytes.
 kj::ArrayPtr<const capnp::word> as_words(std::string_view bytes);
 
-/// Memory of the thread, that is used again and again and is zeroed whenever nobody has it.
+/// @internal A zeroed 4 KiB buffer from a thread-local pool, used as the first segment of a
+///   small_message_builder. The user of the buffer must zero the buffer again before destruction.
 class scratch_segment {
  public:
+  /// @internal Takes a buffer from the calling thread's pool, or allocates a buffer.
   scratch_segment();
   ~scratch_segment();
+  /// A scratch segment cannot be copied.
   scratch_segment(const scratch_segment&) = delete;
+  /// A scratch segment cannot be assigned.
   scratch_segment& operator=(const scratch_segment&) = delete;
 
  protected:
+  /// @internal Returns the buffer as Cap'n Proto words.
   kj::ArrayPtr<capnp::word> words() const;
 
  private:
@@ -105,18 +140,23 @@ class scratch_segment {
   std::unique_ptr<memory> memory_;
 };
 
-/// For messages that are small as a rule and live for a moment, in the thread that made them.
+/// A message builder that avoids heap allocation for messages of up to 4 KiB. Intended for
+/// short-lived messages that stay on the thread that created the builder.
 class small_message_builder final : private scratch_segment, public capnp::MallocMessageBuilder {
  public:
+  /// Creates an empty message.
   small_message_builder() : capnp::MallocMessageBuilder(words()) {}
 };
 
-/// Builds a message as the bytes that it is sent or stored as, in a string that is empty yet. What
-/// fits `words_hint` is not copied.
+/// A message builder that writes the serialized message directly into a string. A message that fits
+/// into the size hint is never copied.
 class in_place_builder final : public capnp::MessageBuilder {
  public:
+  /// Creates a builder that writes into `out`, which must be empty and must outlive the builder.
+  /// `words_hint` is the expected message size in 8-byte words.
   in_place_builder(std::string& out, std::size_t words_hint);
-  /// Ends building; then `into` has it. Call once.
+  /// Completes the message. Afterwards `out` holds the message in the Cap'n Proto stream format.
+  /// Call this function exactly once, after the root has been initialized.
   void finish();
 
  private:
@@ -124,70 +164,95 @@ class in_place_builder final : public capnp::MessageBuilder {
 
   std::string& out_;
   std::size_t words_hint_;
-  std::vector<std::unique_ptr<capnp::word[]>> extra_segments_;  ///< when the hint was too small
+  /// Used only if the message exceeds the size hint.
+  std::vector<std::unique_ptr<capnp::word[]>> extra_segments_;
 };
-/// For reading what this service stored: as often as its handler likes.
+/// Returns the reader options for trusted bytes that the service itself has stored. The options
+/// disable Cap'n Proto's traversal limit, so a handler can read a record any number of times.
 capnp::ReaderOptions record_reader_options();
 
-/// One record, not typed: loads and stores lazily.
+/// The untyped base of `record<T>`. Loads the stored value on first access, and buffers changes
+/// until flush().
 class raw_record {
  public:
+  /// @internal Opens the record at `key` in `view`. The view must outlive the record.
   raw_record(record_view& view, std::string key) : view_(view), key_(std::move(key)) {}
+  /// A record cannot be moved or copied.
   raw_record(raw_record&&) = delete;
 
+  /// Returns the key of the record.
   const std::string& key() const { return key_; }
+  /// Returns the time of the request in milliseconds since the Unix epoch. See
+  /// record_view::now_ms().
   std::int64_t now_ms() const { return view_.now_ms(); }
-  /// A handler of requests that only read says so, which makes them cheap: no entry in any log.
-  /// Without it a request that happens to change nothing is remembered, so that a retry cannot
-  /// change it.
+  /// Declares that this request never writes, regardless of the state. A read-only request is cheap
+  /// because it needs no log entry. Without this declaration, even a request that changes nothing
+  /// is logged, so that a retry of the request cannot make a change later.
   void read_only() { view_.read_only(); }
+  /// Returns true if the record is stored, or if this request has started to write the record.
   bool exists();
+  /// Deletes the record. Invalidates all Readers and Builders of the record.
   void erase();
-  /// Stores what edit() built so far. Called by whoever runs the handler, and before the
-  /// records are counted or walked.
+  /// @internal Writes the buffered changes to the view. The framework calls this function after the
+  ///   handler returns, and before records are counted or scanned.
   void flush();
-  /// The view was changed: what was read or built is gone, and nothing is stored.
+  /// @internal Drops the loaded value and the buffered changes without writing them. Called when
+  ///   the key was modified directly in the view.
   void discard();
 
  protected:
+  /// @internal Loads the stored value and returns its reader, or null if the record is not stored.
   capnp::MessageReader* reader();
-  std::vector<capnp::MessageReader*> sibling_readers();  ///< of all versions
+  /// @internal Flushes the record and returns a reader for each concurrent version, newest first.
+  std::vector<capnp::MessageReader*> sibling_readers();
+  /// @internal Replaces the buffered message with an empty message. `overwrites` marks a blind
+  ///   write.
   capnp::MessageBuilder& new_builder(bool overwrites);
+  /// @internal Returns the buffered message, or null if the record has not been modified.
   capnp::MessageBuilder* builder() { return builder_ ? &*builder_ : nullptr; }
 
  private:
   record_view& view_;
   std::string key_;
-  record_bytes stored_ = std::nullopt;  ///< what reader_ reads
+  record_bytes stored_ = std::nullopt;  ///< The bytes that `reader_` points into.
   std::optional<capnp::FlatArrayMessageReader> reader_;
   std::optional<small_message_builder> builder_;
   bool loaded_ = false;
-  bool overwrites_ = false;  ///< what is built does not come from what was stored
+  /// True if the buffered message is a blind write, not derived from the stored value.
+  bool overwrites_ = false;
   std::vector<record_bytes> siblings_;
   std::vector<std::unique_ptr<capnp::MessageReader>> sibling_readers_;
 };
 
-/// One record of type T. A record that was never written reads as T's defaults.
+/// One record whose value is the Cap'n Proto struct `T`. A record that does not exist reads as the
+/// default values of `T`.
 template <class T>
 class record : public raw_record {
  public:
+  /// The Cap'n Proto struct type of the record.
   using type = T;
   using raw_record::raw_record;
 
+  /// Returns the current value, including the changes that this request has made. The Reader is
+  /// valid until the record is modified or the handler returns.
   typename T::Reader read() {
     if (capnp::MessageBuilder* building = builder()) return building->getRoot<T>().asReader();
     if (capnp::MessageReader* stored = reader()) return stored->getRoot<T>();
     return typename T::Reader{};
   }
-  /// Where several replicas write and `conflicts = "siblings"`: all versions that they wrote
-  /// without knowing of each other, the newest first, which is the one that read() gives. Writing
-  /// the record settles those that were asked for. Elsewhere the one that there is, or none.
+  /// Returns all concurrent versions of the record (Dynamo's siblings), newest first. The first
+  /// version is the value of read(). A later write in the same request supersedes the returned
+  /// versions and so resolves the conflict.
+  ///
+  /// Several versions exist only with leader-leader or leaderless replication and `conflicts =
+  /// "siblings"`. Otherwise the result has one element, or is empty if the record does not exist.
   std::vector<typename T::Reader> siblings() {
     std::vector<typename T::Reader> result;
     for (auto* each : sibling_readers()) result.push_back(each->template getRoot<T>());
     return result;
   }
-  /// The record for changing it in place; starts from what is stored.
+  /// Returns a Builder for modifying the record. The Builder starts with the current value. Creates
+  /// the record if the record does not exist.
   typename T::Builder edit() {
     if (capnp::MessageBuilder* building = builder()) return building->getRoot<T>();
     capnp::MessageReader* stored = reader();
@@ -196,26 +261,31 @@ class record : public raw_record {
     building.setRoot(stored->getRoot<T>());
     return building.getRoot<T>();
   }
-  /// The record for writing it anew: nothing of the old is kept or copied.
+  /// Returns a Builder for replacing the record. The Builder starts with the default values of `T`,
+  /// and the old value is neither read nor copied.
   typename T::Builder reset() { return new_builder(true).template initRoot<T>(); }
 };
 
-/// All records of a partition, for requests that touch several.
+/// All records of type `T` in one partition, for handlers that access several records.
 template <class T>
 class records {
  public:
+  /// The Cap'n Proto struct type of the records.
   using type = T;
+  /// Opens the records in `view`. The view must outlive this object.
   explicit records(record_view& view) : view_(view) {}
 
-  /// The record at a key; the same object for the same key during one request.
+  /// Opens the record at `key`, whether or not the record exists. Within one request, the same key
+  /// returns the same object until close() is called.
   record<T>& operator[](std::string_view key) {
     if (!first_) return first_.emplace(view_, std::string{key});
     if (auto* opened = find(key)) return *opened;
     auto fresh = std::make_unique<record<T>>(view_, std::string{key});
     return *open_.emplace(std::string{key}, std::move(fresh)).first->second;
   }
-  /// Writes a record anew, by fill(T::Builder); it takes about `words`. Nothing of it stays open
-  /// and large values are copied less often, which is for requests that write much.
+  /// Replaces the record at `key` with the value that `fill(T::Builder)` writes. `words_hint` is
+  /// the expected size in 8-byte words. Unlike `operator[]`, this function keeps no record open and
+  /// copies large values less often, so prefer it for bulk writes.
   template <class F>
   void put(std::string_view key, std::size_t words_hint, F&& fill) {
     std::string bytes;
@@ -225,30 +295,37 @@ class records {
     if (auto* opened = find(key)) opened->discard();
     view_.overwrite(key, std::move(bytes));
   }
-  /// Counts and walks see what this request stored before: stores first.
+  /// Returns the number of records, including the changes of this request. Scans all records of the
+  /// partition if the service has several kinds of records (see service::kind()).
   std::uint64_t size() {
     flush();
     return view_.size();
   }
+  /// Returns true if there are no records, including the changes of this request.
   bool empty() {
     flush();
     return view_.empty();
   }
-  /// Erases every record. Records that are open stay usable, as ones never written.
+  /// Deletes all records. Open records remain usable and read as records that do not exist.
   void clear() {
     for_each_open([](record<T>& opened) { opened.discard(); });
     view_.clear();
   }
-  /// A piece of a walk over all records: calls f(key, T::Reader) for some thousand of them at most.
-  /// Returns where to go on; 0: that were the last. Begin with 0, and go on in a later request (its
-  /// client sends back what the reply gave it) or a later run of upkeep: nobody else is served
-  /// during one, so a walk in one go would stop the service. A record that is there throughout is
-  /// shown exactly once.
+  /// Scans the next chunk of records, like Redis's SCAN. Calls `f(std::string_view key, T::Reader)`
+  /// for at most a few thousand records. `f` must not modify records.
+  ///
+  /// Start with cursor 0, and continue in a later request or a later run of a periodic task. The
+  /// node serves no other request while a handler runs, so scanning all records in one handler
+  /// would block the service. A record that exists during the entire scan is visited exactly once.
+  /// @returns the cursor for the next call, or 0 if the scan is complete.
   template <class F>
   std::uint32_t scan(std::uint32_t cursor, F&& f) {
     scan_budget budget;
     return scan(cursor, budget, f);
   }
+  /// Scans like `scan(cursor, f)`, but stops when `budget` is exhausted. `f` can end the chunk
+  /// early by calling `budget.exhaust()`.
+  /// @returns the cursor for the next call, or 0 if the scan is complete.
   template <class F>
   std::uint32_t scan(std::uint32_t cursor, scan_budget& budget, F&& f) {
     flush();
@@ -257,15 +334,22 @@ class records {
       f(key, reader.getRoot<T>());
     });
   }
+  /// Returns the time of the request in milliseconds since the Unix epoch. See
+  /// record_view::now_ms().
   std::int64_t now_ms() const { return view_.now_ms(); }
+  /// Returns the partition that holds these records.
   partition_id partition() const { return view_.partition(); }
+  /// Declares that this request never writes, regardless of the state. See raw_record::read_only().
   void read_only() { view_.read_only(); }
-  /// As record_view::mark(), of what was there before this request.
+  /// Returns the revision of `key`, or 0 if the revision is unknown. Changes that are still
+  /// buffered in open records are not reflected. See record_view::revision().
   std::uint64_t revision(std::string_view key) { return view_.revision(key); }
+  /// @internal Writes the buffered changes of all open records to the view.
   void flush() {
     for_each_open([](record<T>& opened) { opened.flush(); });
   }
-  /// Stores and gives back the memory of every record. Those that operator[] returned are gone.
+  /// Writes the changes of all open records and frees their memory. Invalidates every reference
+  /// that `operator[]` has returned.
   void close() {
     flush();
     first_.reset();
@@ -273,7 +357,7 @@ class records {
   }
 
  private:
-  /// Null: it is not open.
+  /// Returns the open record at `key`, or null if the record is not open.
   record<T>* find(std::string_view key) {
     if (first_ && first_->key() == key) return &*first_;
     const auto it = open_.find(key);
@@ -286,7 +370,8 @@ class records {
   }
 
   record_view& view_;
-  std::optional<record<T>> first_;  ///< most requests open no other
+  /// The first opened record. Stored inline because most requests open only one record.
+  std::optional<record<T>> first_;
   std::map<std::string, std::unique_ptr<record<T>>, std::less<>> open_;
 };
 

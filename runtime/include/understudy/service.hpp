@@ -1,29 +1,38 @@
 #pragma once
-/// A service as its user writes it: handlers for typed requests over typed records. How
-/// it stays available is not decided here but by configuration.
+/// The API for defining a service: handlers for typed requests that read and write typed records.
+/// The configuration file, not the service, selects replication and failover.
 ///
+/// @code
 ///   understudy::service s{"counter"};
-///   s.on<Add, Total>([](Add::Reader add) { return add.getName(); },
-///                    [](understudy::record<Total>& total, Add::Reader add, Total::Builder reply)
-///                    {...});
+///   s.on<Add, Total>(
+///       [](Add::Reader add) { return add.getName(); },
+///       [](understudy::record<Total>& total, Add::Reader add, Total::Builder reply) {
+///         total.edit().setValue(total.read().getValue() + add.getAmount());
+///         reply.setValue(total.read().getValue());
+///       });
+/// @endcode
 ///
-/// Handlers run in one turn and need not be deterministic: what is replicated is the change. All
-/// else of their node waits for them, its other partitions and clients too: one that takes 100 ms
-/// is logged and counted. It costs the node no leadership, and is not executed again for taking
-/// long, unless it takes longer than timing.work_max. A handler that throws changes nothing; its
-/// request is rejected with the exception's text.
+/// Handlers need not be deterministic, because the framework replicates the changed records and not
+/// the requests. If a handler throws, its changes are discarded and the request is rejected with
+/// the exception's message.
 ///
-/// Only records last and are replicated. What a handler captures is gone with the node's process:
-/// programs and simulated clusters take the function that makes the service, for each start anew.
+/// A handler runs to completion on the node's event loop and blocks all other partitions and
+/// clients of the node. A handler that takes 100 ms or longer is logged and counted. A slow handler
+/// causes neither a leader change nor a second execution, unless the handler exceeds
+/// `timing.stall_timeout_ms`.
 ///
-/// A service may be configured to have partitions, each with a share of the keys. Then each of its
-/// requests must say which records it touches: those about one record do, others by touches().
+/// Only records are durable and replicated. State that a handler captures is lost when the process
+/// ends. Programs and simulated clusters therefore take a factory function, and create the service
+/// again at each node start.
+///
+/// A service can be partitioned only if each request type declares the keys that it accesses.
+/// Single-record handlers do so implicitly. Other handlers need service::declare_keys().
 
 #include <understudy/record.hpp>
 
 #include "runtime/service/handler_traits.hpp"
-#include "runtime/service/key.hpp"
-#include "runtime/service/key_set.hpp"
+#include "runtime/service/key.hpp"      // IWYU pragma: export
+#include "runtime/service/key_set.hpp"  // IWYU pragma: export
 #include "runtime/service/record_kinds.hpp"
 
 #include <capnp/any.h>
@@ -40,33 +49,49 @@
 
 namespace understudy {
 
-/// Throw from a handler to reject its request with this text.
+/// The exception that a handler throws to reject its request. The client receives the exception's
+/// message, and the handler's changes are discarded.
 struct rejected : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// One client's request that its node makes many of, each about a piece of the records: other
-/// clients' requests are executed between them.
+/// Splits one large client request into a series of smaller requests, each for a chunk of the
+/// records, and combines the replies. Requests of other clients execute between the chunks, so the
+/// series is not atomic. See service::paginate().
 class paginator {
  public:
   virtual ~paginator() = default;
-  /// Writes the next one to be sent. False: there is none, or none before an answer comes.
+  /// Writes the next request of the series into `request`.
+  /// @returns false if the series is complete, or if the next request depends on an outstanding
+  ///   reply.
   virtual bool next_request(capnp::AnyPointer::Builder request) = 0;
-  /// The reply to any that was sent. One that is not executed ends the series.
+  /// Receives the reply to one of the requests that were sent, in any order. If a request is not
+  /// executed, the series ends without a call to this function.
   virtual void on_reply(capnp::AnyPointer::Reader reply) = 0;
-  /// The client's reply, as a Cap'n Proto stream message, when nothing is to be sent any more.
+  /// Returns the reply for the client as a Cap'n Proto stream message. Called after the last
+  /// request of the series has completed.
   virtual std::string final_reply() = 0;
 };
 
+/// A named set of request handlers and periodic tasks over a set of records.
+///
+/// The registration functions return `*this`, so calls can be chained. `Request`, `Reply` and `T`
+/// are Cap'n Proto struct types.
 class service {
  public:
+  /// Creates a service without handlers. `name` selects the `[service.NAME]` table of the
+  /// configuration file.
   explicit service(std::string name) : name_(std::move(name)) {}
 
+  /// Returns the name of the service.
   const std::string& name() const { return name_; }
 
-  /// Requests of type Request about one record: `key_of(Request::Reader)` names it (Text, Data or
-  /// std::string; of several parts: key_of_parts()), `handler(record<T>&, Request::Reader,
-  /// Reply::Builder)` reads and changes it. A service has one handler for a request.
+  /// Registers the handler for requests of type `Request` that access exactly one record. A service
+  /// has at most one handler per request type.
+  /// @param key_of a function `key_of(Request::Reader)` that returns the record's key as Text, Data
+  ///   or `std::string`. Use composite_key() for a key with several components.
+  /// @param handler a function `handler(record<T>&, Request::Reader, Reply::Builder)`. The handler
+  ///   must not be `mutable` and must not have `auto` parameters.
   template <class Request, class Reply, class KeyOf, class Handler>
   service& on(KeyOf key_of, Handler handler) {
     using shape = detail::handler_traits<Handler>;
@@ -94,8 +119,9 @@ class service {
     return *this;
   }
 
-  /// Requests about any records: `handler(records<T>&, Request::Reader, Reply::Builder)`. Or about
-  /// none, in a service whose state is kept elsewhere: `handler(Request::Reader, Reply::Builder)`.
+  /// Registers the handler for requests of type `Request` that access any number of records.
+  /// @param handler a function `handler(records<T>&, Request::Reader, Reply::Builder)`. A service
+  ///   that stores no records passes `handler(Request::Reader, Reply::Builder)` instead.
   template <class Request, class Reply, class Handler>
   service& on(Handler handler) {
     using shape = detail::handler_traits<Handler>;
@@ -115,27 +141,30 @@ class service {
     return *this;
   }
 
-  /// Requests that are executed on the bytes behind the records, by `run(record_view&,
-  /// Request::Reader, Reply::Builder)`: of a service that stands around another one.
+  /// Registers a handler that accesses the untyped bytes of the records. Intended for a service
+  /// that wraps another service.
+  /// @param run a function `run(record_view&, Request::Reader, Reply::Builder)`.
   template <class Request, class Reply, class Run>
   service& on_raw(Run run) {
     has_captures_ |= detail::has_captures<Run>;
     return add<Request, Reply>(run);
   }
 
-  /// The records of type T have keys of their own: under one text there may be one of them and one
-  /// of another kind. Of all kinds that a service keeps one may do without. The name is part of
-  /// what is stored: it never changes.
+  /// Gives the records of type `T` their own key namespace, so that records of different types can
+  /// use the same key. If a service stores several record types, all types except one need a
+  /// namespace. `name` becomes part of the stored keys and must never change.
   template <class T>
   service& kind(std::string name) {
     kinds_->set_name(capnp::Schema::from<T>(), std::move(name));
     return *this;
   }
 
-  /// Where several replicas write: makes one record of type T of all versions that were written
-  /// without knowing of each other, by `merge(const std::vector<T::Reader>&, T::Builder)`, the
-  /// newest first. Run whenever such a record is read, so it must give the same for the same
-  /// versions. Without it handlers are shown the newest, or what messages/merge.capnp declares.
+  /// Registers the function that merges concurrent versions of a record of type `T` (leader-leader
+  /// and leaderless replication). Without a merge function, handlers see the newest version, or the
+  /// result of the annotations from understudy/merge.capnp.
+  /// @param merge a function `merge(const std::vector<T::Reader>&, T::Builder)` that receives the
+  ///   versions newest first. The function runs on every read of a conflicting record and must be
+  ///   deterministic.
   template <class T, class Merge>
   service& merge(Merge merge) {
     kinds_->set_merge(capnp::Schema::from<T>(),
@@ -154,47 +183,58 @@ class service {
     return *this;
   }
 
-  /// Of the requests added last, which are of type Request: what one touches, by
-  /// `what(Request::Reader)`, which returns a understudy::touched. Its handler touches nothing
-  /// else.
+  /// Declares which records a request of type `Request` accesses, so that the request can be routed
+  /// to a partition. The handler must not access any other record.
+  /// @param keys_of a function `keys_of(Request::Reader)` that returns a key_set.
+  /// @throws std::logic_error unless the most recently registered handler is for `Request`.
   template <class Request, class KeysOf>
   service& declare_keys(KeysOf keys_of) {
     if (requests_.empty() || requests_.back().id != capnp::typeId<Request>())
-      throw std::logic_error{"touches() follows on() of the same request"};
+      throw std::logic_error{"declare_keys() must follow on() for the same request type"};
     requests_.back().keys_of = [keys_of](capnp::AnyPointer::Reader request) {
       return keys_of(request.getAs<Request>());
     };
     return *this;
   }
-  /// Records whose keys have the same part lie in the same partition.
+  /// Sets the function that extracts the partition key from a record key. Records with the same
+  /// partition key are stored in the same partition. By default the whole key is the partition key.
   service& partition_by(partition_key_function partition_key) {
     partition_key_ = partition_key;
     return *this;
   }
-  /// Of the requests added last, which are of type Request: what HTTP's clients ask is made many of
-  /// by `begin(Request::Reader, partitions)`, which returns a std::unique_ptr<request_series> of
-  /// requests of that type, or null for one that is executed as it is.
+  /// Splits requests of type `Request` that arrive over HTTP into a series of smaller requests of
+  /// the same type.
+  /// @param make_paginator a function `make_paginator(Request::Reader, std::uint32_t partitions)`
+  ///   that returns a `std::unique_ptr<paginator>`, or null to execute the request unchanged.
+  /// @throws std::logic_error unless the most recently registered handler is for `Request`.
   template <class Request, class MakePaginator>
   service& paginate(MakePaginator make_paginator) {
     if (requests_.empty() || requests_.back().id != capnp::typeId<Request>())
-      throw std::logic_error{"in_series() follows on() of the same request"};
+      throw std::logic_error{"paginate() must follow on() for the same request type"};
     requests_.back().make_paginator = [make_paginator](capnp::AnyPointer::Reader request,
                                                        std::uint32_t partitions) {
       return make_paginator(request.getAs<Request>(), partitions);
     };
     return *this;
   }
-  /// Of the requests added last: executing one twice, here or on two nodes, does no more than
-  /// once. So it may be sent anew to another node while its outcome is not known.
+  /// Marks the most recently registered request type as idempotent: executing a request twice, even
+  /// on two nodes, has the same effect as executing the request once. The framework may then retry
+  /// the request on another node while the outcome is unknown.
+  /// @throws std::logic_error if no handler has been registered.
   service& idempotent() {
-    if (requests_.empty()) throw std::logic_error{"idempotent() follows on()"};
+    if (requests_.empty()) throw std::logic_error{"idempotent() must follow on()"};
     requests_.back().idempotent = true;
     return *this;
   }
-  /// Upkeep that the executing replica runs every `interval`: `handler(records<T>&)`. When it
-  /// throws, or changes more than one request may, nothing of it is kept. Requests wait while it
-  /// runs, so it takes a piece of its work at a time (records::walk) and may return true: there is
-  /// more to do now. Then it runs again in milliseconds, after the requests that came meanwhile.
+  /// Registers a periodic task that runs every `interval` on the replica that executes requests.
+  ///
+  /// If the task throws, or changes more data than one request may change, all changes of that run
+  /// are discarded. Requests wait while the task runs, so a task should process one chunk at a time
+  /// (see records::scan()).
+  /// @param interval the time between two runs.
+  /// @param handler a function `handler(records<T>&)` that returns void or bool. The result true
+  ///   means that more work is pending. The task then runs again within 2 ms, after the requests
+  ///   that arrived in the meantime.
   template <class Handler>
   service& every(std::chrono::milliseconds interval, Handler handler) {
     if constexpr (detail::check_signature<Handler>()) {
@@ -216,52 +256,74 @@ class service {
              });
              return has_more;
            },
-           intern_label("upkeep")});
+           intern_label("periodic task")});
     }
     return *this;
   }
 
+  /// A registered request type with its handler.
   struct request_type {
+    /// The Cap'n Proto type id of the request struct.
     std::uint64_t id;
-    capnp::StructSchema request;  ///< for calls in JSON
+    capnp::StructSchema request;  ///< The schema of the request, used to parse JSON calls.
+    /// The schema of the reply, used to format the reply as JSON.
     capnp::StructSchema reply;
-    /// Executes one request. Throws what the handler throws.
+    /// Executes one request and writes the reply. Propagates the handler's exceptions.
     std::function<void(record_view&, capnp::AnyPointer::Reader, capnp::MessageBuilder& reply)> run;
+    /// True if service::idempotent() was called for this request type.
     bool idempotent = false;
-    /// Which records one reads or writes, before it runs. Null: it does not say.
+    /// Returns the keys that a request will access. Null if the request type does not declare its
+    /// keys.
     std::function<key_set(capnp::AnyPointer::Reader)> keys_of = {};
-    /// Null, or returns null: it is executed as it is.
+    /// Creates the paginator for a request. If the function is null or returns null, the request is
+    /// executed unchanged.
     std::function<std::unique_ptr<paginator>(capnp::AnyPointer::Reader, std::uint32_t partitions)>
         make_paginator = {};
-    const char* label = "";  ///< "Add of counter"; stays for ever
+    /// The name for log messages, such as "Add of counter". Valid until the process exits.
+    const char* label = "";
   };
+  /// A task that was registered with service::every().
   struct periodic_task {
+    /// The time between two runs.
     std::chrono::milliseconds interval;
-    std::function<bool(record_view&)> run;  ///< true: there is more to do now
-    const char* label = "";                 ///< "upkeep of counter"; stays for ever
+    /// Runs the task once. Returns true if more work is pending.
+    std::function<bool(record_view&)> run;
+    /// The name for log messages, such as "periodic task of counter". Valid until the process
+    /// exits.
+    const char* label = "";
 
-    /// Until it runs again.
+    /// Returns the delay until the next run: at most 2 ms if `has_more` is true, otherwise
+    /// `interval`.
     std::chrono::milliseconds next_delay(bool has_more) const {
       return has_more ? std::min(interval, std::chrono::milliseconds{2}) : interval;
     }
   };
 
-  /// Null when the service has no handler for this capnp type id.
+  /// Returns the request type with the Cap'n Proto type id `type`, or null if the service has no
+  /// handler for that type.
   const request_type* find(std::uint64_t type) const;
-  /// By the request's unqualified schema name, for calls in JSON.
+  /// Returns the request type with the unqualified schema name `name`, such as "Add", or null if
+  /// the service has no handler for that type. JSON calls identify requests by this name.
   const request_type* find(std::string_view name) const;
+  /// Returns all request types in the order of registration.
   const std::vector<request_type>& requests() const { return requests_; }
-  /// The first that does not say what it touches: such a service has no partitions. Null: none.
+  /// Returns the first request type that does not declare its keys. A service with such a request
+  /// type cannot be partitioned. Returns null if all request types declare their keys.
   const request_type* first_unroutable() const;
-  /// Where a request belongs; refused when the service has none such, or it does not say.
+  /// Returns the partition that must execute `request`, whose Cap'n Proto type id is `type`, if the
+  /// service has `partitions` partitions. With several partitions, request_route::error is set if
+  /// the type is unknown, the type does not declare its keys, or the keys span partitions.
   request_route route(std::uint64_t type, capnp::AnyPointer::Reader request,
                       std::uint32_t partitions) const;
+  /// Returns all periodic tasks in the order of registration.
   const std::vector<periodic_task>& periodic_tasks() const { return periodic_tasks_; }
+  /// @internal Returns the record types of the service with their namespaces and merge functions.
   const record_kinds& kinds() const { return *kinds_; }
-  /// What would go wrong later, for its author: a program with such a service does not start.
-  /// Empty: nothing.
+  /// Checks the service for duplicate handlers, duplicate request names and colliding record types.
+  /// A program with an invalid service does not start.
+  /// @returns a description of the first problem, or an empty string if the service is valid.
   std::string validate() const;
-  /// Whether handlers have captured something, which may change beside the records.
+  /// Returns true if any handler captures variables and so may hold state outside the records.
   bool has_captures() const { return has_captures_; }
 
  private:
@@ -271,7 +333,8 @@ class service {
   }
   static std::string key_text(std::string text) { return text; }
 
-  /// `run` has the records of the kind that Records (a record or records) are of.
+  /// Registers `run` and passes it a view of only the record type that `Records` (a `record<T>` or
+  /// `records<T>`) refers to.
   template <class Request, class Reply, class Records, class Run>
   service& on_view(Run run) {
     using type = typename Records::type;
@@ -299,21 +362,28 @@ class service {
   std::vector<periodic_task> periodic_tasks_;
   partition_key_function partition_key_ = nullptr;
   bool has_captures_ = false;
-  std::shared_ptr<record_kinds> kinds_ = std::make_shared<record_kinds>();  ///< the handlers' too
+  /// Shared with the handlers, which may outlive this object.
+  std::shared_ptr<record_kinds> kinds_ = std::make_shared<record_kinds>();
 };
 
-/// How many partitions a service has, and which executes a request: what its clients need to know.
+/// The information that a client needs to route the requests of a service to partitions.
 struct partitioning {
+  /// The number of partitions, at least 1.
   std::uint32_t count = 1;
+  /// Returns the route of a request, given its Cap'n Proto type id. Null if `count` is 1.
   std::function<request_route(std::uint64_t type, capnp::AnyPointer::Reader)> route = {};
-  /// Null when it is executed as it is.
+  /// Returns the paginator for a request, or null if the request is executed unchanged.
   std::function<std::unique_ptr<paginator>(std::uint64_t type, capnp::AnyPointer::Reader)>
       make_paginator = {};
 };
+/// Returns the routing information for `target` with `partitions` partitions. The result holds its
+/// own copy of the service.
 partitioning make_partitioning(const service& target, std::uint32_t partitions);
 
-/// What a request touches that every partition executes: `merge(const std::vector<Reply::Reader>&,
-/// Reply::Builder)` makes one reply of theirs, by the partition's index.
+/// Returns the key_set of a scatter-gather request, which every partition executes. Return this
+/// value from the function passed to service::declare_keys().
+/// @param merge a function `merge(const std::vector<Reply::Reader>&, Reply::Builder)` that combines
+///   the replies of all partitions, ordered by partition index, into one reply.
 template <class Reply, class Merge>
 key_set all_partitions(Merge merge) {
   return {.merge_replies = [merge](const std::vector<std::string_view>& replies) {

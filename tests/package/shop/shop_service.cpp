@@ -15,7 +15,7 @@ understudy::service shop_service() {
                     });
   s.on<Count, Sold>([](Count::Reader count) { return count.getItem(); },
                     [](understudy::record<Sold>& sold, Count::Reader, Sold::Builder reply) {
-                      sold.only_reads();
+                      sold.read_only();
                       reply.setPieces(sold.read().getPieces());
                     });
   return s;

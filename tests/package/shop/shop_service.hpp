@@ -1,5 +1,6 @@
 #pragma once
-/// A project of one's own, outside of Understudy's tree: docs/first-service.md, docs/lab.md.
+/// An example of a user's project outside the Understudy source tree. See docs/first-service.md and
+/// docs/lab.md.
 
 #include <understudy/service.hpp>
 

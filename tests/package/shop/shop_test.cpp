@@ -1,4 +1,5 @@
-#include "apps/lab/compare/experiment_file.hpp"
+#include <understudy/lab.hpp>
+
 #include "shop_service.hpp"
 
 #include <gtest/gtest.h>
@@ -11,5 +12,5 @@ TEST(Shop, LosesNoOrderWhenTheCellarFails) {
   ASSERT_TRUE(cellar) << cellar.error().text;
   const auto seen = understudy::compare::run(*cellar);
   EXPECT_EQ(seen["leader-follower quorum, active-active"].lost, 0u);
-  EXPECT_LT(seen["leader-follower quorum, active-active"].outage, 3s);
+  EXPECT_LT(seen["leader-follower quorum, active-active"].longest_outage, 3s);
 }

@@ -1,9 +1,10 @@
-// Mistakes of one's first hour: the compiler says what would be right.
+// Typical beginner's mistakes in handlers. This file must fail to compile, with a helpful message
+// for each mistake (see package_test.cmake).
 #include <understudy/service.hpp>
 
 #include "shop.capnp.h"
 
-understudy::service target_node() {
+understudy::service wrong_handlers() {
   using shop::Order;
   using shop::Sold;
   const auto item = [](Order::Reader order) { return order.getItem(); };

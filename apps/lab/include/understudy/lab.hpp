@@ -1,28 +1,30 @@
 #pragma once
-/// What would a service of one's own lose, and how long would its clients wait, if ...?
+/// Compares failover and replication strategies for a service: how many writes each strategy loses,
+/// and how long clients wait, under a set of faults.
 ///
-/// The same service, clients and faults under every combination of failover and replication that
-/// the configuration knows, in this process, under virtual time. From a test:
+/// An experiment runs the same service, workload and faults under every supported combination of
+/// failover and replication. By default the runs are simulated in this process, in virtual time.
 ///
-///   understudy::compare::workload visitors;
-///   visitors.writes<Add>([](Add::Builder add, understudy::random_source& chance) {...});
-///   visitors.reads<Get>([](Get::Builder get, understudy::random_source& chance) {...});
+/// @code
+///   understudy::compare::workload load;
+///   load.writes<Add>([](Add::Builder add, understudy::random_source& random) {...});
+///   load.reads<Get>([](Get::Builder get, understudy::random_source& random) {...});
 ///
-///   auto seen = understudy::compare::run({.service = counter_service, .load = visitors, .nodes =
-///   5,
-///                                 .faults = {{.name = "a rack fails", .plan = {...}}}});
-///   EXPECT_EQ(seen["leader-follower quorum, active-active"].lost, 0u);
+///   auto table = understudy::compare::run({.service = counter_service, .load = load, .nodes = 5});
+///   EXPECT_EQ(table["leader-follower quorum, active-active"].lost, 0u);
+/// @endcode
 ///
-/// or as a program: `return understudy::compare::main(argc, argv, {.service = ..., .load = ...});`.
-/// The service needs nothing for it: what it lost is found out by marks that are stored beside what
-/// its requests change (write_tracking.hpp).
+/// To build a command-line program instead, call understudy::compare::main(). The service needs no
+/// instrumentation. The lab detects lost writes through markers that are stored together with the
+/// changes of each request (see write_tracking.hpp).
 
+#include <understudy/error.hpp>
 #include <understudy/service.hpp>
 
 #include "apps/lab/compare/combinations.hpp"
-#include "apps/lab/compare/named_plans.hpp"
-#include "apps/lab/compare/results.hpp"
-#include "runtime/ports/random.hpp"
+#include "apps/lab/compare/named_plans.hpp"  // IWYU pragma: export
+#include "apps/lab/compare/results.hpp"      // IWYU pragma: export
+#include "runtime/ports/random.hpp"          // IWYU pragma: export
 
 #include <capnp/any.h>
 
@@ -36,33 +38,46 @@
 
 namespace understudy::compare {
 
-/// What clients ask for, again and again, each time one of these by chance.
+/// A weighted mix of request types. Each simulated client repeatedly draws a random request from
+/// the mix.
 class workload {
  public:
-  /// Requests that change something: `fill(Request::Builder, random_source&)`. `share`: how often,
-  /// against the others.
+  /// Adds a request type that modifies records.
+  /// @param fill a function `fill(Request::Builder, random_source&)` that generates one request.
+  /// @param weight the frequency of this request type relative to the other types.
   template <class Request, class Fill>
   workload& writes(Fill fill, unsigned weight = 1) {
     return add_typed<Request>(fill, weight, request_record::kind::write);
   }
+  /// Adds a read-only request type. The parameters are the same as for writes().
   template <class Request, class Fill>
   workload& reads(Fill fill, unsigned weight = 1) {
     return add_typed<Request>(fill, weight, request_record::kind::read);
   }
 
+  /// One request type of a workload.
   struct request_spec {
+    /// The Cap'n Proto type id of the request.
     std::uint64_t type;
+    /// Whether the request is a read or a write.
     request_record::kind operation;
+    /// The frequency of this request type relative to the other types.
     unsigned weight;
+    /// Generates the body of one request.
     std::function<void(capnp::AnyPointer::Builder, random_source&)> fill;
   };
+  /// Adds a request type that is known only at run time.
   workload& add(request_spec spec) {
     requests_.push_back(std::move(spec));
     return *this;
   }
+  /// Returns the request types in the order in which they were added.
   const std::vector<request_spec>& requests() const { return requests_; }
+  /// Draws a request type with a probability proportional to its weight. The workload must not be
+  /// empty.
   const request_spec& sample(random_source& random) const;
-  /// Only what changes something; all when nothing does.
+  /// Returns a workload with only the write requests, or a copy of the whole workload if there are
+  /// no write requests.
   workload writes_only() const;
 
  private:
@@ -77,72 +92,129 @@ class workload {
   std::vector<request_spec> requests_;
 };
 
+/// The behavior of the clients in an experiment.
 struct client_options {
+  /// The number of clients.
   std::uint32_t count = 6;
-  duration interval = std::chrono::milliseconds{10};  ///< between two requests of a client
-  duration timeout = std::chrono::seconds{1};         ///< until it gives a request up
-  /// Of a node that answers a client nothing at all, until the client asks the next one. Longer
-  /// than an election, in which the nodes that live are silent too.
+  /// The time between two requests of one client.
+  duration interval = std::chrono::milliseconds{10};
+  /// How long a client waits for the outcome of a request.
+  duration timeout = std::chrono::seconds{1};
+  /// How long a client waits for a node that sends no replies at all before the client switches to
+  /// the next node. Should be longer than an election, during which healthy nodes send no replies
+  /// either.
   duration switch_after = std::chrono::milliseconds{250};
-  /// Sends a request that may have been executed again, as a new one: what clients do that number
-  /// no requests. Some are then executed twice.
+  /// If true, a client resends a request with an unknown outcome as a new request, like a client
+  /// without deduplication. Some requests are then executed twice.
   bool retry_unknown = false;
 };
 
+/// The description of a comparison: the service, the workload, the faults and the number of runs.
 struct experiment {
-  /// Called for each start of a node.
+  /// Creates the service. Called at each start of a node.
   std::function<understudy::service()> service;
+  /// The requests that the clients send to `service`.
   workload load;
-  /// What keeps no records, for the ways that keep none. Without it they are left out.
+  /// Creates a service that stores no records, for the strategies without replication. If null,
+  /// these strategies are skipped.
   std::function<understudy::service()> stateless_service = {};
+  /// The requests that the clients send to `stateless_service`.
   workload stateless_load = {};
 
-  std::size_t nodes = 3;  ///< named "a", "b", ...
+  std::size_t nodes = 3;  ///< The number of nodes. The nodes are named "a", "b", and so on.
+  /// The number and behavior of the clients.
   client_options clients = {};
-  /// For the figure of requests that are answered in time.
+  /// The latency up to which a request counts as answered in time.
   duration latency_target = std::chrono::milliseconds{100};
-  std::vector<named_plan> fault_plans = named_plans();  ///< each is played on a new cluster
-  std::vector<std::string> name_filters = {};  ///< ways, by a part of their names; empty: all
+  /// The fault scenarios. Each plan runs on a new cluster.
+  std::vector<named_plan> fault_plans = named_plans();
+  /// Selects the strategies whose names contain one of these strings. Empty selects all strategies.
+  std::vector<std::string> name_filters = {};
+  /// The first random seed.
   std::uint64_t seed = 1;
-  std::uint64_t seeds = 1;  ///< runs of each
-  unsigned jobs = 0;        ///< runs at a time; 0: as many as there are processors
+  std::uint64_t seeds = 1;  ///< The number of seeds to run for each strategy and fault plan.
+  unsigned jobs = 0;        ///< The number of concurrent runs. 0 means one run per processor.
+  /// If set, called with the number of finished runs and the total number of runs.
   std::function<void(std::size_t done, std::size_t total)> progress = {};
-  /// Processes on this machine instead of a simulation: only in a program that begins with
-  /// run_as_node().
+  /// If true, the nodes run as real processes on this machine instead of in a simulation. The
+  /// program's `main` function must call run_as_node() first.
   bool real_processes = false;
 };
 
-/// One way to keep the service available.
+/// The results of one strategy, that is, one combination of failover and replication.
 struct comparison_row {
+  /// The name of the strategy, such as "leader-follower quorum, active-active".
   std::string name;
-  labeled_choice replication_label, failover_label;  ///< the parts of the name, explained
+  labeled_choice replication_label;  ///< The replication part of the name, with an explanation.
+  labeled_choice failover_label;     ///< The failover part of the name, with an explanation.
+  /// False if the strategy ran experiment::stateless_service.
   bool is_stateful = true;
-  results total;                        ///< of all plans and seeds
-  std::vector<results> by_plan;         ///< by plan, of all seeds
-  std::vector<run_record> sample_runs;  ///< by plan: the run of the first seed
+  results total;  ///< The results over all fault plans and seeds.
+  /// The results over all seeds, in the order of comparison::fault_plans.
+  std::vector<results> by_plan;
+  std::vector<run_record> sample_runs;  ///< The run with the first seed, for each fault plan.
 };
 
+/// The results of an experiment.
 struct comparison {
+  /// The fault plans that were run.
   std::vector<named_plan> fault_plans;
-  duration latency_target{0};  ///< of the experiment
+  duration latency_target{0};  ///< A copy of experiment::latency_target.
+  /// One row per strategy.
   std::vector<comparison_row> rows;
-  /// Other systems that did not begin or go on to work, which have no row: one line each.
+  /// One line of explanation for each baseline (another product) that failed to start or stopped
+  /// working. These baselines have no row.
   std::vector<std::string> skipped = {};
 
-  /// The figures of that way; throws std::out_of_range when there is none of that name.
+  /// Returns the total results of the strategy `name`.
+  /// @throws std::out_of_range if no row has that name.
   const results& operator[](std::string_view name) const;
 };
 
-/// Throws understudy::simulation_failure when a replica breaks an invariant, or when a healed
-/// cluster does not answer; std::invalid_argument for an experiment that cannot be made;
-/// std::runtime_error when processes do not work.
+/// Reads the nodes, clients, workload and faults of an experiment from a TOML file:
+///
+///   [compare]
+///   nodes = 5                       # named "a", "b", ...
+///   clients = 20
+///   interval = "10ms"               # time between two requests of one client
+///   within = "100ms"                # latency target
+///   timeout = "1s"                  # request timeout
+///   silence = "250ms"               # time without a reply before a client switches nodes
+///   only = ["quorum", "async"]      # substrings that select combinations (default: all)
+///   seeds = 3                       # runs per combination and fault plan
+///
+///   [[ask]]                         # replaces the program's workload (docs/lab.md)
+///   request = "PutNote"
+///   body = '{"name":"note-{1..200}"}'
+///
+///   [racks]                         # named groups of nodes, for use in faults
+///   cellar = ["a", "b"]
+///
+///   [[fault]]                       # with length and [generate]: a fault plan (docs/faults.md)
+///   at = "2s"
+///   lasts = "4s"
+///   kind = "crash"
+///   nodes = ["cellar"]
+///
+/// @returns a copy of `fallback` with the settings from `file` applied, or a one-line error with
+/// the file name, the line number and the key.
+result<experiment> load_experiment(const std::string& file, const experiment& fallback);
+
+/// Runs the experiment and returns the results of each strategy.
+/// @throws simulation_failure if a replica violates an invariant, or if the cluster does not reply
+///   after all faults are healed.
+/// @throws std::invalid_argument if the experiment is invalid.
+/// @throws std::runtime_error if the real processes cannot be run.
 comparison run(const experiment& spec);
 
-/// With `real`, each node is this program again, which has to begin with this. Returns the exit
-/// code when the process is such a node; nullopt: it is not, go on.
+/// Runs this process as a cluster node if the lab started the process for that purpose. With
+/// experiment::real_processes, each node is another instance of the same program, so `main` must
+/// call this function first.
+/// @returns the node's exit code, or nullopt if this process is not a node and should continue.
 std::optional<int> run_as_node(int argc, char** argv, const experiment& spec);
 
-/// The command line of `lab compare`, for this service. Returns the exit code.
+/// Runs the command-line interface of `lab compare` for the experiment `spec`.
+/// @returns the exit code of the program.
 int main(int argc, char** argv, const experiment& spec);
 
 }  // namespace understudy::compare

@@ -1,0 +1,68 @@
+#pragma once
+/// An authoritative DNS server that answers only with the addresses of healthy backends.
+///
+/// Every node runs the health checks and exchanges the results with the other nodes. A backend is
+/// down if more than half of the nodes with a recent result report the backend as down. The server
+/// speaks UDP and TCP (RFC 1035, RFC 7766).
+///
+/// apps/balance is a complete example, and docs/dns.md describes the behaviour. Link with
+/// `understudy::app`.
+
+#include <understudy/actor.hpp>
+#include <understudy/config.hpp>
+#include <understudy/error.hpp>
+
+#include "runtime/cluster/health_check.hpp"  // IWYU pragma: export
+#include "runtime/dns/zone.hpp"              // IWYU pragma: export
+#include "runtime/ports/prober.hpp"          // IWYU pragma: export
+
+#include <caf/actor.hpp>
+#include <caf/fwd.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+#include "messages/status.capnp.h"
+
+namespace understudy::dns {
+
+class backend_table;
+
+/// The zone, the health checks and the limits of a `zone_server`.
+struct zone_server_options {
+  /// The names that the server answers.
+  dns::zone zone;
+  /// One health check for each backend of the zone, in the same order.
+  std::vector<check_target> checks;
+  /// The maximum rate of UDP responses to one source network. 0 disables the limit.
+  std::uint32_t responses_per_second = 10'000;
+  /// The maximum number of TCP connections. A further connection replaces the connection that has
+  /// been idle for the longest time.
+  std::size_t tcp_connections_max = 256;
+};
+
+/// Serves a zone on each node of this process. Call `start()` from `frontend::start` and
+/// `add_status()` from `app::add_status`. Thread-safe.
+class zone_server {
+ public:
+  /// Opens `address` for UDP and TCP, and spawns the actor that runs the health checks of `node`.
+  /// The sockets close when the actor exits. Queries get SERVFAIL until the first results arrive.
+  /// @returns the actor, or an error if the address cannot be opened.
+  result<caf::actor> start(caf::actor_system& system, const node_ptr& node, const endpoint& address,
+                           const zone_server_options& options);
+
+  /// Sets `status.backends` to the health of each backend, as `node` currently sees it.
+  void add_status(const node_context& node, message::NodeStatus::Builder status);
+
+ private:
+  std::shared_ptr<backend_table> table_of(node_id node);
+
+  std::mutex mutex_;
+  std::map<node_id, std::shared_ptr<backend_table>> tables_;
+};
+
+}  // namespace understudy::dns

@@ -1,0 +1,19 @@
+#pragma once
+/// Building blocks for a frontend: an actor that serves a network protocol on each node.
+///
+/// A `frontend` tells the framework how to start the actor. The actor is usually a CAF broker that
+/// derives from `counted_broker` and accepts connections on a socket from `listen_on()`. The broker
+/// submits requests through a `partitioned_client` (`<understudy/client.hpp>`). `is_loading()` and
+/// `watch_nodes` report the state of the local replicas and of the other nodes, and
+/// `pooled_string` is a buffer for large input.
+///
+/// The Redis frontend in apps/kv/frontend is a complete example. Link with `understudy::app`.
+
+#include <understudy/actor.hpp>
+
+#include "actors/client/replica_loading.hpp"  // IWYU pragma: export
+#include "actors/node/frontend.hpp"           // IWYU pragma: export
+#include "messages/memory.hpp"                // IWYU pragma: export
+#include "runtime/caf/counted_broker.hpp"     // IWYU pragma: export
+#include "runtime/cluster/node_status.hpp"    // IWYU pragma: export
+#include "runtime/net/socket.hpp"             // IWYU pragma: export

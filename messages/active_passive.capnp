@@ -1,57 +1,78 @@
 @0xd2366a7c44ca5938;
-# Active-passive: heartbeats, planned hand-over, and the lease by a majority of the group's nodes. The
-# epoch of each message is in its envelope: in LeaseRequest, LeaseAnswer, LeaseRelease and HandOver
-# the one that they are about, else the newest that the sender knows of.
+# Messages of active-passive failover: heartbeats, planned handover, and the lease that a majority
+# of the group's nodes grants.
+#
+# The epoch of each message is in the message's envelope. LeaseRequest, LeaseReply, LeaseRelease and
+# Handover carry the epoch of the lease or handover in question. The other messages carry the
+# highest epoch that the sender knows.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");
 
 enum FailoverRole {
-  passive @0;              # could take over
-  candidate @1;             # is about to
+  passive @0;              # The node is able to take over.
+  candidate @1;             # The node is about to take over.
   active @2;
-  ineligible @3;                # cannot: failing check, link down, maintenance, witness
+  ineligible @3;
+  # The node cannot take over: a health check fails, the network link is down, or the node is in
+  # maintenance or is a witness.
 }
 
-struct FailoverHeartbeat {              # to every other node of the group, each interval
+struct FailoverHeartbeat {
+  # Sent to every other node of the failover group once per heartbeat interval.
   role @0 :FailoverRole;
   priority @1 :UInt16;
-  activeMicros @2 :UInt64; # how long it has been active; the envelope has its epoch then
-  macAddress @3 :Data;       # of its interface: tells members from strangers
-  leaving @4 :Bool;        # it ends in order: nobody need wait for its silence
-  lastActiveNode @5 :UInt64;   # the node of the newest active that the sender knows of; 0: none
-  lastActiveEpoch @6 :UInt64;    # that one's
-  lastActiveGraceful @7 :Bool;    # it let go on purpose, and nothing failed
+  activeMicros @2 :UInt64;
+  # How long the sender has been the active node. While the sender is active, the envelope carries
+  # the sender's own epoch.
+  macAddress @3 :Data;
+  # MAC address of the sender's network interface. Distinguishes the group's nodes from foreign
+  # hosts on the network.
+  leaving @4 :Bool;
+  # True if the sender is shutting down gracefully, so that peers need not wait for the heartbeat
+  # timeout.
+  lastActiveNode @5 :UInt64;
+  # The most recent active node that the sender knows, or 0 if the sender knows none.
+  lastActiveEpoch @6 :UInt64;    # The epoch in which lastActiveNode was active.
+  lastActiveGraceful @7 :Bool;
+  # True if lastActiveNode gave up the active role voluntarily, not because of a failure.
 }
 
-struct HandoverRequest {   # a passive that is preferred asks the active
+struct HandoverRequest {   # Sent by a preferred passive node to ask the active node for a handover.
 }
 
-struct Handover {          # from the active to its successor, with the successor's epoch
-  released @0 :Bool;       # its addresses are gone already
-  graceful @1 :Bool;        # it lets go on purpose, and nothing failed
+struct Handover {
+  # Sent by the active node to its successor. The envelope carries the successor's epoch.
+  released @0 :Bool;       # True if the sender has already released the virtual IP addresses.
+  graceful @1 :Bool;        # True if the handover is voluntary, not caused by a failure.
 }
 
-struct LeaseRequest {      # for the envelope's epoch; the first, or a renewal
-  round @0 :UInt64;        # echoed: which request an answer belongs to
+struct LeaseRequest {      # Requests or renews the lease for the epoch in the envelope.
+  round @0 :UInt64;        # Echoed in LeaseReply to match the reply to this request.
   leaseMicros @1 :UInt64;
 }
 
 struct LeaseReply {
   round @0 :UInt64;
   granted @1 :Bool;
-  grantedEpoch @2 :UInt64;     # refused: the newest epoch that this node has promised
-  holder @3 :UInt64;       # refused: who has its grant; 0: nobody
-  leaseMicros @4 :UInt64;  # refused, not 0: the lease that this node is configured with
+  grantedEpoch @2 :UInt64;
+  # If the lease is denied: the highest epoch for which the sender has granted a lease.
+  holder @3 :UInt64;
+  # If the lease is denied: the node that holds the sender's grant, or 0 if no node does.
+  leaseMicros @4 :UInt64;
+  # If the lease is denied and this field is not 0: the lease duration that the sender is configured
+  # with.
 }
 
-struct LeaseRelease {      # the holder of this epoch is no longer active
+struct LeaseRelease {
+  # Announces that the lease holder of the envelope's epoch is no longer active.
 }
 
-struct LeaseRecord {      # on a node's disk: what it promised last
+struct LeaseRecord {      # The last lease grant of a node, as stored in the node's lease file.
   sequence @0 :UInt64;
   epoch @1 :UInt64;
   holder @2 :UInt64;
   maintenance @3 :Bool;
-  fileId @4 :UInt32;           # the file that it was written to; 0: not known
+  fileId @4 :UInt32;
+  # Identity of the file that this record was written to, for detecting a copied file. 0 if unknown.
 }

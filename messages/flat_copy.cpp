@@ -10,7 +10,7 @@ namespace understudy {
 
 namespace {
 
-/// A pointer as it lies in a message.
+/// A Cap'n Proto pointer in its wire encoding.
 class wire_pointer {
  public:
   explicit wire_pointer(const capnp::word* position) {
@@ -20,28 +20,32 @@ class wire_pointer {
   bool is_null() const { return bits_ == 0; }
   bool is_struct() const { return (bits_ & 3) == 0; }
   bool is_list() const { return (bits_ & 3) == 1; }
-  /// Words from the pointer's end to its target. In the tag of a list of structs: how many structs.
+  /// Returns the distance in words from the end of the pointer to the pointer's target. For the tag
+  /// word of a struct list, returns the number of structs.
   std::int32_t offset() const { return static_cast<std::int32_t>(bits_) >> 2; }
-  // -- of a struct
+  // -- struct pointers
   std::size_t data_words() const { return (bits_ >> 32) & 0xffff; }
   std::size_t pointer_count() const { return bits_ >> 48; }
-  // -- of a list
+  // -- list pointers
   capnp::ElementSize element_size() const {
     return static_cast<capnp::ElementSize>((bits_ >> 32) & 7);
   }
-  std::size_t count() const { return bits_ >> 35; }  ///< of elements; of structs: their words
+  /// Returns the number of list elements, or the total number of words for a struct list.
+  std::size_t count() const { return bits_ >> 35; }
 
  private:
   std::uint64_t bits_;
 };
 
-/// Follows pointers for as long as each target begins where the one before it ends.
+/// Traverses Cap'n Proto pointers and checks that each target begins where the previous object
+/// ends.
 class contiguity_checker {
  public:
   explicit contiguity_checker(const capnp::word* begin) : end_(begin) {}
   const capnp::word* end() const { return end_; }
 
-  /// Passes `count` structs at end(), and what they point to. False: something lies elsewhere.
+  /// Advances end() past `count` structs and all objects that the structs point to. Returns false
+  /// if an object is not contiguous with the previous object.
   bool skip_structs(std::size_t count, std::size_t data_words, std::size_t pointer_count) {
     const auto* position = end_;
     end_ += count * (data_words + pointer_count);
@@ -85,12 +89,13 @@ bool flat_copy(capnp::AnyStruct::Reader source, std::string& out) {
   const auto data = source.getDataSection();
   const std::uint64_t data_words = data.size() / sizeof(capnp::word);
   const std::uint64_t pointer_count = source.getPointerSection().size();
-  if (data_words + pointer_count == 0) return false;  // its pointer would read as null
+  // A pointer to an empty struct would read as null.
+  if (data_words + pointer_count == 0) return false;
   const auto* begin = reinterpret_cast<const capnp::word*>(data.begin());
   contiguity_checker checker{begin};
   if (!checker.skip_structs(1, data_words, pointer_count)) return false;
   const auto words = static_cast<std::uint64_t>(checker.end() - begin);
-  // The table of the only segment, and the pointer to the root.
+  // The header consists of a segment table with one segment, and the root pointer.
   const std::array<std::uint64_t, 2> header{(words + 1) << 32,
                                             data_words << 32 | pointer_count << 48};
   const auto bytes = sizeof header + words * sizeof(capnp::word);

@@ -1,10 +1,10 @@
 #pragma once
-/// Copies a struct out of a frame as one block of bytes.
+/// Copies a Cap'n Proto struct out of a frame (a message between actors) with a single memcpy.
 ///
-/// Cap'n Proto's pointers are relative. So a struct that lies in one piece with all that it points
-/// to can be copied as it is. A struct lies so when its fields were filled in the schema's order.
-/// The library's copy builds a new message object by object, which takes several times as long.
-/// Pure. Source: capnproto.org/encoding.html.
+/// Cap'n Proto pointers are relative, so a struct can be copied verbatim if the struct and all
+/// objects that it points to are contiguous. That is the case when the fields were filled in schema
+/// order. The library's own copy rebuilds the message object by object, which takes several times
+/// as long. See capnproto.org/encoding.html.
 
 #include <capnp/any.h>
 
@@ -12,10 +12,12 @@
 
 namespace understudy {
 
-/// Replaces `into` by a stream message whose root is a copy of `of`. False: `of` does not lie in
-/// one piece, and `into` is unchanged; copy it with a MessageBuilder then.
-/// `of` must be a part of a frame. Frames have checked the bounds of their pointers, and this
-/// function does not check them again.
+/// Replaces `out` with a serialized Cap'n Proto message whose root is a copy of `source`. Returns
+/// false and leaves `out` unchanged if `source` is empty or not contiguous. The caller must then
+/// copy the struct with a MessageBuilder.
+///
+/// `source` must belong to a frame. The pointers of a frame are already bounds-checked, and this
+/// function does not check the pointers again.
 [[nodiscard]] bool flat_copy(capnp::AnyStruct::Reader source, std::string& out);
 
 }  // namespace understudy

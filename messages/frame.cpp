@@ -21,8 +21,9 @@ std::uint64_t nonzero_hash(std::string_view name, std::uint64_t seed) {
   return hash == 0 ? 1 : hash;
 }
 
-// Our builders make few segments. Readers keep a table of them, and a hostile one would
-// take four times the memory of the message.
+// Limits the segment count of a received message. frame_builder creates few segments. A reader
+// allocates a table of all segments, which for a malicious message could take four times the memory
+// of the message itself.
 constexpr std::uint32_t segments_max = 512;
 
 bool has_too_many_segments(std::span<const std::byte> payload) {
@@ -31,7 +32,8 @@ bool has_too_many_segments(std::span<const std::byte> payload) {
   return count_less_one >= segments_max;
 }
 
-// Segment count minus one and the size of the only segment, as the stream format has it.
+// Writes the Cap'n Proto segment table of a single-segment message: the segment count minus one,
+// then the segment's size in words.
 void write_segment_table(capnp::word* table, std::uint32_t size) {
   const std::uint32_t fields[2] = {0, size};
   std::memcpy(table, fields, sizeof fields);
@@ -182,7 +184,7 @@ frame_builder::~frame_builder() noexcept = default;
 
 kj::ArrayPtr<capnp::word> frame_builder::allocateSegment(unsigned words_min) {
   if (first_segment_.empty()) {
-    // The envelope takes 8 words, the segment table in front of the first segment one.
+    // The envelope takes 8 words, and the segment table before the first segment takes 1 word.
     const auto count = std::max<std::size_t>(words_hint_ + 9, words_min);
     first_segment_ = frame{frame::allocate(count + 1, true)};
     return {first_segment_.block_->words() + 1, count};
@@ -217,8 +219,9 @@ frame frame_builder::finish(std::vector<std::shared_ptr<const void>> owners) {
 opened_frame::opened_frame(frame f, const frame_limits& limits) : frame_(std::move(f)) {
   const auto* block = frame_.block_;
   if (block != nullptr && block->built_locally) return;
-  // A handler may ask for the same list at each step of a loop over it, and has to get through here
-  // as with a frame that was built on this node. Still bounded: a list may claim any length.
+  // Raise the traversal limit. A handler may fetch the same list in every iteration of a loop over
+  // that list, and must succeed on a received frame just as on a locally built frame. The limit
+  // stays finite, because a malicious list can declare any length.
   constexpr std::uint64_t traversal_words_max = 1u << 26;
   const std::uint64_t words = frame_.size() / sizeof(capnp::word);
   auto options = reader_options(words, limits);

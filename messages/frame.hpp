@@ -1,13 +1,14 @@
 #pragma once
-/// The one message between actors: an immutable, reference-counted Cap'n Proto
-/// message under a routing envelope.
+/// A frame is the only type of message that actors exchange: an immutable, reference-counted Cap'n
+/// Proto message with a routing envelope.
 ///
-/// Owns its words; copying a frame copies a pointer. Within a process a frame is
-/// handed over as it is, between processes its payload goes over the wire unchanged
-/// behind the header of wire.hpp. Reading is thread-safe: each opened_frame has its
-/// own reader. A large blob may stay where it lies, and is shared with its owner:
-/// then the payload has several pieces.
-/// Errors: decode() refuses what is not one whole, bounded, well-formed envelope.
+/// A frame owns its memory, and copying a frame copies only a pointer. Within a process, frames are
+/// passed without serialization. Between processes, the payload is sent unchanged after the header
+/// defined in wire.hpp. Reading is thread-safe, because each opened_frame has its own reader. A
+/// frame can reference a large blob without copying the blob. The payload then consists of several
+/// non-contiguous fragments.
+///
+/// decode() rejects any input that is not exactly one well-formed envelope within the size limits.
 
 #include "messages/ids.hpp"
 
@@ -29,32 +30,50 @@
 
 namespace understudy {
 
-/// Bounds on what is accepted from outside.
+/// Limits on frames that are received from other processes.
 struct frame_limits {
-  std::size_t bytes_max = 64u << 20;  ///< one frame's payload
-  int nesting_max = 32;               ///< depth of pointers in a message
+  std::size_t bytes_max = 64u << 20;  ///< Maximum payload size of one frame.
+  int nesting_max = 32;               ///< Maximum depth of nested pointers in a message.
 };
 
+/// The routing information of a frame: the Cap'n Proto type id of the body, the sender, the
+/// receiving actor and the epoch.
 struct envelope {
+  /// The Cap'n Proto type id of the body.
   std::uint64_t type = 0;
+  /// The sending node and actor.
   address from;
+  /// The receiving actor on the destination node.
   actor_key to;
+  /// The sender's epoch, or 0 if the protocol has no epochs.
   understudy::epoch epoch;
-  /// It may arrive before larger frames that were sent to the same actor earlier. Known on the
-  /// sending node only.
+  /// If true, this frame may be delivered before larger frames that were sent earlier to the same
+  /// actor. The flag is not transmitted, so only the sending node sees the flag.
   bool may_overtake = false;
 };
 
-enum class frame_error { none, truncated, oversized, corrupted, malformed };
+/// The result of decoding a frame.
+enum class frame_error {
+  none,       ///< The frame is valid.
+  truncated,  ///< The input ends before the end of the frame.
+  oversized,  ///< The frame exceeds `frame_limits::bytes_max`.
+  corrupted,  ///< The checksum does not match.
+  malformed,  ///< The bytes are not a valid envelope in Cap'n Proto encoding.
+};
+/// Returns a description of `error` for log messages.
 std::string to_string(frame_error error);
 
+/// An immutable, reference-counted message. A default-constructed frame is empty.
 class frame {
  public:
   frame() = default;
+  /// Shares the message of `other` without copying the payload.
   frame(const frame& other) noexcept : block_(other.block_) {
     if (block_ != nullptr) block_->references.fetch_add(1, std::memory_order_relaxed);
   }
+  /// Takes the message of `other`, which becomes empty.
   frame(frame&& other) noexcept : block_(std::exchange(other.block_, nullptr)) {}
+  /// Releases the current message and takes the message of `other`.
   frame& operator=(frame other) noexcept {
     std::swap(block_, other.block_);
     return *this;
@@ -64,23 +83,28 @@ class frame {
       release(block_);
   }
 
-  /// Copies `payload` (a Cap'n Proto stream message whose root is an Envelope) into a
-  /// new frame. Walks every pointer of the body once, so that out-of-bounds and
-  /// too deeply nested messages are refused here and not in a handler.
+  /// Copies `payload`, a serialized Cap'n Proto message whose root is an Envelope, into a new
+  /// frame. Traverses every pointer of the body once, so that a message with out-of-bounds pointers
+  /// or excessive nesting is rejected here and not in a handler.
   static frame_error decode(std::span<const std::byte> payload, const frame_limits& limits,
                             frame& result);
 
+  /// Returns true if this frame holds no message.
   bool empty() const { return block_ == nullptr; }
+  /// Returns the routing information. The frame must not be empty.
   const envelope& head() const { return block_->head; }
+  /// Returns the Cap'n Proto type id of the body. The frame must not be empty.
   std::uint64_t type() const { return block_->head.type; }
-  /// Bytes of the Cap'n Proto stream message, 8-byte aligned.
+  /// Returns the size of the serialized Cap'n Proto message in bytes, a multiple of 8.
   std::size_t size() const { return block_ ? block_->word_count * sizeof(capnp::word) : 0; }
-  /// All of them. Throws kj::Exception unless they lie in one piece.
+  /// Returns the serialized message. Throws kj::Exception unless is_contiguous() is true.
   std::span<const std::byte> payload() const;
+  /// Returns payload() as 8-byte words, under the same precondition.
   kj::ArrayPtr<const capnp::word> words() const;
+  /// Returns true if the payload is one block of memory, with no references to external blobs.
   bool is_contiguous() const { return block_ == nullptr || !block_->shared; }
-  /// Calls f(std::span<const std::byte>) for the bytes [from, to) of it, in the pieces that they
-  /// lie in. `to`: at most size().
+  /// Calls f(std::span<const std::byte>) for each contiguous fragment of the payload bytes [from,
+  /// to). `to` must not exceed size().
   template <class F>
   void for_each_fragment(std::size_t from, std::size_t to, F&& f) const {
     while (from < to) {
@@ -95,20 +119,23 @@ class frame {
   friend class frame_reassembler;
   friend class frame_builder;
   friend class opened_frame;
-  /// A message of which only the first segment lies in the frame's own memory.
+  /// The segments of a message that references external memory. Only the first segment is stored in
+  /// the frame's own allocation.
   struct shared_segments {
-    std::vector<std::uint32_t> table;  ///< of the stream format, in front of the segments
+    std::vector<std::uint32_t> table;  ///< Segment table that precedes the serialized segments.
     std::vector<kj::ArrayPtr<const capnp::word>> segments;
-    std::vector<std::shared_ptr<const void>> owners;  ///< of all but the first
+    std::vector<std::shared_ptr<const void>> owners;  ///< Keep all segments except the first alive.
   };
-  /// One piece of memory per frame: this, and the message's words behind it.
+  /// The header of a frame's single allocation. The words of the message follow the header.
   struct block {
     std::atomic<std::uint32_t> references{1};
-    /// Built here, in one segment: its pointers need no checks when it is read.
+    /// True if this process built the message in one segment, so that readers can skip pointer
+    /// validation.
     bool built_locally = false;
     envelope head;
-    std::size_t word_count = 0;                     ///< words of the payload
-    std::unique_ptr<const shared_segments> shared;  ///< null: the payload lies behind this
+    std::size_t word_count = 0;  ///< Payload size in words.
+    /// Null if the payload directly follows this header.
+    std::unique_ptr<const shared_segments> shared;
 
     capnp::word* words() { return reinterpret_cast<capnp::word*>(this + 1); }
     const capnp::word* words() const { return reinterpret_cast<const capnp::word*>(this + 1); }
@@ -118,31 +145,35 @@ class frame {
   explicit frame(block* storage) : block_(storage) {}
   static block* allocate(std::size_t words, bool zeroed);
   static void release(block* storage) noexcept;
-  /// What came from outside as the frame that it claims to be.
+  /// Validates the received payload in `raw` and parses the envelope. On success, moves `raw` to
+  /// `result`.
   static frame_error validate(frame raw, const frame_limits& limits, frame& result);
-  /// From now on the payload is these segments, of which the first lies in this frame's memory.
+  /// Makes `segments` the payload of this frame. The first segment must be stored in this frame's
+  /// own allocation.
   void adopt_segments(kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>> segments,
                       std::vector<std::shared_ptr<const void>> owners);
-  /// The payload from byte `at` on, as far as it lies in one piece.
+  /// Returns the longest contiguous part of the payload that starts at byte `offset`.
   std::span<const std::byte> fragment_at(std::size_t offset) const;
 
   block* block_ = nullptr;
 };
 
-/// For CAF's logs and error texts.
+/// Describes a frame for CAF's logs and error messages.
 std::string to_string(const frame& f);
 
-/// A frame whose payload arrives in pieces, each copied once. Memory that no byte has reached yet
-/// costs nothing, so that a peer may claim any length.
+/// Reassembles a frame whose payload arrives in fragments, copying each fragment once. The kernel
+/// commits the buffer's pages only when they are written, so a peer that announces a large frame
+/// does not consume memory until the bytes arrive.
+/// @internal
 class frame_reassembler {
  public:
-  explicit frame_reassembler(std::size_t bytes);  ///< a multiple of 8
+  explicit frame_reassembler(std::size_t bytes);  ///< `bytes` must be a multiple of 8.
 
   std::size_t size() const { return frame_.size(); }
   std::size_t received() const { return received_; }
-  /// `next`: at most what is missing.
+  /// Appends the next fragment, which must not be longer than size() - received().
   void append(std::span<const std::byte> fragment);
-  /// As frame::decode(), once it has everything.
+  /// Validates the frame like frame::decode(). Requires that all fragments were appended.
   frame_error finish(const frame_limits& limits, frame& result);
 
  private:
@@ -150,21 +181,23 @@ class frame_reassembler {
   std::size_t received_ = 0;
 };
 
-/// Builds a frame in place: the first segment is the frame's own memory, so a
-/// message that fits `words_hint` is never copied.
+/// Builds a frame in place. The first Cap'n Proto segment is the frame's own allocation, so a
+/// message that fits into `words_hint` words is never copied.
 class frame_builder final : private capnp::MessageBuilder {
  public:
+  /// Starts a frame with the envelope `head`, and reserves `words_hint` 8-byte words for the body.
   explicit frame_builder(const envelope& head, std::size_t words_hint = 64);
   ~frame_builder() noexcept override;
 
+  /// Initializes the body and returns its builder. `head.type` must be the type id of Body.
   template <class Body>
   typename Body::Builder body() {
     return root_.getBody().initAs<Body>();
   }
 
-  /// Ends building. Call once. `owners`: of the memory that the message refers to (as
-  /// capnp::Orphanage::referenceExternalData() does). They are kept, and their bytes are not
-  /// copied.
+  /// Returns the finished frame. Must be called only once. `owners` own the external memory that
+  /// the message references through capnp::Orphanage::referenceExternalData(). The frame retains
+  /// the owners instead of copying that memory.
   frame finish(std::vector<std::shared_ptr<const void>> owners = {});
 
  private:
@@ -177,12 +210,13 @@ class frame_builder final : private capnp::MessageBuilder {
 
   envelope head_;
   std::size_t words_hint_;
-  frame first_segment_;                  ///< the first segment lies in it
-  std::vector<segment> extra_segments_;  ///< when the hint was too small
+  frame first_segment_;                  ///< Holds the first segment.
+  std::vector<segment> extra_segments_;  ///< Used if the message outgrows words_hint_.
   message::Envelope::Builder root_{nullptr};
 };
 
-/// Makes a frame of type Body; `fill` gets Body::Builder. `owners`: see frame_builder::finish().
+/// Builds a frame with a body of type Body by calling fill(Body::Builder). See
+/// frame_builder::finish() for `owners`.
 template <class Body, class Fill>
 frame make_frame(envelope head, Fill&& fill, std::size_t words_hint = 64,
                  std::vector<std::shared_ptr<const void>> owners = {}) {
@@ -192,12 +226,15 @@ frame make_frame(envelope head, Fill&& fill, std::size_t words_hint = 64,
   return builder.finish(std::move(owners));
 }
 
-/// A frame being read. Keeps the frame alive; readers got from it live as long.
+/// Provides read access to a frame and keeps the frame alive. Readers returned by body() are valid
+/// for the lifetime of this object.
 class opened_frame {
  public:
+  /// Opens the non-empty frame `f`. `limits` bounds the nesting depth that readers accept.
   explicit opened_frame(frame f, const frame_limits& limits = {});
 
-  /// Throws kj::Exception when the root is not an Envelope with a body of this shape.
+  /// Returns the frame's body. Throws kj::Exception if the root is not an Envelope whose body can
+  /// be read as Body.
   template <class Body>
   typename Body::Reader body() {
     return root().getBody().template getAs<Body>();
@@ -207,13 +244,13 @@ class opened_frame {
   message::Envelope::Reader root();
 
   frame frame_;
-  /// None: the message was built here, in one segment.
+  /// Holds monostate if this process built the message in one segment, which is read unchecked.
   std::variant<std::monostate, capnp::FlatArrayMessageReader, capnp::SegmentArrayMessageReader>
       reader_;
 };
 
-/// Reading bounds for a message of `words` words: generous enough for a handler that
-/// reads everything several times, small enough to stop amplification.
+/// Returns Cap'n Proto reader limits for a message of `words` words. The traversal limit lets a
+/// handler read the whole message several times, but stops amplification attacks.
 capnp::ReaderOptions reader_options(std::size_t words, const frame_limits& limits = {});
 
 }  // namespace understudy

@@ -1,10 +1,14 @@
 #pragma once
-/// Handlers typed by schema: on<VoteRequest>([](VoteRequest::Reader r, const sender& from) {...}).
+/// Dispatches frames (messages between actors) to handlers by Cap'n Proto type:
 ///
-/// A dispatch_table finds the handler by the frame's type id: the first one, or all that share what
-/// comes, as several clients in one actor do. A handler reads all
-/// that it needs before it acts: when the body turns out malformed on the way,
-/// dispatch reports it and nothing has changed.
+///   on<VoteRequest>([](VoteRequest::Reader request, const sender& from) {...})
+///
+/// A dispatch_table calls the first handler that matches the frame's type id. If that handler is
+/// marked as shared, the table also calls the next matching handler, which lets several clients
+/// live in one actor.
+///
+/// A handler must read all fields that it needs before it changes any state. If reading reveals a
+/// malformed body, dispatch() then reports the error and no state has changed.
 
 #include "messages/frame.hpp"
 
@@ -16,23 +20,31 @@
 
 namespace understudy {
 
-/// Who sent a frame, and the epoch that it carries.
+/// The sender of a frame, and the epoch in the frame's envelope.
 struct sender {
+  /// The sending node.
   node_id node;
+  /// The sending actor, or 0 if the actor is not registered.
   actor_key actor;
+  /// The sender's epoch, or 0 if the protocol has no epochs.
   understudy::epoch epoch;
 
+  /// Returns the destination for a reply.
   address reply_address() const { return {node, actor}; }
 };
 
+/// The handler for one type of frame. Create a handler with on() or on_frame().
 struct typed_handler {
+  /// The Cap'n Proto type id of the body that the handler accepts.
   std::uint64_t type;
+  /// Handles a frame. May throw kj::Exception if the body is malformed.
   std::function<void(const frame&, const sender&)> run;
-  /// It takes only what is its own: the next handler of this type is called, too.
+  /// If true, this handler ignores frames that are meant for other handlers, and the next handler
+  /// of the same type is also called.
   bool is_shared = false;
 };
 
-/// Handler for bodies of type Body: f(Body::Reader, const sender&).
+/// Returns a handler that calls f(Body::Reader, const sender&) for frames with a body of type Body.
 template <class Body, class F>
 typed_handler on(F f) {
   return {capnp::typeId<Body>(), [f = std::move(f)](const frame& received, const sender& from) {
@@ -41,22 +53,33 @@ typed_handler on(F f) {
           }};
 }
 
-/// Handler that gets the frame as it is, to forward or keep it.
+/// Returns a handler that calls f(const frame&, const sender&), so that `f` can forward or retain
+/// the unparsed frame.
 template <class Body, class F>
 typed_handler on_frame(F f) {
   return {capnp::typeId<Body>(),
           [f = std::move(f)](const frame& received, const sender& from) { f(received, from); }};
 }
 
-enum class dispatch_result { handled, unknown_type, malformed };
+/// The result of `dispatch_table::dispatch()`.
+enum class dispatch_result {
+  handled,       ///< At least one handler has processed the frame.
+  unknown_type,  ///< No handler matches the frame's type.
+  malformed,     ///< A handler threw kj::Exception while reading the body.
+};
 
+/// An actor's handlers for frames, in the order in which the handlers are tried.
 class dispatch_table {
  public:
   dispatch_table() = default;
+  /// Creates a table that holds `handlers`.
   explicit dispatch_table(std::vector<typed_handler> handlers) : handlers_(std::move(handlers)) {}
 
+  /// Appends `handler` to the table.
   void add(typed_handler handler) { handlers_.push_back(std::move(handler)); }
 
+  /// Calls the matching handlers for the non-empty frame `received`. Exceptions other than
+  /// kj::Exception propagate to the caller.
   dispatch_result dispatch(const frame& received) const {
     const auto& head = received.head();
     auto result = dispatch_result::unknown_type;

@@ -1,14 +1,15 @@
 @0xd4a6b0f2957c31e8;
-# What nodes tell each other about the targets that they check.
+# The message by which nodes share the results of their health checks.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");
 
-struct HealthReport {           # everything that a node sees, sent again and again
-  incarnation @0 :UInt64;    # of the node
-  sequence @1 :UInt64;       # grows within an incarnation
+struct HealthReport {
+  # The state of all health check targets as the sender sees them. Sent periodically.
+  incarnation @0 :UInt64;    # Incarnation of the sending node.
+  sequence @1 :UInt64;       # Increases with each report of one incarnation.
   targets @2 :List(Target);
-  serial @3 :UInt32;         # of the zone that it answers with
+  serial @3 :UInt32;         # Serial number of the DNS zone that the sender serves.
 
   struct Target {
     name @0 :Text;

@@ -1,117 +1,152 @@
 @0xa97c20e5f3b8164d;
-# Leader-follower replication (Raft; Ongaro's thesis, chapters 3, 4, 9, 10). The epoch (term) of
-# each message is in its envelope.
+# The messages and log entries of leader-follower replication, which implements Raft (Ongaro's
+# thesis, chapters 3, 4, 5, 9 and 10). An "epoch" is Raft's term. The sender's epoch is in the
+# envelope of each message. "Group time" is the group's replicated clock (group_clock.hpp).
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");
 
+# Raft's RequestVote (thesis, 3.4), sent by a candidate to the voters.
 struct VoteRequest {
   lastIndex @0 :UInt64;
   lastEpoch @1 :UInt64;
-  preVote @2 :Bool;          # would you vote for me in this epoch? changes nothing (thesis 9.6)
-  transfer @3 :Bool;         # the leader asked for this election (thesis 3.10)
-  durablePositions @4 :List(DurablePosition);     # by the candidate's log: who lacks it has forgotten votes, too
-  diskId @5 :UInt64;           # number of the candidate's data directory; echoed
+  preVote @2 :Bool;  # True for a pre-vote for the next epoch, which changes no state (thesis, 9.6).
+  transfer @3 :Bool;
+  # True if the leader requested this election (leadership transfer; thesis, 3.10).
+  durablePositions @4 :List(DurablePosition);
+  # Each voter's durable position according to the candidate's log. A voter that lacks the position
+  # was rolled back and may have forgotten votes.
+  diskId @5 :UInt64;           # The id of the candidate's data directory, echoed in the reply.
 }
 
 struct VoteReply {
   granted @0 :Bool;
   preVote @1 :Bool;
-  forEpoch @2 :UInt64;       # the epoch that was asked for
-  uncertain @3 :Bool;           # the voter may have forgotten what it acknowledged
-  candidateDiskId @4 :UInt64;          # the directory that asked: a vote for a former one counts for nothing
-  timeMillis @5 :Int64;      # the group's time, as the voter knows it; 0: it has not heard it since it started
-  wallMillis @6 :Int64;      # what the voter's wall clock shows
+  forEpoch @2 :UInt64;       # The epoch for which the vote was requested.
+  uncertain @3 :Bool;           # True if the voter may have lost acknowledged entries.
+  candidateDiskId @4 :UInt64;
+  # The disk id from the request. A candidate ignores votes for a previous data directory.
+  timeMillis @5 :Int64;
+  # The voter's group time, or 0 if the voter has not received the time since starting.
+  wallMillis @6 :Int64;      # The voter's wall clock time.
 }
 
-struct DurablePosition {             # the disk of this node has had this entry
+struct DurablePosition {
+  # A log entry that is known to have been durable on a node's disk. Used to detect disk rollbacks.
   node @0 :UInt64;
   index @1 :UInt64;
   epoch @2 :UInt64;
 }
 
+# Raft's AppendEntries (thesis, 3.5), sent by the leader. A request without entries is a heartbeat.
 struct AppendRequest {
   previousIndex @0 :UInt64;
   previousEpoch @1 :UInt64;
   commit @2 :UInt64;
-  round @3 :UInt64;          # echoed: confirms leadership to reads that began before it was sent
-  entries @4 :List(Data);    # each a LogEntry as a Cap'n Proto stream message, as in the log
-  quiesce @5 :Bool;            # nothing is under way: agree, and there are no beats until something is
-  witness @6 :Bool;          # the receiver is one: the entries are without what they write
-  durablePositions @7 :List(DurablePosition);     # in beats: who lacks it has lost what it acknowledged
-  timeMillis @8 :Int64;      # the group's time
+  round @3 :UInt64;
+  # The heartbeat round, echoed in the reply. An echo from a majority confirms the leadership for
+  # reads that arrived before the round was sent.
+  entries @4 :List(Data);
+  # Each element is a LogEntry as a Cap'n Proto stream message, exactly as stored in the log.
+  quiesce @5 :Bool;  # True if the group is idle and the leader proposes to stop sending heartbeats.
+  witness @6 :Bool;  # True if the receiver is a witness, so the entries contain no record data.
+  durablePositions @7 :List(DurablePosition);
+  # In heartbeats: each follower's durable position. A follower that lacks the position has lost
+  # acknowledged entries.
+  timeMillis @8 :Int64;      # The leader's group time.
 }
 
 struct AppendReply {
-  match @0 :UInt64;          # durable here and equal to the leader's log up to this index
+  match @0 :UInt64;  # The follower's log is durable and matches the leader's log up to this index.
   round @1 :UInt64;
-  rejected @2 :Bool;          # the previous entry was not there
-  rejectHint @3 :UInt64;           # refused: try from here
-  diskFull @4 :Bool;             # no space on this disk
-  diskId @5 :UInt64;           # number of this replica's data directory
-  recovering @6 :Bool;       # it lost its former directory: counts for nothing
-  requestsAdmission @7 :Bool;             # recovering: wants to be admitted once it has caught up
-  votesIntact @8 :Bool;       # recovering: only the newest of its entries may be lost
-  leaseGrantMicros @9 :UInt32;  # by its clock, from when the request of `round` came: it votes for nobody else
-  quiescent @10 :Bool;           # it agrees, and relies on its node's heartbeat monitor
-  incarnation @11 :UInt64;           # another number each time that the replica is opened
-  lastVoteIntact @12 :Bool; # though its directory has a new number: it set its log aside, and not its vote
+  rejected @2 :Bool;
+  # True if the follower did not accept the request, usually after a failed consistency check.
+  rejectHint @3 :UInt64;  # If rejected: the index from which the leader should resend entries.
+  diskFull @4 :Bool;             # True if the follower's disk is full.
+  diskId @5 :UInt64;           # The id of the follower's data directory.
+  recovering @6 :Bool;       # True if the follower lost data and does not count toward quorums.
+  requestsAdmission @7 :Bool;
+  # While recovering: true if the follower asks to be readmitted after catching up.
+  votesIntact @8 :Bool;
+  # While recovering: true if the follower may have lost recent entries, but no votes.
+  leaseGrantMicros @9 :UInt32;
+  # The read lease grant: the follower will not vote for this long, measured on the follower's clock
+  # from the arrival of the request for `round`.
+  quiescent @10 :Bool;
+  # True if the follower agrees to quiesce and rely on the node's heartbeat monitor.
+  incarnation @11 :UInt64;  # A random id that changes each time the follower's store is opened.
+  lastVoteIntact @12 :Bool;
+  # True if the follower quarantined its log but kept its last vote, despite a new disk id.
 }
 
-struct TimeoutNow {             # the leader hands over: start an election at once (thesis 3.10)
-  pinned @0 :Bool;           # an operator wants this node to lead: it stays leader
-  timeMillis @1 :Int64;      # the group's time
+struct TimeoutNow {
+  # Sent by the leader to make a follower start an election immediately (leadership transfer;
+  # thesis, 3.10).
+  pinned @0 :Bool;
+  # True if an operator chose the receiver, which exempts the new leader from leader balancing.
+  timeMillis @1 :Int64;      # The leader's group time.
 }
 
-struct ReadIndex {           # a follower asks its leader how far the group is, for reads that it answers itself
-  nonce @0 :UInt64;          # echoed
+struct ReadIndex {
+  # Sent by a follower to obtain the leader's commit index for follower reads (thesis, 6.4).
+  nonce @0 :UInt64;          # Echoed in the reply.
 }
 
-struct ReadIndexReply {      # sent once this leadership was confirmed after the question came
+struct ReadIndexReply {
+  # Sent by the leader after confirming its leadership following the arrival of a ReadIndex.
   nonce @0 :UInt64;
-  index @1 :UInt64;          # all that was committed then is up to here, and this is committed
-  timeMillis @2 :Int64;      # the group's time when the question came
+  index @1 :UInt64;
+  # A committed index that covers every write committed before the request arrived.
+  timeMillis @2 :Int64;      # The group time at which the request arrived.
 }
 
-struct TransferRequest {     # an operator wants that node to lead; to the leader's seat, on its own node
+struct TransferRequest {
+  # An operator's request to transfer leadership to `node`. Must be sent from the leader's own node.
   node @0 :UInt64;
-  nonce @1 :UInt64;         # echoed
+  nonce @1 :UInt64;         # Echoed in the reply.
 }
 
 struct TransferReply {
   nonce @0 :UInt64;
-  started @1 :Bool;            # it is asked to lead; who leads then tells whether it does
-  reason @2 :Text;              # not begun
+  started @1 :Bool;            # True if the transfer has started. The transfer may still fail.
+  reason @2 :Text;              # If not started: the reason for the rejection.
 }
 
-struct SnapshotChunk {       # a part of the leader's newest snapshot; without bytes: how far are you?
-  index @0 :UInt64;          # what the snapshot covers: up to this entry,
-  entryEpoch @1 :UInt64;     # which is of this epoch
-  salt @2 :UInt64;           # tells snapshots of the same index apart
-  totalBytes @3 :UInt64;          # bytes
+struct SnapshotChunk {
+  # Raft's InstallSnapshot (thesis, 5.1): one chunk of the leader's snapshot. A chunk without bytes
+  # queries the follower's current offset.
+  index @0 :UInt64;          # The index of the last entry that the snapshot covers.
+  entryEpoch @1 :UInt64;     # The epoch of the entry at `index`.
+  salt @2 :UInt64;           # A random id that distinguishes snapshots with the same index.
+  totalBytes @3 :UInt64;          # The size of the whole snapshot file.
   offset @4 :UInt64;
   bytes @5 :Data;
-  checksum @6 :UInt64;          # XXH3 of the bytes, seeded by salt and offset
-  witness @7 :Bool;          # the receiver is one: the snapshot is without records
+  checksum @6 :UInt64;          # XXH3 of `bytes`, seeded with the salt and the offset.
+  witness @7 :Bool;          # True if the receiver is a witness, so the snapshot has no records.
 }
 
 struct SnapshotReply {
   index @0 :UInt64;
   salt @1 :UInt64;
-  offset @2 :UInt64;         # durable here up to it: go on from there
-  finished @3 :Bool;         # installed, or not needed (any more)
-  corrupted @4 :Bool;          # it was whole and did not verify
+  offset @2 :UInt64;
+  # The number of bytes that the follower has written. The next chunk starts here.
+  finished @3 :Bool;
+  # True if the follower has installed the snapshot or does not need the snapshot.
+  corrupted @4 :Bool;          # True if the complete snapshot failed verification.
 }
 
-struct RecoveryStateRequest {       # from a replica on an empty directory: does the group exist?
-  diskId @0 :UInt64;           # number of that directory; echoed
+struct RecoveryStateRequest {
+  # Asks for a replica's recovery state. Sent by a replica with an empty data directory to learn
+  # whether the group exists, and by a candidate that cannot win an election.
+  diskId @0 :UInt64;           # The id of the sender's data directory, echoed in the reply.
 }
 
 struct RecoveryStateReply {
-  kind @0 :UInt8;            # 1 fresh, 2 recovering, 3 member
+  kind @0 :UInt8;            # The recovery kind: 1 fresh, 2 recovering, 3 member.
   diskId @1 :UInt64;
   initialMembers @2 :List(InitialMember);
-  requesterDiskId @3 :UInt64;          # the directory that asked: an answer to a former one counts for nothing
+  requesterDiskId @3 :UInt64;
+  # The disk id from the request. The requester ignores replies for a previous data directory.
 
   struct InitialMember {
     node @0 :UInt64;
@@ -119,66 +154,78 @@ struct RecoveryStateReply {
   }
 }
 
-struct Admitted {            # to a recovering replica: it has caught up, and counts again
-  diskId @0 :UInt64;           # that it had when it asked
+struct Admitted {
+  # Sent by the leader to a recovering replica that has caught up and counts toward quorums again.
+  diskId @0 :UInt64;           # The disk id with which the replica requested admission.
 }
 
+# One entry of the Raft log: the effects of one batch of requests.
 struct LogEntry {
   index @0 :UInt64;
   epoch @1 :UInt64;
   changes @2 :List(Change);
   outcomes @3 :List(RequestOutcome);
   sessions @4 :List(SessionUpdate);
-  createdMillis @5 :Int64;      # the group's time when the leader made the entry
-  leader @6 :UInt64;         # the node that made it
+  createdMillis @5 :Int64;      # The group time at which the leader created the entry.
+  leader @6 :UInt64;         # The node that created the entry.
   asyncRequests @7 :List(AsyncRequest);
-  members @8 :List(GroupMember);  # the group's members from this entry on; empty: as before
-  durableMarks @9 :List(DurableMark);  # how far some of their disks have got
+  members @8 :List(GroupMember);
+  # The group configuration from this entry onward. Empty if the membership is unchanged.
+  durableMarks @9 :List(DurableMark);  # Durable log positions of members, for rollback detection.
 }
 
-struct DurableMark {            # see rollback_detector.hpp
+struct DurableMark {
+  # Records how far a node's log was durable, to detect disk rollbacks (rollback_detector.hpp).
   node @0 :UInt64;
   incarnation @1 :UInt64;
-  announcedIndex @2 :UInt64;          # the entry that named this run first
-  index @3 :UInt64;          # this entry was on the disk
+  announcedIndex @2 :UInt64;          # The index of the entry that first announced `incarnation`.
+  index @3 :UInt64;          # The index of an entry that was durable on the node's disk.
   epoch @4 :UInt64;
 }
 
 struct GroupMember {
   node @0 :UInt64;
   name @1 :Text;
-  address @2 :Text;          # for links between nodes; empty: as the configuration files say
-  kind @3 :UInt8;            # 1 voter, 2 learner, 3 witness, 4 a learner that is to be a witness
+  address @2 :Text;
+  # The address for links between nodes. If empty, the address in the configuration file applies.
+  kind @3 :UInt8;            # 1 voter, 2 learner, 3 witness, 4 learner that will become a witness.
 }
 
-struct AsyncRequest {        # may be answered before a majority has it: kept for the loss journal
-  outcomeIndex @0 :UInt32;        # its place in `outcomes`
-  changesBegin @1 :UInt32;   # what it changed: [begin, end) of `changes`
+struct AsyncRequest {
+  # A request that may be acknowledged before a majority has the entry. Stored for the loss journal.
+  outcomeIndex @0 :UInt32;        # The request's position in the entry's `outcomes`.
+  changesBegin @1 :UInt32;
+  # The request's changes are [changesBegin, changesEnd) of the entry's `changes`.
   changesEnd @2 :UInt32;
-  type @3 :UInt64;           # capnp type id of the request
-  body @4 :Data;             # as a Cap'n Proto stream message, without what one of its changes repeats:
-  sharedBodyOffset @5 :UInt32;     # from here in the body,
-  sharedSize @6 :UInt32;   # so many bytes; 0: nothing
-  sharedChangeIndex @7 :UInt32; # are those of this one of `changes`,
-  sharedValueOffset @8 :UInt32;   # from here in its value
+  type @3 :UInt64;           # The Cap'n Proto type id of the request.
+  body @4 :Data;
+  # The request as a Cap'n Proto stream message, without the byte range that the request shares with
+  # one of the entry's changes.
+  sharedBodyOffset @5 :UInt32;     # The offset in `body` at which the shared range was removed.
+  sharedSize @6 :UInt32;   # The length of the shared range, or 0 if no range was removed.
+  sharedChangeIndex @7 :UInt32;
+  # The position in `changes` of the change that contains the shared range.
+  sharedValueOffset @8 :UInt32;   # The offset of the shared range in that change's value.
 }
 
 struct Change {
   key @0 :Data;
   union {
-    value @1 :Data;          # the whole record as a Cap'n Proto stream message
+    value @1 :Data;          # The whole record as a Cap'n Proto stream message.
     erased @2 :Void;
-    cleared @3 :Void;        # every record of the partition; key is empty
+    cleared @3 :Void;        # Erases every record of the partition. `key` is empty.
   }
 }
 
-struct RequestOutcome {      # so that a retry is answered, not executed
+struct RequestOutcome {
+  # The reply to an executed request, stored so that a retry is not executed again.
   session @0 :UInt64;
   sequence @1 :UInt64;
   reply @2 :Data;
 }
 
-struct SessionUpdate {         # a session was opened, or its client has its answers below firstOpen
+struct SessionUpdate {
+  # Opens a client session, or records that the client has received all replies below `firstOpen`.
   session @0 :UInt64;
   firstOpen @1 :UInt64;
 }

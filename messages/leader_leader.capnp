@@ -1,65 +1,119 @@
 @0xb3f19c64a07de285;
-# Replicas that all take writes (leader-leader, leaderless): each tells the others what it has, and sends them what
-# they lack. Entries, bundles, vectors and pieces are encoded by runtime/versions.
+# Anti-entropy messages for the multi-writer patterns (leader-leader and leaderless replication).
+# Each replica reports its version vector to its peers, and sends each peer the entries that the
+# peer lacks. runtime/crdt encodes the entry batches, version vectors and snapshot chunks.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");
 
-struct SyncStatus {          # at every beat while something is new, and at once when the receiver's clients wait for it
-  incarnation @0 :UInt64;            # another number each time that the replica is opened
-  heartbeat @1 :UInt64;           # grows within a run
-  ackedHeartbeat @2 :UInt64;          # the newest beat of the receiver that had come; 0: its whole vector is not known,
-  ackedIncarnation @8 :UInt64;       # which was of this run
-  durableVector @3 :Data;           # what is on this replica's disk
-  fullVector @4 :Bool;            # else the vector has only what is new since the beat that the receiver has heard
-  initialized @5 :Bool;            # false: its directory is new, and it takes no requests yet
-  diskFull @6 :Bool;             # its disk has no space: send it only what frees some
-  offersSnapshot @7 :Bool;           # the receiver lacks what this log no longer has: it may ask for the records
-  round @9 :UInt64;       # the newest of this run: answer a new one at once
-  ackedRound @10 :UInt64;       # the newest question of the receiver, of the run that was heard
-  unsyncedVector @11 :Data;        # applied and not on the disk yet, beyond `vector`; leaderless only
-  needsEntries @12 :Bool;           # the sender waits for what the receiver has: give it now, whoever made it
-  rollbackDetected @13 :Bool;        # the receiver's disk has had more than it has now
-  serving @14 :Bool;          # it takes requests
-  ackRequested @15 :Bool;            # something is new here: say at the next beat that it has come
-  origin @16 :UInt64;        # of the entries that are made here now; 0: none were yet
-  placementHash @17 :UInt64;         # leaderless: as in OwnerState; leader-leader: 0
-  tailSettled @18 :Bool;           # leaderless: the sender takes back none of its own entries any more
-  quiescent @19 :Bool;           # nothing is new anywhere: its next beats come late
-  reserveExhausted @20 :Bool;       # leaderless: its disk has no space even for what frees some
-  # Leases (actors/multi_writer/quorum_leases.hpp), leaderless only:
-  sequence @21 :UInt64;        # of this message, in the run: what an older one says of leases is over
-  wantsLease @22 :Bool;      # with the answer to `question`
-  leaseMicros @23 :UInt32;   # granted to the receiver with `answers`, from its question on
-  uncounted @24 :Bool;       # another owner holds a lease and lacks some of that: what is new in `vector` counts for no
-                             # majority yet
+struct SyncStatus {
+  # Reports a replica's version vector to a peer. Sent with every heartbeat while there are changes,
+  # and immediately if clients of the receiver are waiting for the report.
+  incarnation @0 :UInt64;            # Changes each time the sending replica is opened.
+  heartbeat @1 :UInt64;           # Heartbeat number, which increases within an incarnation.
+  ackedHeartbeat @2 :UInt64;
+  # The latest heartbeat that the sender has received from the receiver. 0 if the sender does not
+  # know the receiver's full version vector.
+  ackedIncarnation @8 :UInt64;       # The receiver's incarnation that ackedHeartbeat belongs to.
+  durableVector @3 :Data;  # Version vector of the entries that are durable on the sender's disk.
+  fullVector @4 :Bool;
+  # If false, durableVector holds only the changes since the heartbeat that the receiver has
+  # acknowledged.
+  initialized @5 :Bool;
+  # False if the sender's data directory is new and the sender does not accept requests yet.
+  diskFull @6 :Bool;
+  # True if the sender's disk is full. Peers should then send only entries that free space.
+  offersSnapshot @7 :Bool;
+  # True if the receiver lacks entries that the sender's log has compacted. The receiver may then
+  # request a snapshot.
+  round @9 :UInt64;
+  # The latest read quorum round of the sender's incarnation. The receiver acknowledges a new round
+  # immediately.
+  ackedRound @10 :UInt64;
+  # The latest read quorum round that the sender has received from ackedIncarnation.
+  unsyncedVector @11 :Data;
+  # Leaderless only. Version vector of the entries beyond durableVector that the sender has applied
+  # but not yet synced.
+  needsEntries @12 :Bool;
+  # True if the sender is waiting for entries that the receiver has. The receiver should send the
+  # entries now, regardless of their origin.
+  rollbackDetected @13 :Bool;
+  # True if the sender has detected a rollback of the receiver's disk: the receiver once reported
+  # more durable entries than it has now.
+  serving @14 :Bool;          # True if the sender accepts requests.
+  ackRequested @15 :Bool;
+  # True if the sender's status has changed. The receiver should acknowledge this message with the
+  # next heartbeat.
+  origin @16 :UInt64;
+  # The origin (writer id) of the entries that the sender now creates. 0 if the sender has not
+  # created an entry yet.
+  placementHash @17 :UInt64;
+  # Under leaderless replication, the same as ReplicaAvailability.placementHash. 0 under
+  # leader-leader replication.
+  tailSettled @18 :Bool;
+  # Leaderless only. True if the sender will no longer retract any of its own entries.
+  quiescent @19 :Bool;
+  # True if no replica has new entries. The sender then sends heartbeats less often.
+  reserveExhausted @20 :Bool;
+  # Leaderless only. True if the sender's disk has no room even for entries that free space.
+
+  # The remaining fields implement quorum leases (actors/multi_writer/quorum_leases.hpp) and are
+  # used only by leaderless replication.
+  sequence @21 :UInt64;
+  # Number of this message within the incarnation. The lease fields of a message with a lower number
+  # are obsolete.
+  wantsLease @22 :Bool;  # True if the sender requests a lease with the acknowledgement of `round`.
+  leaseMicros @23 :UInt32;
+  # Duration of the lease that the sender grants with ackedRound. The receiver counts the duration
+  # from the start of that round.
+  uncounted @24 :Bool;
+  # True if a third replica holds a lease from the sender and lacks some of the sender's entries.
+  # The new entries in durableVector then do not count toward a write quorum yet.
 }
 
-struct EntryBatches {        # what the receiver lacks
-  batches @0 :List(Data);    # each as it lies in the sender's log
-  ackRequested @1 :Bool;            # clients wait until they are on the receiver's disk: say so at once
-  freesSpace @2 :Bool;            # the last one only takes records away: a full disk has a reserve for it
-  incarnation @3 :UInt64;            # of the sender (ReplicaHas.run): what comes late of a former run may have been taken back
+struct EntryBatches {        # Carries entries that the receiver lacks.
+  batches @0 :List(Data);    # Entry batches, encoded as in the sender's log.
+  ackRequested @1 :Bool;
+  # True if clients are waiting for the entries to become durable at the receiver. The receiver
+  # should acknowledge without delay.
+  freesSpace @2 :Bool;
+  # True if the last batch only deletes records. A replica with a full disk keeps reserve space for
+  # such a batch.
+  incarnation @3 :UInt64;
+  # The sender's SyncStatus.incarnation. Entries that arrive late from an earlier incarnation may
+  # have been retracted since.
 }
 
-struct RecordsSnapshotRequest {       # by a replica that lacks what the receiver's log has forgotten
-  requestId @0 :UInt64;         # of this question; echoed
-  cursor @1 :RecordsSnapshotCursor;    # to go on from
+struct RecordsSnapshotRequest {
+  # Requests the next chunk of a snapshot. Sent by a replica that lacks entries which the receiver's
+  # log has compacted.
+  requestId @0 :UInt64;         # Echoed in RecordsSnapshotChunk to match the chunk to this request.
+  cursor @1 :RecordsSnapshotCursor;    # The position at which to resume the transfer.
 }
 
-struct RecordsSnapshotCursor {        # how far a replica has given its records: first their pieces, then what was written
-                             # meanwhile. Made by the giver; all 0: the beginning
-  slot @0 :UInt32;           # of the next piece
-  logNext @1 :UInt64;        # in the giver's log: what was written since the first piece begins here
-  logEnd @2 :UInt64;         # and ends before this; 0: pieces are left
-  installCount @3 :UInt64;          # how often the giver had itself taken records, and
-  incarnation @4 :UInt64;            # its run: what is given belongs together only within both
+struct RecordsSnapshotCursor {
+  # A position in a snapshot transfer. The source replica first sends its records in chunks, then
+  # the log entries that were written during the transfer. The source replica creates the cursor. A
+  # cursor of zeros starts the transfer.
+  slot @0 :UInt32;           # First hash slot of the next chunk.
+  logNext @1 :UInt64;
+  # Index in the source's log of the next entry to send. Initially the first entry that was written
+  # after the transfer began.
+  logEnd @2 :UInt64;
+  # Index in the source's log at which the transfer ends (exclusive). 0 while chunks of records
+  # remain.
+  installCount @3 :UInt64;  # Number of snapshots that the source replica has installed itself.
+  incarnation @4 :UInt64;
+  # Incarnation of the source replica. The cursor is valid only while installCount and incarnation
+  # are both unchanged.
 }
 
 struct RecordsSnapshotChunk {
   requestId @0 :UInt64;
-  logRecords @1 :List(Data);      # as the receiver's log will have them
+  logRecords @1 :List(Data);      # Encoded as the receiver will store the records in its log.
   nextCursor @2 :RecordsSnapshotCursor;
-  first @4 :Bool;             # these are the first: what came before does not belong to them
-  last @3 :Bool;            # that was all
+  first @4 :Bool;
+  # True if the transfer starts or restarts with this chunk. Earlier chunks do not belong to this
+  # snapshot.
+  last @3 :Bool;            # True if this chunk completes the snapshot.
 }

@@ -1,25 +1,37 @@
 @0x9d27c1e05bb84f36;
-# Leaderless replication: what the owners of a partition tell the seats of all nodes. What owners have, and their
-# entries, travel as in leader_leader.capnp.
+# Messages of leaderless replication by which the replicas of a partition report their availability
+# to all nodes. Version vectors and entries are exchanged with the messages of leader_leader.capnp.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");
 
-struct WatchReplica {          # to an owner: say OwnerState now. It also says so whenever that changes
-  reconnected @0 :Bool;             # the sender had not heard it for a while: another owner may have executed requests meanwhile
-  mayHaveExecuted @1 :Bool;         # the sender itself may have
-  switchedAway @2 :Bool;           # the sender's clients ask another owner now, also for what they had asked of this one
+struct WatchReplica {
+  # Asks a replica to send ReplicaAvailability now. The replica also sends that message whenever its
+  # availability changes.
+  reconnected @0 :Bool;
+  # True if the sender had lost contact with the receiver. Another replica may have executed
+  # requests in the meantime.
+  mayHaveExecuted @1 :Bool;
+  # True if the sender itself may have executed requests while contact was lost.
+  switchedAway @2 :Bool;
+  # True if the sender's clients have switched to another replica, including for the requests that
+  # they had already sent to the receiver.
 }
 
 struct ReplicaAvailability {
   readiness @0 :Readiness;
-  placementHash @1 :UInt64;          # stands for the table of owners that it goes by: who has another one asks it nothing
-  stopped @2 :Bool;            # its seat is gone, though its node may live: it answers no questions either
-  isReply @3 :Bool;          # a WatchOwner of the receiver's
+  placementHash @1 :UInt64;
+  # Hash of the placement (the assignment of partitions to replicas) that the sender uses. A node
+  # with a different placement sends no requests to this replica.
+  stopped @2 :Bool;
+  # True if the replica has stopped, although its node may still be running. A stopped replica does
+  # not reply to read quorum rounds either.
+  isReply @3 :Bool;          # True if this message replies to the receiver's WatchReplica.
 
   enum Readiness {
-    unavailable @0;                 # it takes no requests: it starts, catches up or stops
-    rejecting @1;              # it lives, and can only say why it executes nothing
+    unavailable @0;
+    # The replica accepts no requests, because the replica is starting, catching up or stopping.
+    rejecting @1;              # The replica is running, but can only reject requests with a reason.
     ready @2;
   }
 }

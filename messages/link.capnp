@@ -1,44 +1,52 @@
 @0xe2b87a14c6d93f05;
-# Between nodes: who is there, and that it lives.
+# Messages of the link layer between nodes: connection handshake, cluster id discovery and failure
+# detection.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");
 
-struct Hello {               # the first frame on a connection, both ways
+struct Hello {               # The first frame that each side sends on a connection.
   version @0 :UInt32;
   cluster @1 :Text;
-  node @2 :Text;             # who speaks
-  expectedNode @3 :Text;          # whom the dialling side wants to reach; empty from the accepting side
-  incarnation @4 :UInt64;    # new at each start of the node
-  clusterId @5 :UInt64;      # tells clusters of the same name apart; 0: not known yet
-  address @6 :Text;          # the sender's address in the sender's configuration file; required
+  node @2 :Text;             # Name of the sending node.
+  expectedNode @3 :Text;
+  # Name of the node that the connecting side wants to reach. Empty when the accepting side sends
+  # the Hello.
+  incarnation @4 :UInt64;    # Changes with each start of the sending node.
+  clusterId @5 :UInt64;      # Distinguishes clusters of the same name. 0 if not known yet.
+  address @6 :Text;  # The sender's address according to the sender's configuration file. Required.
 }
 
-struct HelloRejected {             # the last frame before the other side closes
+struct HelloRejected {  # Rejects a handshake. The sender closes the connection after this frame.
   reason @0 :Text;
-  foreignCluster @1 :Bool;         # the two nodes seem to belong to different clusters of the same name
+  foreignCluster @1 :Bool;
+  # True if the two nodes appear to belong to different clusters of the same name.
 }
 
-struct ClusterIdQuery {        # to every other node, from one that does not know its cluster's id
-  round @0 :UInt64;          # echoed
+struct ClusterIdQuery {  # Sent to all other nodes by a node that does not know its cluster id.
+  round @0 :UInt64;          # Echoed in ClusterIdReply.
 }
 
 struct ClusterIdReply {
   round @0 :UInt64;
-  id @1 :UInt64;             # 0: this node does not know it either
+  id @1 :UInt64;  # The cluster id, or 0 if the replying node does not know the id either.
 }
 
 struct Heartbeat {
   sequence @0 :UInt64;
   incarnation @1 :UInt64;
-  wallMillis @2 :Int64;      # what the sender's wall clock shows
+  wallMillis @2 :Int64;      # The sender's wall clock time.
 }
 
-struct BusyHeartbeat {               # a datagram, past the loops; see runtime/net/datagrams/live_busy_heartbeat.hpp
+struct BusyHeartbeat {
+  # A heartbeat datagram that bypasses the event loops, so that peers can distinguish a busy node
+  # from a dead node. See runtime/net/datagrams/live_busy_heartbeat.hpp.
   incarnation @0 :UInt64;
-  busyMillis @1 :UInt32;     # so long the sender's loop has been at one piece of work; 0: it is at none
+  busyMillis @1 :UInt32;
+  # How long the sender's event loop has been running the current task. 0 if no task is running.
 }
 
-struct Leave {             # the node stops on purpose: do not wait for its heartbeats
+struct Leave {
+  # Announces a graceful shutdown, so that peers need not wait for the heartbeat timeout.
   incarnation @0 :UInt64;
 }

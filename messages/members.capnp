@@ -1,31 +1,35 @@
 @0xe0b7c1d25f9a4836;
-# Changing the members of a group; see docs/leader-follower.md, "Members".
+# Messages for membership changes of a Raft group; see "Members" in docs/leader-follower.md.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");
 
 enum ConfChangeAction {
-  add @0;                    # as learner
-  promote @1;                # a learner becomes voter, or witness
+  add @0;                    # Adds the node as a learner.
+  promote @1;                # Promotes a learner to a voter or a witness.
   remove @2;
 }
 
-struct ConfChangeRequest {      # to a seat; followers pass it on to the leader
-  nonce @0 :UInt64;          # echoed
+struct ConfChangeRequest {
+  # Requests a membership change. May be sent to any replica; followers forward the request to the
+  # leader.
+  nonce @0 :UInt64;          # Echoed in the reply.
   action @1 :ConfChangeAction;
-  node @2 :Text;             # its name
-  address @3 :Text;          # add: for links between nodes; empty: as the configuration files say
-  witness @4 :Bool;          # add: to become a witness
+  node @2 :Text;             # The name of the node to add, promote or remove.
+  address @3 :Text;
+  # For `add`: the address for links between nodes. If empty, the address in the configuration file
+  # applies.
+  witness @4 :Bool;          # For `add`: true if the node will become a witness.
 }
 
 struct ConfChangeReply {
   nonce @0 :UInt64;
   outcome @1 :Outcome;
-  text @2 :Text;             # for people
+  text @2 :Text;             # Human-readable result or rejection reason.
 
   enum Outcome {
-    done @0;                 # and committed
-    rejected @1;              # certainly not done
-    retryLater @2;                # not done by this request; ask again
+    done @0;                 # The change is committed.
+    rejected @1;              # The change was not made.
+    retryLater @2;  # This request did not make the change, and the client should retry.
   }
 }

@@ -15,20 +15,22 @@ namespace {
 constexpr std::size_t huge_page_bytes = 2u << 20;
 constexpr std::size_t large_block_bytes = 4u << 20;
 #ifdef __SANITIZE_ADDRESS__
-constexpr std::size_t pooled_bytes_max = 0;  // it notices the use of memory that was freed
+// Disables pooling, so that AddressSanitizer can detect use after free.
+constexpr std::size_t pooled_bytes_max = 0;
 #else
 constexpr std::size_t pooled_bytes_max = 128u << 20;
 #endif
 
-/// In front of what is given out.
+/// Precedes each allocation that pool_allocate() returns.
 struct block_header {
-  std::size_t large_size;  ///< bytes of the whole block; 0: it is small
+  std::size_t large_size;  ///< Size of the whole block in bytes, or 0 for a small block.
   std::size_t padding;
 };
 static_assert(sizeof(block_header) % alignof(std::max_align_t) == 0);
 
-/// Blocks that nobody uses, the oldest first. Their sizes are powers of two, so that a block serves
-/// many sizes: what is not touched costs nothing.
+/// A free list of large blocks, oldest first. Block sizes are powers of two, so that one block can
+/// serve many request sizes. The unused part of a block costs no memory, because the kernel commits
+/// pages only on access.
 class block_pool {
  public:
   block_pool() { free_.reserve(pooled_bytes_max / large_block_bytes + 1); }
@@ -61,7 +63,8 @@ class block_pool {
   std::size_t bytes_ = 0;
 };
 
-/// Never destroyed: threads may outlive it.
+/// Returns the process-wide pool. The pool is never destroyed, because threads may still use the
+/// pool during process exit.
 block_pool& global_pool() {
   static auto* pool = new block_pool;
   return *pool;
@@ -96,12 +99,13 @@ void pool_free(void* memory) noexcept {
 void advise_huge_pages(void* begin, std::size_t bytes) {
   auto* first = begin;
   if (std::align(huge_page_bytes, huge_page_bytes, first, bytes) == nullptr) return;
-  // With what is around it: a page that is large in part only would be many small ones.
+  // Round the range outward to huge page boundaries. A partly covered huge page would otherwise be
+  // backed by small pages.
   if (first != begin) {
     first = static_cast<char*>(first) - huge_page_bytes;
     bytes += huge_page_bytes;
   }
-  // Where the kernel refuses, the pages are small.
+  // If madvise() fails, the memory simply uses small pages.
   (void)::madvise(first, (bytes + huge_page_bytes - 1) / huge_page_bytes * huge_page_bytes,
                   MADV_HUGEPAGE);
 }

@@ -1,30 +1,34 @@
 @0xa9d3c70e5b1f4826;
-# Cluster singletons: between the proxy of each node and the host on the node where the instance
-# lives. The epoch of each message is in its envelope: that of the instance it is about.
+# Messages of cluster singletons (actors with one instance per cluster), exchanged between the proxy
+# on each node and the manager on the node that runs the instance. The envelope of each message
+# carries the epoch of the instance in question.
 
 using Cxx = import "/capnp/c++.capnp";
 using Request = import "request.capnp";
 $Cxx.namespace("understudy::message");
 
-struct SingletonLocation {           # host to every proxy: when that changes, and now and then
-  instance @0 :UInt64;         # a number of its own for each start
-  live @1 :Bool;               # false: it has ended
+struct SingletonLocation {
+  # Announces the singleton instance. The manager sends this message to every proxy after each
+  # change, and periodically.
+  instance @0 :UInt64;         # Identifies one start of the singleton instance.
+  live @1 :Bool;               # False if the instance has stopped.
 }
 
-struct SingletonRequest {      # proxy to host; sent again until it is answered
+struct SingletonRequest {      # Sent by a proxy to the manager, and resent until a reply arrives.
   instance @0 :UInt64;
-  origin @1 :UInt64;           # the proxy: a number of its own for each start
-  sequence @2 :UInt64;         # of the request, by the origin
-  firstOpen @3 :UInt64;        # lowest sequence whose outcome the origin still waits for
-  type @4 :UInt64;             # capnp type id of the body
+  origin @1 :UInt64;           # Identifies one start of the sending proxy.
+  sequence @2 :UInt64;         # The proxy's sequence number for this request.
+  firstOpen @3 :UInt64;        # Lowest sequence number for which the proxy still awaits an outcome.
+  type @4 :UInt64;             # Cap'n Proto type id of the body.
   body @5 :AnyPointer;
 }
 
 enum SingletonOutcome {
   done @0;
-  rejected @1;                 # certainly not executed: the instance would not
-  unknown @2;                  # it was begun by an instance that ended before it answered
-  notAccepted @3;                 # certainly not executed by this instance, now or later: try another
+  rejected @1;                 # The instance rejected the request without executing the request.
+  unknown @2;  # An instance started executing the request, but stopped before replying.
+  notAccepted @3;
+  # This instance has not executed the request and never will. Retry with another instance.
 }
 
 struct SingletonReply {
@@ -34,5 +38,5 @@ struct SingletonReply {
   outcome @3 :SingletonOutcome;
   reason @4 :Request.Reason;
   text @5 :Text;
-  body @6 :Data;               # done: the reply as a Cap'n Proto stream message
+  body @6 :Data;  # If the outcome is `done`: the reply as a serialized Cap'n Proto message.
 }

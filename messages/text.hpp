@@ -1,5 +1,6 @@
 #pragma once
-/// Strings as Cap'n Proto's Data, and back. Both are views: what they show must outlive them.
+/// Converts between std::string_view and Cap'n Proto's Data without copying. The underlying bytes
+/// must outlive the returned view.
 
 #include <capnp/blob.h>
 

@@ -12,9 +12,10 @@ namespace understudy {
 
 namespace {
 
-static_assert(std::endian::native == std::endian::little, "the header is written as it lies");
+static_assert(std::endian::native == std::endian::little,
+              "the wire header is written in native byte order, which must be little endian");
 
-// A buffer that one large frame has grown is given back after it.
+// The receive buffer is freed after a large frame has grown the buffer beyond this size.
 constexpr std::size_t buffer_capacity_max = 1u << 20;
 
 constexpr std::uint32_t fragment_bit = 1;
@@ -25,13 +26,14 @@ struct header {
 };
 static_assert(sizeof(header) == wire_header_bytes);
 
-/// In front of a piece's bytes.
+/// Precedes the bytes of a fragment.
 struct fragment_header {
   std::uint32_t frame_size;
   std::uint32_t offset;
 };
 
-// `kind`: the piece bit or 0, so that a flipped one is noticed.
+// Computes the wire checksum. `kind` is fragment_bit or 0, and seeds the hash so that a corrupted
+// fragment flag is detected.
 std::uint32_t checksum(std::span<const std::byte> payload, std::uint32_t kind = 0) {
   return static_cast<std::uint32_t>(XXH3_64bits_withSeed(payload.data(), payload.size(), kind));
 }
@@ -89,8 +91,8 @@ std::size_t append_fragment(std::vector<char>& stream, const frame& f, std::size
   return end;
 }
 
-// Takes the next whole frame off the front of `bytes`; `error` says whether it is usable. False:
-// there is none, or the stream has ended.
+// Removes the next complete frame or fragment from the front of `bytes`, and sets `error` if the
+// frame is invalid. Returns false if more bytes are needed or a fatal error has ended the stream.
 bool wire_reader::next(std::span<const std::byte>& bytes, frame& f, frame_error& error) {
   if (fatal_error_ != frame_error::none) return false;
   if (!partial_.empty()) {
@@ -124,7 +126,8 @@ bool wire_reader::complete_partial(std::span<const std::byte>& bytes) {
   }
 }
 
-// Size of the frame that begins here, header included; of its header as long as that is not whole.
+// Returns the size of the frame that starts at `front`, including the header. Returns the header
+// size while the header is incomplete.
 std::size_t wire_reader::bytes_needed(std::span<const std::byte> front) {
   if (front.size() < wire_header_bytes) return wire_header_bytes;
   const std::size_t size = read_header(front).size & ~fragment_bit;
@@ -153,7 +156,7 @@ frame_error wire_reader::decode(std::span<const std::byte> bytes, frame& f) {
   return kind != 0 ? add_fragment(payload, f) : frame::decode(payload, limits_, f);
 }
 
-// The frame is empty until its last piece is there.
+// Adds a fragment to the frame that is being reassembled. Sets `f` only after the last fragment.
 frame_error wire_reader::add_fragment(std::span<const std::byte> fragment, frame& f) {
   fragment_header position;
   std::memcpy(&position, fragment.data(), sizeof position);

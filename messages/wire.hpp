@@ -1,15 +1,17 @@
 #pragma once
-/// Frames as bytes on a stream: an 8-byte header (size and checksum of the payload,
-/// little endian), then the payload. Used by links, and by the fuzzer.
+/// The encoding of frames (messages between actors) on a byte stream, as used by the links between
+/// nodes and by the fuzzer. Each frame is an 8-byte header (payload size and checksum, little
+/// endian) followed by the payload.
 ///
-/// A large frame may go in pieces, with other frames between them, so that nobody waits for all of
-/// it. A piece has the lowest bit of its size set, which is not counted; its payload begins with
-/// two u32: how long the frame's payload is, and where in it this piece belongs. The pieces of one
-/// frame come in order, and before those of the next one.
+/// To avoid head-of-line blocking, a large frame can be split into fragments that are interleaved
+/// with other frames. The header of a fragment sets the lowest bit of the size field as a flag,
+/// which is not part of the size. The payload of a fragment starts with two u32 values: the size of
+/// the whole frame's payload and the offset of this fragment. The fragments of a frame arrive in
+/// order, and before any fragment of the next frame.
 ///
-/// Errors: a bad frame (frame_error::malformed) is skipped, the stream goes on; a bad
-/// header (oversized, or a size that is no multiple of 8) or checksum ends the stream:
-/// nothing after it can be trusted.
+/// A malformed frame (frame_error::malformed) is skipped, and the stream continues. A checksum
+/// mismatch or an invalid header (the size is too large or not a multiple of 8) ends the stream,
+/// because the following bytes cannot be trusted.
 
 #include "messages/frame.hpp"
 
@@ -22,27 +24,31 @@ namespace understudy {
 
 constexpr std::size_t wire_header_bytes = 8;
 
-/// Header for a frame; the payload follows it.
+/// Returns the header that precedes the payload of `f` on a stream.
 std::array<std::byte, wire_header_bytes> wire_header(const frame& f);
-/// The same for any bytes: what a test or a damaged link puts on a stream.
+/// Returns the header for an arbitrary payload. Tests and simulated faulty links use this overload
+/// to send invalid frames.
 std::array<std::byte, wire_header_bytes> wire_header(std::span<const std::byte> payload);
 
 /// Appends the header and the whole payload of `f` to `stream`.
 void append_frame(std::vector<char>& stream, const frame& f);
-/// Appends a piece of f's payload, from byte `at` on, with its header; `bytes` of it at most, a
-/// multiple of 8. Returns where the next one begins: f.size() after the last.
+/// Appends to `stream` a fragment with up to `bytes` bytes of the payload of `f`, starting at
+/// `offset`. `bytes` must be a multiple of 8. Returns the offset of the next fragment, or f.size()
+/// after the last fragment.
 std::size_t append_fragment(std::vector<char>& stream, const frame& f, std::size_t offset,
                             std::size_t bytes);
 
-/// Splits a stream of bytes into frames. Frames that lie whole in what is consumed are read
-/// in place; at most one partial frame is buffered, and one that comes in pieces. Memory is used
-/// only for bytes that have arrived, never for a length that a peer claims.
+/// Splits a byte stream into frames. A frame that is complete within one consume() call is decoded
+/// without intermediate buffering. The reader buffers at most one partial frame and one fragmented
+/// frame. Memory is committed only for bytes that have arrived, never for a length that a peer
+/// merely announces.
 class wire_reader {
  public:
   explicit wire_reader(const frame_limits& limits = {}) : limits_(limits) {}
 
-  /// Takes bytes; calls `each(frame)` per whole frame and `bad(frame_error)` per refused
-  /// one. Returns none, or why the stream must be closed: then nothing more is read from it.
+  /// Processes the next bytes of the stream. Calls on_frame(frame) for each complete frame and
+  /// on_error(frame_error) for each rejected frame. Returns frame_error::none, or a fatal error.
+  /// After a fatal error, the reader ignores all input and the caller must close the stream.
   template <class OnFrame, class OnError>
   frame_error consume(std::span<const std::byte> bytes, OnFrame&& on_frame, OnError&& on_error) {
     frame f;
@@ -50,13 +56,13 @@ class wire_reader {
     while (next(bytes, f, error)) {
       if (error != frame_error::none)
         on_error(error);
-      else if (!f.empty())  // else it was a piece
+      else if (!f.empty())  // `f` stays empty until the last fragment of a frame arrives.
         on_frame(std::exchange(f, {}));
     }
     return fatal_error_;
   }
 
-  /// Of a frame in pieces: all that it will take.
+  /// Returns the number of buffered bytes. A fragmented frame counts with its full size.
   std::size_t buffered() const {
     return partial_.size() + (reassembler_ ? reassembler_->size() : 0);
   }
@@ -74,7 +80,8 @@ class wire_reader {
   frame_error fatal_error_ = frame_error::none;
 };
 
-/// The frame that a datagram is: one, whole, with its header. nullopt: it is something else.
+/// Decodes a datagram. Returns nullopt unless the datagram holds exactly one valid frame, including
+/// the header.
 std::optional<frame> read_datagram(std::span<const std::byte> datagram);
 
 }  // namespace understudy
